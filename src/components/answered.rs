@@ -1,8 +1,9 @@
-//! What was answered to whom: so that a command which is sent again is carried out once, and answered as before.
+//! Client sessions: a table that detects duplicate commands, so that a retried command executes once and gets
+//! its first result.
 //!
-//! For everybody who answers clients. A client numbers its commands, and sends one after the other on each of its lanes;
-//! of every lane the last answer is kept. What is replicated keeps this memory beside its state, so that whoever takes over
-//! remembers too.
+//! A client numbers its commands and sends them on *lanes*. Each lane has at most one command in flight, and
+//! the table caches the last result of every lane. A replicated service keeps the table in its replicated
+//! state, so that it survives a failover.
 //!
 //! ```
 //! use distlab_components::answered::{Answered, Memory, Once, Session};
@@ -21,71 +22,73 @@
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::NodeId;
 
-/// The name of one client's command.
+/// Unique identifier of a client's command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Session {
-    /// The client.
+    /// The client that issued the command.
     pub client: NodeId,
-    /// Which of the lanes on which it sends one command after the other.
+    /// The client's lane. A lane has at most one command in flight.
     pub lane: u32,
-    /// Greater for every further command of a lane; the first is at least 1.
+    /// Sequence number, at least 1. It increases with every command of the lane.
     pub seq: u64,
 }
 
-/// How much of what clients were answered is remembered.
+/// Retention policy of a session table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Memory {
-    /// Nothing: a repeated command is carried out again.
+    /// No deduplication: a retried command is executed again.
     Off,
-    /// The last command of every lane. A lane's first command opens its session.
+    /// Keeps the last command of every lane. A lane's first command opens its session.
     All,
-    /// The last commands of so many lanes, those that were used last. Sessions are opened by registering; to a lane
-    /// whose session is forgotten no command is carried out, since it may have been carried out before.
+    /// Keeps at most this many sessions and evicts the least recently used. Clients must register to open a
+    /// session. A command of an evicted session is rejected, because it may already have been executed.
     Latest(usize),
-    /// As [`Latest`](Self::Latest), but a command whose session is forgotten opens a new one. A mistake, to be found.
+    /// Like [`Latest`](Self::Latest), but a command of an evicted session opens a new one. This is a
+    /// deliberate bug for a mutant.
     Careless(usize),
 }
 
 impl Memory {
-    /// How many sessions there may be.
-    fn most(self) -> Option<usize> {
+    /// Returns the maximum number of sessions, or `None` if there is no limit.
+    fn limit(self) -> Option<usize> {
         match self {
             Self::Off | Self::All => None,
-            Self::Latest(most) | Self::Careless(most) => Some(most),
+            Self::Latest(limit) | Self::Careless(limit) => Some(limit),
         }
     }
 }
 
-/// What comes of a command that may have been carried out before.
+/// Result of submitting a command that may be a duplicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Once<A> {
-    /// Its answer: it was carried out now, or before.
+    /// The command's result, either computed now or cached from its first execution.
     Answer(A),
-    /// Its lane has gone on to a later command, and has no use for the answer.
+    /// The lane has already issued a later command, so this result is no longer cached.
     Superseded,
-    /// Its session has been forgotten: whether it was carried out before, nobody knows. It was not now.
+    /// The session was evicted. The command was not executed now, and it is unknown whether it was executed
+    /// earlier.
     Expired,
 }
 
-/// The last command of every lane of every client, with its answer; sorted.
+/// The last command and result of every lane of every client, sorted by client and lane.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Answered<A> {
     sessions: Vec<Served<A>>,
 }
 
-/// The last command of one lane.
+/// The last command of one lane, with its result.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Served<A> {
     client: NodeId,
     lane: u32,
     seq: u64,
     answer: A,
-    /// When its last command came, as whoever counts commands has it.
+    /// Logical time (such as a log index) at which the session was last used; decides eviction.
     used: u64,
-    /// The name of the registration that opened it.
+    /// Sequence number of the registration that opened the session.
     registered: u64,
-    /// When that registration came: its commands are numbered from there on.
+    /// Logical time of that registration. The session's sequence numbers start at `opened << 32`.
     opened: u64,
 }
 
@@ -96,17 +99,19 @@ impl<A> Default for Answered<A> {
 }
 
 impl<A: Clone + Default> Answered<A> {
-    /// Has a command carried out, unless it was before. `now` is larger for every further command, as its index in a log
-    /// is; it only matters where not [everything](Memory::All) is remembered.
+    /// Calls `execute` unless the command is a duplicate, and returns the new or cached result.
+    ///
+    /// `now` is a logical time that increases with every command, such as its log index. It matters only if
+    /// sessions can be evicted.
     pub fn once(
         &mut self,
         now: u64,
         session: &Session,
         memory: Memory,
-        carry_out: impl FnOnce() -> A,
+        execute: impl FnOnce() -> A,
     ) -> Once<A> {
         if memory == Memory::Off {
-            return Once::Answer(carry_out());
+            return Once::Answer(execute());
         }
         let at = match self.find(session) {
             Ok(at) if self.sessions[at].owns(session.seq, memory) => at,
@@ -116,7 +121,7 @@ impl<A: Clone + Default> Answered<A> {
                 at
             }
             Err(at) => {
-                let opened = if memory.most().is_some() { session.seq >> 32 } else { 0 };
+                let opened = if memory.limit().is_some() { session.seq >> 32 } else { 0 };
                 self.sessions.insert(at, Served::new(session, opened));
                 at
             }
@@ -126,7 +131,7 @@ impl<A: Clone + Default> Answered<A> {
         if served.seq >= session.seq {
             return served.answer_to(session);
         }
-        served.answer = carry_out();
+        served.answer = execute();
         served.seq = session.seq;
         Once::Answer(served.answer.clone())
     }
@@ -140,8 +145,9 @@ impl<A: Clone + Default> Answered<A> {
         Some(&mut served.answer)
     }
 
-    /// Opens a session, named by `session`; returns when that was: its commands are numbered from `2^32` times that on. A
-    /// repeated registration opens nothing new, as long as the session is known.
+    /// Opens a session for the registration `session`, and returns its opening time `t`. The session's
+    /// sequence numbers start at `t << 32`. A duplicate registration returns the original time, as long as
+    /// the session has not been evicted.
     pub fn register(&mut self, now: u64, session: &Session, memory: Memory) -> u64 {
         let new = Served { registered: session.seq, used: now, ..Served::new(session, now) };
         match self.find(session) {
@@ -149,8 +155,8 @@ impl<A: Clone + Default> Answered<A> {
             Ok(at) => self.sessions[at] = new,
             Err(at) => self.sessions.insert(at, new),
         }
-        if let Some(most) = memory.most()
-            && self.sessions.len() > most
+        if let Some(limit) = memory.limit()
+            && self.sessions.len() > limit
             && let Some(oldest) = self.sessions.iter().map(|it| it.used).min()
         {
             self.sessions.retain(|it| it.used > oldest);
@@ -158,7 +164,8 @@ impl<A: Clone + Default> Answered<A> {
         now
     }
 
-    /// What came of a command that was carried out already; `None`: it was not, or that is forgotten.
+    /// Returns the cached result of a command, or `None` if it has not been executed or its session was
+    /// evicted.
     pub fn recall(&self, session: &Session, memory: Memory) -> Option<Once<A>> {
         let served = &self.sessions[self.find(session).ok()?];
         (served.owns(session.seq, memory) && served.seq >= session.seq).then(|| served.answer_to(session))
@@ -166,17 +173,17 @@ impl<A: Clone + Default> Answered<A> {
 }
 
 impl<A> Answered<A> {
-    /// How many lanes are remembered.
+    /// Returns the number of sessions.
     pub fn len(&self) -> usize {
         self.sessions.len()
     }
 
-    /// Whether nothing is remembered.
+    /// Returns `true` if the table has no sessions.
     pub fn is_empty(&self) -> bool {
         self.sessions.is_empty()
     }
 
-    /// Forgets everything.
+    /// Removes all sessions.
     pub fn clear(&mut self) {
         self.sessions.clear();
     }
@@ -188,18 +195,19 @@ impl<A> Answered<A> {
 }
 
 impl<A: Clone + Default> Served<A> {
-    /// A session in which nothing was carried out yet.
+    /// Creates a session that has not executed any command yet.
     fn new(session: &Session, opened: u64) -> Self {
         let Session { client, lane, .. } = *session;
         Self { client, lane, seq: opened << 32, answer: A::default(), used: 0, registered: 0, opened }
     }
 
-    /// Whether a command belongs to this session, rather than to one of the same lane before it.
+    /// Returns `true` if `seq` belongs to this session and not to an earlier session of the same lane.
     fn owns(&self, seq: u64, memory: Memory) -> bool {
-        memory.most().is_none() || seq >> 32 == self.opened
+        memory.limit().is_none() || seq >> 32 == self.opened
     }
 
-    /// A lane's client waits for one answer at a time: it has no use for that to an older command.
+    /// Returns the cached result if `session` is the lane's last command. Results of older commands are not
+    /// kept.
     fn answer_to(&self, session: &Session) -> Once<A> {
         if self.seq == session.seq { Once::Answer(self.answer.clone()) } else { Once::Superseded }
     }
@@ -214,9 +222,9 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// Against the obvious: a map of all answers ever given. Commands come late, twice and out of order.
+        /// Compares the table with a map of all results. Commands arrive late, duplicated and reordered.
         #[test]
-        fn every_command_is_carried_out_once_and_answered_alike(
+        fn duplicates_are_not_executed_and_get_the_cached_result(
             script in prop::collection::vec((0u32..3, 0u32..2, 1u64..9), 1..200)
         ) {
             let (mut answered, mut count) = (Answered::default(), 0_u32);
@@ -241,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn without_memory_all_is_carried_out_again() {
+    fn duplicates_are_executed_again_when_deduplication_is_off() {
         let (mut answered, session) = (Answered::default(), Session { client: NodeId(0), lane: 0, seq: 1 });
         let once = |answered: &mut Answered<u8>| answered.once(0, &session, Memory::Off, || 7);
         assert_eq!([once(&mut answered), once(&mut answered)], [Once::Answer(7); 2]);

@@ -1,67 +1,68 @@
-//! Who belongs to a service, and since which epoch: what a configuration service keeps, and how a test-and-set on it decides
-//! who goes on when several want to (notes, definition 2.5).
+//! The state of a configuration service: the members of a replicated service in each epoch, and the
+//! test-and-set that picks one winner when several servers try to take over (notes, definition 2.5).
 //!
-//! An epoch is begun before it is known who will belong to it, so that members can be bound to it first; then its
-//! configuration is decided, once. Whoever has promised an epoch obeys nobody of an earlier one.
+//! A reconfiguration has two steps. First a new epoch begins, so that members can be sealed to it. Then its
+//! configuration is decided, exactly once. A member that has promised an epoch rejects messages of earlier
+//! epochs (fencing).
 //!
 //! ```
 //! use distlab_components::configuration::Register;
 //! use distlab_sim::NodeId;
 //! let mut register = Register::new([NodeId(0), NodeId(1), NodeId(2)]);
 //! assert_eq!(register.test_and_set(NodeId(1), 1), (true, 2));
-//! assert_eq!(register.test_and_set(NodeId(1), 1), (true, 2)); // asked again: the answer was lost
+//! assert_eq!(register.test_and_set(NodeId(1), 1), (true, 2)); // a retry after a lost response
 //! assert_eq!(register.test_and_set(NodeId(2), 1), (false, 2));
 //! ```
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Value};
 
-/// A node in one of its lives: what it promised in an earlier one, and what was said to it then, does not count.
+/// One incarnation of a node. Promises and messages of its earlier incarnations do not apply to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Member {
-    /// Which node.
+    /// The node.
     pub node: NodeId,
-    /// Which of its lives, counted from 1.
+    /// The node's incarnation: 1 at its first start, and one more after each restart.
     pub incarnation: u32,
 }
 
-/// Who belongs to a service.
+/// The members of a replicated service during one epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Configuration {
-    /// From when on; every further one has a greater epoch.
+    /// The epoch. Every later configuration has a greater one.
     pub epoch: u32,
-    /// Those who have everything, in their order: the first leads, or is the head.
+    /// The members that have the full state, in order. The first is the primary or the head of the chain.
     pub serving: Vec<Member>,
-    /// Those who are being given everything.
+    /// The members that are still receiving the state.
     pub joining: Vec<Member>,
 }
 
 impl Configuration {
-    /// Where a node stands among those who serve, in whichever life.
+    /// Returns the index of `node` in `serving`, ignoring its incarnation.
     pub fn position(&self, node: NodeId) -> Option<usize> {
         self.serving.iter().position(|it| it.node == node)
     }
 
-    /// Everybody, those who serve first.
+    /// Returns the serving members, followed by the joining ones.
     pub fn members(&self) -> impl Iterator<Item = Member> + '_ {
         self.serving.iter().chain(&self.joining).copied()
     }
 }
 
-/// The last configuration that was decided, and what there is after it.
+/// The last decided configuration, and the reconfiguration in progress, if any.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Register {
     /// The last configuration that was decided.
     pub decided: Configuration,
-    /// The latest epoch that somebody may have promised. Beyond the decided one: a change is under way.
+    /// The latest epoch that has begun. If it exceeds `decided.epoch`, a reconfiguration is in progress.
     pub epoch: u32,
-    /// Who got that epoch by a test-and-set.
+    /// The node that began `epoch` with a test-and-set, if any.
     pub winner: Option<NodeId>,
-    /// The notes' variable, for who wants to see what becomes of it.
+    /// The lecture notes' test-and-set variable, kept to demonstrate its flaws.
     pub flag: Flag,
 }
 
 impl Register {
-    /// The first configuration: these nodes, each in its first life.
+    /// Creates the register for epoch 1, with the first incarnation of each given node serving.
     pub fn new(serving: impl IntoIterator<Item = NodeId>) -> Self {
         let serving = serving.into_iter().map(|node| Member { node, incarnation: 1 }).collect();
         Self {
@@ -72,13 +73,15 @@ impl Register {
         }
     }
 
-    /// Whether an epoch has begun whose configuration is not yet decided.
+    /// Returns `true` if an epoch has begun whose configuration is not yet decided.
     pub fn is_changing(&self) -> bool {
         self.epoch > self.decided.epoch
     }
 
-    /// Begins the next epoch, for whoever asks, if the present one is `epoch`: whether it did, and the epoch now. Who has
-    /// won and asks again has still won: the answer may have been lost.
+    /// Begins the next epoch on behalf of `who` if the current epoch is `epoch`. Returns whether `who` won,
+    /// and the current epoch.
+    ///
+    /// The call is idempotent: a winner that retries after a lost response wins again.
     pub fn test_and_set(&mut self, who: NodeId, epoch: u32) -> (bool, u32) {
         if epoch == self.epoch {
             self.begin();
@@ -94,7 +97,7 @@ impl Register {
         self.winner = None;
     }
 
-    /// Decides who belongs to the epoch that was begun, or, if there is none, to a new one.
+    /// Decides the members of the epoch that has begun. Begins a new epoch first if none is pending.
     pub fn decide(&mut self, serving: Vec<Member>, joining: Vec<Member>) {
         if !self.is_changing() {
             self.begin();
@@ -122,14 +125,16 @@ impl From<&Register> for Value {
 }
 
 impl Register {
-    /// What was written as a value; `None`: that is no register.
+    /// Parses a register that was converted to a [`Value`]. Returns `None` if `value` is malformed.
     pub fn from_value(value: &Value) -> Option<Self> {
         let number = |it: &Value| if let Value::Int(it) = it { u32::try_from(*it).ok() } else { None };
         let members = |it: &Value| -> Option<Vec<Member>> {
             let Value::List(all) = it else { return None };
             let member = |it: &Value| match it {
                 Value::List(parts) => match &parts[..] {
-                    [node, life] => Some(Member { node: NodeId(number(node)?), incarnation: number(life)? }),
+                    [node, incarnation] => {
+                        Some(Member { node: NodeId(number(node)?), incarnation: number(incarnation)? })
+                    }
                     _ => None,
                 },
                 _ => None,
@@ -148,13 +153,16 @@ impl Register {
     }
 }
 
-/// The notes' variable `f`, with their test-and-set: it sets whatever is not yet so. Nothing ever resets it when a primary
-/// fails, so there is one fail-over in a lifetime; and whoever calls with 0 resets it, so that two can win.
+/// The test-and-set variable `f` of the lecture notes: a call succeeds if it changes the value.
+///
+/// It has two flaws. It is not reset when a primary fails, so only one failover can ever succeed. And a call
+/// with 0 resets it, so that two servers can win.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Flag(pub u32);
 
 impl Flag {
-    /// `if flag != *f { flag = *f; *reply = 1 }`: whether it did, and the flag now.
+    /// Sets the flag to `value`, as the notes' `if flag != *f { flag = *f; *reply = 1 }`. Returns whether it
+    /// changed, and `value`.
     pub fn test_and_set(&mut self, value: u32) -> (bool, u32) {
         (std::mem::replace(&mut self.0, value) != value, value)
     }
@@ -165,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_epoch_is_won_once_and_by_who_asks_again_still() {
+    fn an_epoch_has_one_winner_and_retries_are_idempotent() {
         let mut register = Register::new([NodeId(0)]);
         let calls = [(1, 1), (1, 1), (2, 1), (2, 2), (1, 2), (1, 3)];
         let answers = calls.map(|(who, epoch)| register.test_and_set(NodeId(who), epoch));
@@ -173,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn an_epoch_that_was_not_won_by_a_test_and_set_is_nobodys() {
+    fn an_epoch_begun_without_test_and_set_has_no_winner() {
         let mut register = Register::new([NodeId(0)]);
         assert_eq!(register.test_and_set(NodeId(1), 1), (true, 2));
         register.decide(Vec::new(), Vec::new());
@@ -184,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_register_is_written_as_a_value_and_read_again() {
+    fn a_register_round_trips_through_a_value() {
         let mut register = Register::new([NodeId(3), NodeId(1)]);
         register.test_and_set(NodeId(1), 1);
         register.decided.joining.push(Member { node: NodeId(7), incarnation: 4 });
@@ -196,6 +204,6 @@ mod tests {
     fn the_flag_of_the_notes_lets_two_win() {
         let mut flag = Flag::default();
         assert_eq!([1, 0, 1].map(|value| flag.test_and_set(value)), [(true, 1), (true, 0), (true, 1)]);
-        assert_eq!(flag.test_and_set(1), (false, 1), "and there is one fail-over only");
+        assert_eq!(flag.test_and_set(1), (false, 1), "only one failover succeeds");
     }
 }

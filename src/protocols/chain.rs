@@ -1,4 +1,4 @@
-//! Chain replication: every server follows the one before it; the first takes writes, the last answers.
+//! Chain replication: writes enter at the head and pass along the chain, and the tail responds.
 //!
 //! Notes, section 2.2, definition 2.6 and figure 2.8; van Renesse and Schneider, *Chain Replication for Supporting High
 //! Throughput and Availability* (2004); Terrace and Freedman, *Object Storage on CRAQ* (2009), for reads at any server.
@@ -7,17 +7,18 @@
 //!  client --Request--> head --Forward--> ... --Forward--> tail --Answer--> client     n + 1 messages, n + 1 delays
 //!                      Sent <---Ack----- Sent <---Ack----                             n - 1 messages behind
 //! ```
-//! What a server has handed on and nobody has acknowledged is its Sent list.
+//! A server's Sent list holds the updates that it has forwarded and that are not yet acknowledged.
 //!
-//! # When somebody is lost
-//! In delays after the configuration service knows:
+//! # Failover
+//! The steps after the failure of each kind of server, in message delays after the configuration service
+//! detects it:
 //!
 //! | | head | tail | middle |
 //! |---|---|---|---|
 //! | 0 | `Config` | `Config` | `Seal` to the successor |
-//! | 1 | the new one tells the clients | the new one answers all that it has sent | it says how far it is (`Sealed`) |
-//! | 2 | they send again what is open | | `Config` |
-//! | 3 | | | the predecessor sends the rest |
+//! | 1 | the new head notifies the clients | the new tail responds to its Sent list | it reports its log length (`Sealed`) |
+//! | 2 | clients retransmit pending requests | | `Config` |
+//! | 3 | | | the predecessor sends the missing updates |
 //!
-//! Servers, clients and invariants are those of [`replicas`].
+//! The servers, clients and invariants are implemented in [`replicas`].
 pub use crate::replicas::Node;

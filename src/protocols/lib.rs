@@ -24,59 +24,61 @@ pub mod snapshot;
 
 // The registry. A protocol's position is hashed into fingerprints, so add new protocols at the end.
 protocols! {
-    /// The smallest protocol there is.
+    /// A minimal ping-pong protocol.
     echo => Echo,
-    /// Consensus by a replicated log (notes, section 2.3).
+    /// Raft consensus on a replicated log (notes, section 2.3).
     raft => Raft,
-    /// Transactions, kept apart by validation or by locks (notes, section 2.6.1).
+    /// Transaction isolation by optimistic validation or by locking (notes, section 2.6.1).
     concurrency_control => ConcurrencyControl,
-    /// Atomic commitment that blocks while the coordinator is down (notes, section 2.6.2).
+    /// Two-phase commit, which blocks while the coordinator is down (notes, section 2.6.2).
     two_phase_commit => TwoPhaseCommit,
-    /// Atomic commitment that does not block, if nothing but crashes goes wrong (notes, section 2.6.3).
+    /// Three-phase commit, which does not block if crashes are the only faults (notes, section 2.6.3).
     three_phase_commit => ThreePhaseCommit,
-    /// Clocks kept right by a hierarchy of servers (notes, section 1.3.1).
+    /// NTP: clock synchronization through a hierarchy of servers (notes, section 1.3.1).
     ntp => Ntp,
-    /// Clocks kept right by asking one server (what the notes' section 1.3.1 improves on).
+    /// Cristian's algorithm: clock synchronization with one time server (a precursor of NTP; notes, section
+    /// 1.3.1).
     cristian => Cristian,
-    /// Clocks kept together by their average (likewise).
+    /// The Berkeley algorithm: clock synchronization by averaging (a precursor of NTP; notes, section 1.3.1).
     berkeley => Berkeley,
-    /// One at a time, in the order of logical clocks (notes, section 1.3.2).
+    /// Mutual exclusion ordered by logical clocks (notes, section 1.3.2).
     mutual_exclusion => MutualExclusion,
-    /// A clock that knows how far it can be off (notes, section 2.13).
+    /// TrueTime: a clock with bounded uncertainty (notes, section 2.13).
     truetime => Truetime,
-    /// Accounts that send each other money, to take snapshots of (notes, section 2.1).
+    /// Money transfers between accounts, as an application for distributed snapshots (notes, section 2.1).
     bank => Bank,
-    /// Bytes in order over a network that loses them (notes, section 1.2.1).
+    /// TCP: a reliable byte stream over a lossy network (notes, section 1.2.1).
     tcp => Tcp,
-    /// Calls of methods that run elsewhere (notes, sections 1.2.1 and 1.4.2).
+    /// Remote procedure calls (notes, sections 1.2.1 and 1.4.2).
     rpc => Rpc,
-    /// Contents on their way along chains of nodes (notes, section 2.11, figure 2.57).
+    /// Data pipelined along a chain of nodes (notes, section 2.11, figure 2.57).
     carrier => Carrier,
-    /// Who belongs to a service, and who leads it (notes, section 2.2).
+    /// A configuration service that decides the members and the primary of a replicated service (notes,
+    /// section 2.2).
     configuration => Configuration,
-    /// Copies of a state behind a primary (notes, section 2.2).
+    /// Primary-backup replication (notes, section 2.2).
     primary_backup => PrimaryBackup,
-    /// Copies of a state in a row (notes, section 2.2).
+    /// Chain replication (notes, section 2.2).
     chain => Chain,
-    /// Copies of a state that all answer (notes, section 2.2).
+    /// Active replication: every replica executes and answers each request (notes, section 2.2).
     active_replication => ActiveReplication,
-    /// Large files in chunks on many servers (notes, section 2.11).
+    /// The Google File System: large files stored as replicated chunks (notes, section 2.11).
     gfs => Gfs,
-    /// Heartbeats, and who is missed (notes, section 2.4).
+    /// Failure detection by heartbeats (notes, section 2.4).
     heartbeats => Heartbeats,
-    /// Who belongs to a group, and who of them is up (notes, section 2.4).
+    /// SWIM: group membership and failure detection by gossip (notes, section 2.4).
     swim => Swim,
-    /// Agreement among generals, some of them traitors (notes, section 2.4).
+    /// Byzantine agreement: the Byzantine generals problem (notes, section 2.4).
     generals => Generals,
-    /// A replicated state machine some of whose replicas may lie (notes, section 2.4).
+    /// PBFT: state machine replication that tolerates Byzantine faults (notes, section 2.4).
     pbft => Pbft,
-    /// A key-value store that is always writeable (notes, section 2.12).
+    /// Dynamo: a highly available, eventually consistent key-value store (notes, section 2.12).
     dynamo => Dynamo,
-    /// One memory for programs on many machines (notes, section 2.8).
+    /// Distributed shared memory (notes, section 2.8).
     shared_memory => SharedMemory,
-    /// Transactions over groups of replicas, in the order of real time (notes, section 2.13).
+    /// Spanner: externally consistent transactions over replicated groups (notes, section 2.13).
     spanner => Spanner,
-    /// Functions of users on the machines that keep their files (notes, section 2.10).
+    /// MapReduce on the machines that store the input files (notes, section 2.10).
     map_reduce => MapReduce,
 }
 
@@ -84,11 +86,12 @@ protocols! {
 mod tests {
     use super::*;
 
-    /// All protocols pay for the largest: copies of more than 128 bytes are calls of the C library.
+    /// The largest protocol sets these sizes for all, and a move of more than 128 bytes compiles to a
+    /// `memcpy` call.
     #[test]
-    fn what_every_event_moves_is_small() {
+    fn messages_writes_and_effects_are_small() {
         type Write = <<AnyNode as Protocol>::Disk as Storage>::Write;
-        assert!(size_of::<AnyMsg>() <= 64, "put what is rare and large behind an Arc or a Box");
+        assert!(size_of::<AnyMsg>() <= 64, "put large, rare payloads behind an Arc or a Box");
         let sizes = [size_of::<Write>(), size_of::<Effect<AnyNode>>(), size_of::<AnyCall>() + 16];
         assert!(sizes.iter().all(|it| *it <= 128), "{sizes:?}");
     }

@@ -107,7 +107,7 @@ macro_rules! protocols {
                 }
                 match disk {
                     AnyDisk::$Variant(disk) => disk,
-                    _ => unreachable!("a node's disk is its own"),
+                    _ => unreachable!("a node's disk belongs to the node's protocol"),
                 }
             })*
         }
@@ -217,10 +217,10 @@ macro_rules! protocols {
             }
         }
 
-        /// The invariants of all protocols, each looking at its own nodes.
+        /// The invariant monitors of all protocols. Each checks the nodes of its own protocol.
         #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        #[serde(default)] // one saved before there was a protocol has nothing to say of it
-        #[allow(missing_docs)] // a field is what its protocol says it is
+        #[serde(default)] // a file saved before a protocol was added lacks its field
+        #[allow(missing_docs)] // each field is documented by its protocol
         pub struct AnyMonitor { $(pub $module: <$module::Node as Protocol>::Monitor),* }
 
         const INVARIANTS: &[&[&str]] =
@@ -228,7 +228,8 @@ macro_rules! protocols {
 
         const DISTINCT: ([&str; union::total(INVARIANTS)], usize) = union::distinct(INVARIANTS);
 
-        /// The names of a protocol's invariants, by the name of its module; without such a protocol, those of all.
+        /// Returns the invariant names of the protocol with this module name, or those of all protocols if
+        /// there is none.
         pub fn invariants_of(protocol: &str) -> &'static [&'static str] {
             match protocol {
                 $(stringify!($module) => <<$module::Node as Protocol>::Monitor as Monitor<$module::Node>>::INVARIANTS,)*

@@ -1,11 +1,13 @@
-//! How transactions appear in a workload and in a history.
+//! Converts workload requests into transactions, and transactions into history operations.
 use distlab_sim::{Access, NodeId, Operation, Request, Value};
 
 use super::{Answers, Op, Part};
 
-/// What a workload's request means to a client whose data lies on `participants`: a transaction on `width` of
-/// them, from the one on which the key lies. A read gets the key from each; an update writes it on each; a
-/// read-modify-write moves one from the first to each of the others, so that the sum of all keys stays the same.
+/// Converts a workload request into a transaction on `width` consecutive `participants`. The key's hash
+/// selects the first.
+///
+/// A read gets the key from each participant, and an update writes it on each. A read-modify-write transfers
+/// 1 from the first participant to each of the others, so that the sum of all keys stays constant.
 pub fn compose(request: &Request, participants: &[NodeId], width: u32) -> Vec<Part> {
     let (count, width) = (participants.len(), (width.max(1) as usize).min(participants.len()));
     if count == 0 || matches!(request.kind, Access::Only(_)) {
@@ -26,9 +28,11 @@ pub fn compose(request: &Request, participants: &[NodeId], width: u32) -> Vec<Pa
     (0..width).map(part).collect()
 }
 
-/// A transaction in the terms of a history: its kind is `txn`, its argument the list of the accesses it asks for,
-/// its result that of those it made, once there are `answers`; each is `[function, key, value]`, functions being `r`,
-/// `w` and `append`. A key is `node/key`: participants share none. What is not known is null.
+/// Converts a transaction into a history operation of kind `txn`.
+///
+/// The argument lists the requested accesses. The result lists the completed accesses, or is null without
+/// `answers`. Each access is `[function, key, value]`, where `function` is `r`, `w` or `append`. Keys are
+/// written as `node/key`, because participants have separate key spaces. Unknown values are null.
 pub fn describe(parts: &[Part], answers: Option<&Answers>) -> Operation {
     let result = answers.map_or(Value::Null, |answers| accesses(parts, answers));
     Operation { kind: "txn".into(), argument: accesses(parts, &[]), result, ..Operation::default() }
@@ -73,13 +77,13 @@ mod tests {
     use super::*;
 
     fn request(kind: Access) -> Request {
-        // Written as data, so that fields which requests may gain take their defaults.
+        // Built from JSON, so that new fields of `Request` take their defaults.
         let data = serde_json::json!({"kind": kind, "key": "k1", "value": 7, "count": 1});
         serde_json::from_value(data).unwrap()
     }
 
     #[test]
-    fn a_request_spreads_over_as_many_participants_as_wanted() {
+    fn a_request_touches_width_distinct_participants() {
         let nodes = [NodeId(4), NodeId(5), NodeId(6)];
         for (width, want) in [(0, 1), (1, 1), (2, 2), (9, 3)] {
             let parts = compose(&request(Access::Update), &nodes, width);
@@ -101,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn a_history_sees_reads_and_writes() {
+    fn the_history_lists_reads_and_writes() {
         let ops = [
             Op::Get { key: "x".into() },
             Op::Put { key: "y".into(), value: 2.into() },
@@ -110,11 +114,11 @@ mod tests {
         let parts = [Part { node: NodeId(3), ops: ops.into() }];
         let answers: Answers = [5.into(), Value::Null].into();
         let operation = describe(&parts, Some(&answers));
-        let asked = r#"[["r", "3/x", null], ["w", "3/y", 2], ["r", "3/z", null], ["w", "3/z", null]]"#;
-        let made = r#"[["r", "3/x", 5], ["w", "3/y", 2], ["r", "3/z", null], ["w", "3/z", -1]]"#;
+        let requested = r#"[["r", "3/x", null], ["w", "3/y", 2], ["r", "3/z", null], ["w", "3/z", null]]"#;
+        let completed = r#"[["r", "3/x", 5], ["w", "3/y", 2], ["r", "3/z", null], ["w", "3/z", -1]]"#;
         assert_eq!(
             (operation.argument.to_string().as_str(), operation.result.to_string().as_str()),
-            (asked, made)
+            (requested, completed)
         );
         assert_eq!(describe(&parts, None).result, Value::Null);
     }

@@ -1,4 +1,4 @@
-//! What survives a crash: records of transactions, and the data they have written.
+//! The persistent state of atomic commit: transaction records and committed data.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -7,88 +7,89 @@ use distlab_sim::{NodeId, Storage, Value};
 
 use super::{Answers, Decision, Participants, Staged, Txn, Values};
 
-/// The stable state of a node, whatever its part.
+/// The stable storage of a coordinator, participant or client.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Ledger {
-    /// How often the node has come up, where that must be known: of clients, and of a coordinator that presumes.
+    /// Number of times the node has started. Maintained only by clients and by a coordinator with presumed
+    /// abort.
     pub incarnation: u32,
-    /// Transactions that this node is not done with.
+    /// Transactions for which this node still has work to do.
     pub open: BTreeMap<Txn, Open>,
-    /// Transactions whose end this node knows.
+    /// Transactions whose outcome this node knows.
     pub settled: BTreeMap<Txn, Settled>,
     /// A participant's data.
     pub values: Values,
 }
 
-/// A transaction that a node is not done with.
+/// The record of a transaction for which a node still has work to do.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Open {
-    /// A coordinator asks for votes.
+    /// The coordinator is collecting votes.
     Collecting(Collecting),
-    /// A coordinator has decided, and not everybody has acknowledged.
+    /// The coordinator has decided, and some participants have not acknowledged the decision.
     Announcing {
-        /// How.
+        /// The decision.
         decision: Decision,
-        /// Whom it concerns.
+        /// The participants that must receive the decision.
         participants: Participants,
     },
-    /// A participant has voted YES: it can commit, and must not end the transaction alone.
+    /// The participant has voted YES. It is able to commit, and must not decide unilaterally.
     Prepared {
-        /// Who asked for the vote.
+        /// The coordinator that requested the vote.
         coordinator: NodeId,
-        /// Who takes part.
+        /// All participants of the transaction.
         participants: Participants,
-        /// What it would write, and keeps locked.
+        /// The pending writes, and the keys that stay locked until the decision.
         staged: Arc<Staged>,
-        /// Whether it also knows that everybody has voted YES (three-phase commit only).
+        /// Whether the participant has received the pre-commit (three-phase commit only).
         precommitted: bool,
     },
 }
 
-/// What a coordinator knows of a transaction that it has not decided.
+/// The coordinator's record of an undecided transaction.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Collecting {
-    /// Whom it has asked.
+    /// The participants whose votes were requested.
     pub participants: Participants,
-    /// Who has voted YES, and what it had to tell.
+    /// The participants that voted YES, with the values that each read.
     pub votes: BTreeMap<NodeId, Answers>,
 }
 
 impl Collecting {
-    /// No votes yet.
+    /// Creates a record without votes.
     pub fn new(participants: Participants) -> Self {
         Self { participants, votes: BTreeMap::new() }
     }
-    /// Whether everybody has voted YES.
+    /// Returns `true` if all participants have voted YES.
     pub fn is_unanimous(&self) -> bool {
         self.participants.iter().all(|it| self.votes.contains_key(it))
     }
-    /// Everybody's answers, in the order of the participants.
+    /// Returns the values that the participants read, concatenated in the order of `participants`.
     pub fn answers(&self) -> Answers {
         let votes = self.participants.iter().filter_map(|it| self.votes.get(it));
         votes.flat_map(|answers| answers.iter().cloned()).collect()
     }
 }
 
-/// How a transaction ended, as a node knows it.
+/// A node's record of the outcome of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Settled {
-    /// Everywhere.
+    /// The transaction committed.
     Committed {
-        /// Where.
+        /// All participants of the transaction.
         participants: Participants,
-        /// At the coordinator: what the client is to be told.
+        /// The values to return to the client. Empty except at the coordinator.
         answers: Answers,
     },
-    /// Nowhere.
+    /// The transaction aborted.
     Aborted,
 }
 
 impl Settled {
-    /// The decision.
+    /// Returns the decision.
     pub fn decision(&self) -> Decision {
         match self {
             Self::Committed { .. } => Decision::Commit,
@@ -97,26 +98,27 @@ impl Settled {
     }
 }
 
-/// A change of the stable state.
+/// A write to a [`Ledger`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Write {
-    /// The node comes up.
+    /// Stores the node's incarnation when it starts.
     Incarnation(u32),
-    /// Everything about one transaction, all or nothing. In a box: every effect of every protocol has room for it.
+    /// Atomically replaces the records of one transaction. Boxed, because the largest write sets the size of
+    /// all protocols' effects.
     Record(Box<Record>),
 }
 
-/// All that is written about a transaction at once.
+/// An atomic update of the records and data of one transaction.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Record {
-    /// Which.
+    /// The transaction.
     pub txn: Txn,
-    /// What is left to do; none: nothing.
+    /// The new open record; `None` removes it.
     pub open: Option<Open>,
-    /// How it ended; none: it has not.
+    /// The outcome, or `None` if the transaction is undecided.
     pub settled: Option<Settled>,
-    /// New values of keys; null removes one.
+    /// New values of keys. Null deletes the key.
     pub values: Values,
 }
 
@@ -150,12 +152,12 @@ fn replace<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, new: Option<V>) -> Optio
 }
 
 impl Ledger {
-    /// The decision about a transaction, if this node knows it.
+    /// Returns the decision for `txn`, if this node knows it.
     pub fn decision(&self, txn: Txn) -> Option<Decision> {
         self.settled.get(&txn).map(Settled::decision)
     }
 
-    /// What a participant that voted YES would write.
+    /// Returns the pending writes of `txn`, if this participant is in doubt about it.
     pub fn staged(&self, txn: Txn) -> Option<&Arc<Staged>> {
         match self.open.get(&txn) {
             Some(Open::Prepared { staged, .. }) => Some(staged),
@@ -163,7 +165,7 @@ impl Ledger {
         }
     }
 
-    /// The transactions that this node has voted YES to and knows no decision about, with what they would write.
+    /// Returns the in-doubt transactions (voted YES, decision unknown) with their pending writes.
     pub fn in_doubt(&self) -> impl Iterator<Item = (Txn, &Arc<Staged>)> {
         self.open.iter().filter_map(|(txn, open)| match open {
             Open::Prepared { staged, .. } => Some((*txn, staged)),
@@ -177,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_write_is_taken_back_by_its_inverse() {
+    fn a_write_is_undone_by_its_inverse() {
         let txn = Txn::new(NodeId(9), 1, 1);
         let participants: Participants = [NodeId(1)].into();
         let values: Values = [("x".into(), 1.into()), ("y".into(), Value::Null)].into();

@@ -1,4 +1,4 @@
-//! Who may touch which key. A lock is exclusive, and nobody waits for one: who cannot have it votes NO.
+//! Exclusive no-wait locks on keys. A participant that cannot acquire a lock votes NO instead of waiting.
 use std::collections::{BTreeMap, BTreeSet};
 
 use distlab_data::{Deserialize, Serialize};
@@ -10,7 +10,8 @@ use super::{Key, Txn};
 pub struct Locks(BTreeMap<Key, Txn>);
 
 impl Locks {
-    /// Takes all of `keys` for `txn`, or none. Whether it has them now.
+    /// Acquires all of `keys` for `txn` and returns `true`, or acquires none and returns `false` on a
+    /// conflict.
     pub fn take(&mut self, txn: Txn, keys: &BTreeSet<Key>) -> bool {
         if keys.iter().any(|key| self.0.get(key).is_some_and(|holder| *holder != txn)) {
             return false;
@@ -19,7 +20,7 @@ impl Locks {
         true
     }
 
-    /// Gives back those of `keys` that `txn` holds.
+    /// Releases each of `keys` that `txn` holds.
     pub fn release(&mut self, txn: Txn, keys: &BTreeSet<Key>) {
         for key in keys {
             if self.0.get(key) == Some(&txn) {
@@ -33,7 +34,7 @@ impl Locks {
         self.0.get(key).copied()
     }
 
-    /// Who holds what, by key.
+    /// Returns the locked keys and their holders, in key order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&Key, &Txn)> {
         self.0.iter()
     }
@@ -46,14 +47,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_or_none_and_only_one_s_own() {
+    fn locks_are_acquired_atomically_and_released_only_by_their_holder() {
         let [one, two] = [1, 2].map(|seq| Txn { client: NodeId(0), seq });
         let keys = |text: &str| text.split(' ').map(Key::from).collect::<BTreeSet<_>>();
         let mut locks = Locks::default();
         assert!(locks.take(one, &keys("a b")));
-        assert!(locks.take(one, &keys("a")), "one's own lock is no conflict");
+        assert!(locks.take(one, &keys("a")), "a transaction does not conflict with itself");
         assert!(!locks.take(two, &keys("b c")));
-        assert_eq!(locks.iter().len(), 2, "what is refused takes nothing");
+        assert_eq!(locks.iter().len(), 2, "a failed attempt acquires no lock");
         locks.release(two, &keys("a b"));
         assert_eq!(locks.iter().len(), 2);
         locks.release(one, &keys("a b"));

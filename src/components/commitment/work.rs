@@ -1,4 +1,4 @@
-//! What a transaction does at one participant, and what comes of it when it is tried there.
+//! The operations of a transaction at one participant, and their tentative execution before the vote.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -7,10 +7,10 @@ use distlab_sim::{NodeId, Value};
 
 use super::Answers;
 
-/// A key of a participant's.
+/// A key in a participant's store.
 pub type Key = Arc<str>;
 
-/// Keys and what they hold; what is not there holds null.
+/// A map from keys to values. A missing key reads as null.
 pub type Values = BTreeMap<Key, Value>;
 
 /// One operation of a transaction.
@@ -26,27 +26,28 @@ pub enum Op {
     Put {
         /// The key.
         key: Key,
-        /// Its new value.
+        /// The new value.
         value: Value,
     },
-    /// Puts an item at the end of the list that a key holds.
+    /// Appends an item to the list stored at a key.
     Append {
         /// The key.
         key: Key,
         /// The item.
         value: Value,
     },
-    /// Adds to the number that a key holds, zero if it holds nothing. Answers what it held.
+    /// Adds to the integer stored at a key (0 if the key is missing). Returns the previous value.
     Add {
         /// The key.
         key: Key,
-        /// How much.
+        /// The amount to add; may be negative.
         by: i64,
-        /// The participant cannot commit if the sum would be below this: an account that must not be overdrawn.
+        /// Lower bound for the sum. The participant votes NO if the sum would be smaller, as for an overdrawn
+        /// account.
         #[serde(default)]
         least: Option<i64>,
     },
-    /// Cannot be done: makes the participant vote NO.
+    /// Always fails, which makes the participant vote NO.
     Refuse,
 }
 
@@ -56,23 +57,23 @@ pub enum Op {
 pub struct Part {
     /// The participant.
     pub node: NodeId,
-    /// Its operations, in order.
+    /// The operations, in execution order.
     pub ops: Arc<[Op]>,
 }
 
-/// What a transaction would do at a participant: tried, not done.
+/// The result of executing a transaction tentatively at one participant, without applying its writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Staged {
-    /// Every key it touches.
+    /// All keys that the transaction reads or writes.
     pub keys: BTreeSet<Key>,
-    /// What it would write.
+    /// The values that a commit will write.
     pub writes: Values,
-    /// What it read.
+    /// The values that were read.
     pub answers: Answers,
 }
 
 impl Op {
-    /// The key it is about.
+    /// Returns the key that the operation accesses.
     pub fn key(&self) -> Option<&Key> {
         match self {
             Self::Get { key } | Self::Put { key, .. } | Self::Append { key, .. } | Self::Add { key, .. } => {
@@ -82,29 +83,30 @@ impl Op {
         }
     }
 
-    /// Whether it tells what it found.
+    /// Returns `true` if the operation returns the value that it read.
     pub fn answers(&self) -> bool {
         matches!(self, Self::Get { .. } | Self::Add { .. })
     }
 }
 
-/// Tries operations on `values`, each seeing what those before it wrote. None: they cannot be done.
+/// Executes `ops` tentatively against `values`; each operation sees the writes of the earlier ones. Returns
+/// `None` if one fails.
 pub fn stage(values: &Values, ops: &[Op]) -> Option<Staged> {
     let mut staged = Staged::default();
     let mut answers = Vec::new();
     for op in ops {
         let key = op.key()?;
         staged.keys.insert(key.clone());
-        let held = staged.writes.get(key).or_else(|| values.get(key)).cloned().unwrap_or_default();
+        let current = staged.writes.get(key).or_else(|| values.get(key)).cloned().unwrap_or_default();
         let new = match op {
             Op::Get { .. } => None,
             Op::Put { value, .. } => Some(value.clone()),
-            Op::Append { value, .. } => Some(longer(&held, value)?),
-            Op::Add { by, least, .. } => Some(sum(&held, *by, *least)?),
+            Op::Append { value, .. } => Some(appended(&current, value)?),
+            Op::Add { by, least, .. } => Some(sum(&current, *by, *least)?),
             Op::Refuse => return None,
         };
         if op.answers() {
-            answers.push(held);
+            answers.push(current);
         }
         if let Some(new) = new {
             staged.writes.insert(key.clone(), new);
@@ -114,21 +116,21 @@ pub fn stage(values: &Values, ops: &[Op]) -> Option<Staged> {
     Some(staged)
 }
 
-fn longer(held: &Value, item: &Value) -> Option<Value> {
-    match held {
+fn appended(current: &Value, item: &Value) -> Option<Value> {
+    match current {
         Value::Null => Some([item.clone()].into_iter().collect()),
         Value::List(items) => Some(items.iter().chain([item]).cloned().collect()),
         _ => None,
     }
 }
 
-fn sum(held: &Value, by: i64, least: Option<i64>) -> Option<Value> {
-    let held = match held {
+fn sum(current: &Value, by: i64, least: Option<i64>) -> Option<Value> {
+    let current = match current {
         Value::Null => 0,
         Value::Int(number) => *number,
         _ => return None,
     };
-    held.checked_add(by).filter(|sum| least.is_none_or(|least| *sum >= least)).map(Value::Int)
+    current.checked_add(by).filter(|sum| least.is_none_or(|least| *sum >= least)).map(Value::Int)
 }
 
 #[cfg(test)]
@@ -143,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn an_operation_sees_those_before_it() {
+    fn an_operation_sees_earlier_writes() {
         let put = Op::Put { key: "x".into(), value: 5.into() };
         let get = Op::Get { key: "x".into() };
         let staged = stage(&values(&[("x", 1)]), &[get.clone(), put, add("x", 2, None), get]).unwrap();
@@ -153,12 +155,12 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_done_stages_nothing() {
-        let held = values(&[("x", 3)]);
-        assert_eq!(stage(&held, &[add("x", -4, Some(0))]), None);
-        assert!(stage(&held, &[add("x", -3, Some(0))]).is_some());
-        assert_eq!(stage(&held, &[add("x", i64::MAX, None)]), None);
-        assert_eq!(stage(&held, &[Op::Append { key: "x".into(), value: 1.into() }]), None);
-        assert_eq!(stage(&held, &[Op::Refuse]), None);
+    fn a_failing_operation_stages_nothing() {
+        let current = values(&[("x", 3)]);
+        assert_eq!(stage(&current, &[add("x", -4, Some(0))]), None);
+        assert!(stage(&current, &[add("x", -3, Some(0))]).is_some());
+        assert_eq!(stage(&current, &[add("x", i64::MAX, None)]), None);
+        assert_eq!(stage(&current, &[Op::Append { key: "x".into(), value: 1.into() }]), None);
+        assert_eq!(stage(&current, &[Op::Refuse]), None);
     }
 }

@@ -1,14 +1,14 @@
-//! The smallest state machine worth replicating: a number that a command executed twice gives away.
+//! A counter: the simplest state machine that reveals a command that was executed twice.
 use distlab_data::{Deserialize, Serialize};
 
 use super::{Answer, Op, Refusal};
 
-/// One number.
+/// An integer counter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Counter(pub i64);
 
 impl Counter {
-    /// Carries out one operation.
+    /// Executes `op` and returns its result.
     pub fn apply(&mut self, op: &Op) -> Answer {
         let Op::Add { by } = op else { return self.query(op) };
         match self.0.checked_add(*by) {
@@ -19,7 +19,7 @@ impl Counter {
             }
         }
     }
-    /// Answers an operation that only reads; any other is refused.
+    /// Executes a read-only operation. Refuses all other operations.
     pub fn query(&self, op: &Op) -> Answer {
         match op {
             Op::Read => Answer::Value(self.0.into()),

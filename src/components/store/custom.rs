@@ -1,7 +1,7 @@
 //! State machines that are defined outside of this crate, for example in Python.
 //!
 //! A saved machine is its kind and its state, and `Deserialize` takes no context. The constructor is therefore a process-wide
-//! [`Origin`], which the bindings set once at import. It holds no state of any run.
+//! [`Factory`], which the bindings set once at import. It holds no state of any run.
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -13,39 +13,44 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Answer, Op, Refusal};
 
-/// What such a machine does. Equal states given equal commands must answer alike and stay equal.
+/// A user-defined state machine. It must be deterministic: equal states and commands give equal results and
+/// equal new states.
 pub trait Behavior: Send + Sync {
-    /// Carries out a command.
+    /// Executes a command and returns its result.
     fn apply(&mut self, command: &Value) -> Value;
-    /// Answers a question, and leaves the state as it is; `None` where that is not meant.
-    fn query(&self, question: &Value) -> Option<Value>;
-    /// The state, as bytes: of equal states the same.
+    /// Executes a read-only query. Returns `None` if the machine does not support it.
+    fn query(&self, query: &Value) -> Option<Value>;
+    /// Serializes the state. Equal states must give equal bytes.
     fn state(&self) -> Bytes;
-    /// The state in words.
+    /// Formats the state for messages.
     fn show(&self) -> String;
-    /// Another machine in the same state.
+    /// Returns an independent copy of the machine.
     fn copy(&self) -> Arc<dyn Behavior>;
 }
 
-/// A machine, if there is one.
+/// A constructed machine, or `None` if construction failed.
 pub type Made = Option<Arc<dyn Behavior>>;
 
-/// Where such machines come from.
+/// The constructor of user-defined state machines.
 #[derive(Clone, Copy)]
-pub struct Origin {
-    /// A machine of a kind, in the state that these bytes are; without any, before its first command. `None`: nobody
-    /// knows the kind, or the bytes are of no state.
+pub struct Factory {
+    /// Creates a machine of type `kind` from a serialized `state`, or in its initial state without one.
+    /// Returns `None` if the kind is unknown or the state is invalid.
     pub make: fn(kind: &str, state: Option<&[u8]>) -> Made,
 }
 
-static ORIGIN: OnceLock<Origin> = OnceLock::new();
+static FACTORY: OnceLock<Factory> = OnceLock::new();
 
 /// Registers the constructor of machines for this process. Returns `false`, and changes nothing, if one is registered.
-pub fn come_from(origin: Origin) -> bool {
-    ORIGIN.set(origin).is_ok()
+pub fn set_factory(factory: Factory) -> bool {
+    FACTORY.set(factory).is_ok()
 }
 
-/// One such machine. As data it is its kind and its state; a copy shares the state until one of them changes.
+#[doc(hidden)]
+pub use {Factory as Origin, set_factory as come_from};
+
+/// An instance of a user-defined state machine. It is compared and serialized as its kind and state. Clones
+/// are copy-on-write.
 #[derive(Clone)]
 pub struct Custom {
     kind: Arc<str>,
@@ -53,21 +58,22 @@ pub struct Custom {
 }
 
 impl Custom {
-    /// A machine of a kind before its first command. One of a kind that nobody knows refuses everything.
+    /// Creates a machine in its initial state. If `kind` is unknown, the machine refuses all operations.
     pub fn new(kind: Arc<str>) -> Self {
-        let machine = ORIGIN.get().and_then(|it| (it.make)(&kind, None));
+        let machine = FACTORY.get().and_then(|it| (it.make)(&kind, None));
         Self { kind, machine }
     }
-    /// A machine of a kind in a state; `None` if nobody knows the kind, or the bytes are of no state.
+    /// Restores a machine from a serialized state. Returns `None` if the kind is unknown or the state is
+    /// invalid.
     pub fn in_state(kind: &Arc<str>, state: &[u8]) -> Option<Self> {
-        let machine = ORIGIN.get().and_then(|it| (it.make)(kind, Some(state)));
+        let machine = FACTORY.get().and_then(|it| (it.make)(kind, Some(state)));
         machine.is_some().then(|| Self { kind: kind.clone(), machine })
     }
-    /// Its kind.
+    /// Returns the name of the machine's type.
     pub fn kind(&self) -> &Arc<str> {
         &self.kind
     }
-    /// Carries out one operation.
+    /// Executes `op` and returns its result.
     pub fn apply(&mut self, op: &Op) -> Answer {
         let Op::Apply { command } = op else { return self.query(op) };
         let Some(machine) = &mut self.machine else { return Answer::Refused(Refusal::Unsupported) };
@@ -76,10 +82,10 @@ impl Custom {
         }
         match Arc::get_mut(machine) {
             Some(machine) => Answer::Value(machine.apply(command)),
-            None => Answer::Refused(Refusal::Unsupported), // a copy that is shared already is none
+            None => Answer::Refused(Refusal::Unsupported), // `copy` returned a shared machine
         }
     }
-    /// Answers an operation that only reads; any other is refused.
+    /// Executes a read-only operation. Refuses all other operations.
     pub fn query(&self, op: &Op) -> Answer {
         let answer = match (op, &self.machine) {
             (Op::Query { command }, Some(machine)) => machine.query(command),
@@ -87,11 +93,11 @@ impl Custom {
         };
         answer.map_or(Answer::Refused(Refusal::Unsupported), Answer::Value)
     }
-    /// Its state, as bytes.
+    /// Returns the serialized state.
     pub fn state(&self) -> Bytes {
         self.machine.as_ref().map_or_else(Bytes::default, |it| it.state())
     }
-    /// Its state, in words.
+    /// Formats the state for messages.
     pub fn show(&self) -> String {
         self.machine.as_ref().map_or_else(String::new, |it| it.show())
     }
@@ -137,8 +143,11 @@ impl Serialize for Custom {
 impl<'de> Deserialize<'de> for Custom {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let (kind, state) = <(Arc<str>, Bytes)>::deserialize(deserializer)?;
-        Self::in_state(&kind, &state)
-            .ok_or_else(|| D::Error::custom(format!("no state of a state machine `{kind}`")))
+        Self::in_state(&kind, &state).ok_or_else(|| {
+            D::Error::custom(format!(
+                "cannot restore the state machine `{kind}`: its type is unknown or its state is invalid"
+            ))
+        })
     }
 }
 
@@ -146,7 +155,7 @@ impl<'de> Deserialize<'de> for Custom {
 mod tests {
     use super::*;
 
-    /// The sum of what it is told, as text.
+    /// Sums its commands, and serializes the sum as decimal text.
     #[derive(Clone)]
     struct Sum(i64);
 
@@ -157,8 +166,8 @@ mod tests {
             }
             self.0.into()
         }
-        fn query(&self, question: &Value) -> Option<Value> {
-            (*question == Value::Null).then(|| self.0.into())
+        fn query(&self, query: &Value) -> Option<Value> {
+            (*query == Value::Null).then(|| self.0.into())
         }
         fn state(&self) -> Bytes {
             self.0.to_string().into_bytes().into()
@@ -177,8 +186,8 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_from_outside_is_copied_compared_and_written_like_ours() {
-        come_from(Origin { make });
+    fn a_custom_machine_is_cloned_compared_and_serialized() {
+        set_factory(Factory { make });
         let add = |by: i64| Op::Apply { command: by.into() };
         let read = Op::Query { command: Value::Null };
         let mut it = Custom::new("sum".into());

@@ -1,6 +1,8 @@
-//! What the master of a file system remembers: names, which chunks a file consists of, and their versions. Not where they are.
+//! The persistent metadata of a GFS master: the namespace, the chunks of each file, and chunk versions. Chunk
+//! locations are not included.
 //!
-//! It is a state machine that is fed with the records of the log, so whoever has the log has it too.
+//! The metadata is a state machine driven by the records of the operation log, so any node that has the log
+//! can rebuild it.
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
@@ -11,196 +13,201 @@ use super::{Answer, Op, Refusal};
 use crate::answered::{Answered, Memory, Once, Session};
 use crate::locks::Mode;
 
-/// The name of a chunk, never given twice: its place in the master's table.
+/// A chunk handle: the chunk's index in the master's table. Handles are never reused.
 pub type Handle = u64;
 
-/// Something to do with names, or to know of them.
+/// A namespace operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-#[allow(missing_docs)] // a path is a path
+#[allow(missing_docs)] // the fields are self-explanatory paths
 pub enum Verb {
-    /// Make an empty file.
+    /// Creates an empty file.
     Create { path: Arc<str> },
-    /// Make an empty folder.
+    /// Creates an empty directory.
     Mkdir { path: Arc<str> },
-    /// Say what is in a folder.
+    /// Lists a directory.
     List { path: Arc<str> },
-    /// Put a file in the trash, or remove an empty folder.
+    /// Moves a file to the trash, or removes an empty directory.
     Delete { path: Arc<str> },
-    /// Take a file out of the trash: the one that was deleted last.
+    /// Restores the most recently deleted file with this path from the trash.
     Undelete { path: Arc<str> },
-    /// Give a file or a folder another name.
+    /// Renames a file or directory.
     Rename { path: Arc<str>, to: Arc<str> },
-    /// Copy a file or a folder as it is now.
+    /// Makes a copy-on-write copy of a file or directory.
     Snapshot { path: Arc<str>, to: Arc<str> },
 }
 
-/// Why something cannot be.
+/// The reason why a file system operation failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reason {
-    /// The name is taken.
+    /// The path already exists.
     Exists,
-    /// There is no such file, or no such folder.
+    /// The file or directory does not exist.
     Missing,
-    /// There is no folder that it could be in.
+    /// The parent directory does not exist.
     NoParent,
-    /// The folder has something in it.
+    /// The directory is not empty.
     NotEmpty,
-    /// The record has more bytes than one may have.
+    /// The record exceeds the maximum size of a record append.
     TooLarge,
-    /// A whole chunk before it would be missing.
+    /// The write would leave a whole chunk missing before its offset.
     Gap,
-    /// Nobody who has it answers.
+    /// No replica of the chunk responds.
     Unavailable,
 }
 
-/// Something that has happened to names or chunks.
+/// A record of the master's operation log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Record {
-    /// A client had names changed.
+    /// A client changed the namespace.
     Change(Arc<Change>),
-    /// A file has one more chunk.
+    /// A new chunk was appended to a file.
     Chunk {
-        /// What it is called.
+        /// The file's path.
         path: Arc<str>,
-        /// Its number.
+        /// The file's id.
         file: u64,
     },
-    /// A file has a chunk of its own where it shared one.
+    /// Copy-on-write: a file got a private chunk in place of a shared one.
     Copy {
-        /// What it is called.
+        /// The file's path.
         path: Arc<str>,
-        /// Its number.
+        /// The file's id.
         file: u64,
-        /// The number of the chunk in the file.
+        /// The index of the chunk in the file.
         index: u64,
     },
-    /// Servers are asked to have a version of a chunk.
+    /// The master is about to send a new chunk version to the chunkservers.
     Tried {
         /// The chunk.
         handle: Handle,
         /// The version.
         version: u32,
     },
-    /// A version counts from now on.
+    /// A chunk version became the current one.
     Led {
         /// The chunk.
         handle: Handle,
         /// The version.
         version: u32,
-        /// Who has a lease under it; none: nobody may write.
+        /// The primary that holds a lease for this version. With `None`, the version cannot be written.
         holder: Option<NodeId>,
     },
-    /// A deleted file is gone for good.
+    /// A deleted file was removed from the trash permanently.
     Purge {
-        /// Its number.
+        /// The file's id.
         file: u64,
     },
-    /// Files are there, with so many chunks.
+    /// Preloads files that consist of full chunks.
     Install {
-        /// They.
+        /// The path of each file, and its number of chunks.
         files: Vec<(Arc<str>, u64)>,
     },
 }
 
-/// A change of names.
+/// A logged namespace change.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Change {
-    /// Who wanted it.
+    /// The client request, for deduplication.
     pub session: Session,
-    /// What.
+    /// The operation.
     pub verb: Verb,
-    /// When, on the master's clock.
+    /// The time of the change on the master's clock.
     pub at: Reading,
 }
 
-/// What a name stands for.
+/// An entry of the namespace.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Name {
-    /// A folder.
+    /// A directory.
     Folder,
     /// A file.
     File(File),
 }
 
-/// A file.
+/// The metadata of a file.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct File {
-    /// Its number, whatever it is called.
+    /// Unique id, unchanged by renaming.
     pub id: u64,
-    /// What it consists of.
+    /// The file's chunks, in order.
     pub chunks: Chunked<Handle>,
 }
 
-/// A file that was deleted.
+/// A deleted file in the trash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Trashed {
-    /// What it was called.
+    /// The file's path when it was deleted.
     pub path: Arc<str>,
-    /// When it was deleted, on the master's clock.
+    /// The time of deletion on the master's clock.
     pub at: Reading,
     file: File,
 }
 
-/// What is remembered of a chunk.
+#[doc(hidden)]
+pub use ChunkMeta as Known;
+
+/// The persistent metadata of a chunk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Known {
-    /// The latest version that any server was asked to have.
+#[serde(rename = "Known")]
+pub struct ChunkMeta {
+    /// The latest version that may have been sent to a chunkserver.
     pub tried: u32,
-    /// The latest under which anybody may have written; 0: it has never been written to.
+    /// The latest version under which the chunk may have been written; 0 if it was never written.
     pub version: u32,
-    /// How many files it is a part of.
+    /// Reference count from files in the namespace.
     pub live: u32,
-    /// How many files in the trash.
+    /// Reference count from files in the trash.
     pub trashed: u32,
-    /// Who got a lease together with the version; none: nobody can write under it.
+    /// The primary that was granted a lease for `version`. With `None`, the version cannot be written.
     pub holder: Option<NodeId>,
 }
 
-impl Known {
-    /// Whether somebody still needs it.
+impl ChunkMeta {
+    /// Returns `true` if a file, deleted or not, still references the chunk.
     pub fn is_needed(&self) -> bool {
         self.live > 0 || self.trashed > 0
     }
-    /// Whether nobody can write to it, nor was any server asked to have another version.
+    /// Returns `true` if the current version has no lease holder and no newer version was sent to a
+    /// chunkserver.
     pub fn is_settled(&self) -> bool {
         self.holder.is_none() && self.tried == self.version
     }
-    /// Whether it may not be written to, since it is a part of several files.
+    /// Returns `true` if several files reference the chunk, so that it must be copied before a write.
     pub fn is_shared(&self) -> bool {
         self.live + self.trashed > 1
     }
 }
 
-/// All of it.
+/// The master's persistent metadata: namespace, trash and chunk table.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Names {
-    /// Everything that has a name, but the root.
+    /// All files and directories by path, except the root.
     pub names: SortedMap<Arc<str>, Name>,
-    /// Files that were deleted, oldest first.
+    /// Deleted files, oldest first.
     pub trash: Vec<Trashed>,
-    /// Every chunk, by its handle.
-    pub chunks: Chunked<Known>,
-    /// Chunks that are to be copies of others, until they are.
+    /// The metadata of every chunk, indexed by handle.
+    pub chunks: Chunked<ChunkMeta>,
+    /// Pending copy-on-write copies, from the new chunk to its source.
     pub copies: SortedMap<Handle, Handle>,
-    /// How many files there have been.
+    /// Number of files ever created; the last id that was assigned.
     files: u64,
-    /// What was done for whom.
+    /// Executed client requests, for deduplication.
     answered: Answered<()>,
 }
 
 impl Trashed {
-    /// The number of the file.
+    /// Returns the file's id.
     pub fn id(&self) -> u64 {
         self.file.id
     }
 }
 
 impl Verb {
-    /// What it is about, and what that is called then.
+    /// Returns the operation's path, and its destination path if it has one.
     pub fn names(&self) -> (&Arc<str>, Option<&Arc<str>>) {
         match self.paths().0[..] {
             [path, to] => (path, Some(to)),
@@ -208,7 +215,7 @@ impl Verb {
         }
     }
 
-    /// The paths it is about, and whether it changes them.
+    /// Returns the paths that the operation accesses, and the lock mode that it needs for them.
     fn paths(&self) -> (Vec<&Arc<str>>, Mode) {
         match self {
             Self::List { path } => (vec![path], Mode::Shared),
@@ -220,22 +227,23 @@ impl Verb {
         }
     }
 
-    /// The locks that it takes, in order.
+    /// Returns the namespace locks that the operation needs, in acquisition order.
     pub fn locks(&self) -> Vec<(Arc<str>, Mode)> {
         let (paths, mode) = self.paths();
         locks(&paths, mode)
     }
 }
 
-/// The locks of whoever wants some paths: their folders to read, they themselves so. By level, then by the alphabet.
+/// Returns the locks needed to access `paths`: shared locks on their ancestors, and locks of `mode` on the
+/// paths themselves. They are sorted by depth and then by name, which prevents deadlock.
 pub fn locks(paths: &[&Arc<str>], mode: Mode) -> Vec<(Arc<str>, Mode)> {
     let mut all = SortedMap::<(usize, Arc<str>), Mode>::new();
     let level = |path: &str| if path == "/" { 0 } else { path.matches('/').count() };
     for path in paths {
-        let mut above = parent(path);
-        while above != "/" {
-            all.entry((level(above), above.into())).or_insert(Mode::Shared);
-            above = parent(above);
+        let mut ancestor = parent(path);
+        while ancestor != "/" {
+            all.entry((level(ancestor), ancestor.into())).or_insert(Mode::Shared);
+            ancestor = parent(ancestor);
         }
         let own = all.entry((level(path), (*path).clone())).or_insert(mode);
         *own = mode.max(*own);
@@ -243,7 +251,7 @@ pub fn locks(paths: &[&Arc<str>], mode: Mode) -> Vec<(Arc<str>, Mode)> {
     all.into_iter().map(|((_, path), mode)| (path, mode)).collect()
 }
 
-/// The folder that a path is in.
+/// Returns the parent directory of `path`.
 fn parent(path: &str) -> &str {
     match path.rfind('/') {
         None | Some(0) => "/",
@@ -251,14 +259,14 @@ fn parent(path: &str) -> &str {
     }
 }
 
-/// What everything in a folder begins with.
+/// Returns the prefix of all paths inside `folder`.
 fn inside(folder: &str) -> String {
     if folder == "/" { folder.to_owned() } else { format!("{folder}/") }
 }
 
 impl Names {
-    /// Whether there is something of this name.
-    fn has(&self, path: &str) -> bool {
+    /// Returns `true` if a file or directory exists at `path`.
+    fn exists(&self, path: &str) -> bool {
         path == "/" || self.names.contains_key(path)
     }
 
@@ -266,7 +274,7 @@ impl Names {
         path == "/" || matches!(self.names.get(path), Some(Name::Folder))
     }
 
-    /// A file.
+    /// Returns the file at `path`, if there is one.
     pub fn file(&self, path: &str) -> Option<&File> {
         match self.names.get(path)? {
             Name::File(file) => Some(file),
@@ -274,12 +282,12 @@ impl Names {
         }
     }
 
-    /// What is remembered of a chunk.
-    pub fn chunk(&self, handle: Handle) -> Known {
+    /// Returns the metadata of a chunk, or the default for an unknown handle.
+    pub fn chunk(&self, handle: Handle) -> ChunkMeta {
         usize::try_from(handle).ok().and_then(|it| self.chunks.get(it)).copied().unwrap_or_default()
     }
 
-    /// Everything of this name and below it.
+    /// Returns the entry at `path` and all its descendants.
     pub fn below<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (&'a Arc<str>, &'a Name)> {
         let prefix = inside(path);
         let from = (Included(Arc::from(prefix.as_str())), Unbounded);
@@ -287,7 +295,7 @@ impl Names {
         own.into_iter().chain(self.names.range(from).take_while(move |(name, _)| name.starts_with(&prefix)))
     }
 
-    /// What is in a folder, by the alphabet.
+    /// Returns the names in a directory, in lexicographic order.
     pub fn list(&self, path: &str) -> Result<Vec<Arc<str>>, Reason> {
         if !self.is_folder(path) {
             return Err(Reason::Missing);
@@ -302,73 +310,73 @@ impl Names {
                     found.push(rest.into());
                     Excluded(name.clone())
                 }
-                Some((folder, _)) => Included(format!("{prefix}{folder}0").into()), // 0 comes after /
+                Some((folder, _)) => Included(format!("{prefix}{folder}0").into()), // '0' follows '/' in ASCII
             };
         }
         Ok(found)
     }
 
-    /// Whether something can be done now.
+    /// Checks whether `verb` would succeed in the current namespace.
     pub fn check(&self, verb: &Verb) -> Result<(), Reason> {
-        let fits = |path: &str| match () {
-            () if self.has(path) => Err(Reason::Exists),
+        let can_create = |path: &str| match () {
+            () if self.exists(path) => Err(Reason::Exists),
             () if !self.is_folder(parent(path)) => Err(Reason::NoParent),
             () => Ok(()),
         };
         match verb {
             Verb::List { path } => self.list(path).map(drop),
-            Verb::Create { path } | Verb::Mkdir { path } => fits(path),
-            Verb::Delete { path } if !self.has(path) => Err(Reason::Missing),
+            Verb::Create { path } | Verb::Mkdir { path } => can_create(path),
+            Verb::Delete { path } if !self.exists(path) => Err(Reason::Missing),
             Verb::Delete { path } if path.as_ref() == "/" || self.below(path).nth(1).is_some() => {
                 Err(Reason::NotEmpty)
             }
             Verb::Delete { .. } => Ok(()),
             Verb::Undelete { path } if !self.trash.iter().any(|it| it.path == *path) => Err(Reason::Missing),
-            Verb::Undelete { path } => fits(path),
-            Verb::Rename { path, .. } | Verb::Snapshot { path, .. } if !self.has(path) => {
+            Verb::Undelete { path } => can_create(path),
+            Verb::Rename { path, .. } | Verb::Snapshot { path, .. } if !self.exists(path) => {
                 Err(Reason::Missing)
             }
             Verb::Rename { path, to } if to.starts_with(&inside(path)) => Err(Reason::NoParent),
-            Verb::Rename { to, .. } | Verb::Snapshot { to, .. } => fits(to),
+            Verb::Rename { to, .. } | Verb::Snapshot { to, .. } => can_create(to),
         }
     }
 
-    /// Whether a request was carried out before.
+    /// Returns `true` if the client request has already been executed.
     pub fn has_done(&self, session: &Session) -> bool {
         matches!(self.answered.recall(session, Memory::All), Some(Once::Answer(()) | Once::Superseded))
     }
 
-    /// Carries out one operation, where a replicated log drives it.
+    /// Executes an operation of a replicated log.
     pub(super) fn execute(&mut self, op: &Op) -> Answer {
         let Op::Files(record) = op else { return self.query(op) };
         self.apply(record);
         Answer::Done
     }
 
-    /// Nobody reads it by an operation: whoever has a replica looks there.
+    /// Refuses all queries: the master reads its replica of the metadata directly.
     pub(super) fn query(&self, _: &Op) -> Answer {
         Answer::Refused(Refusal::Unsupported)
     }
 
-    /// Carries out a record of the log.
+    /// Applies a record of the operation log.
     pub fn apply(&mut self, record: &Record) {
         match record {
             Record::Change(change) => {
-                self.carry_out(&change.verb, change.at);
+                self.apply_verb(&change.verb, change.at);
                 self.answered.once(0, &change.session, Memory::All, || ());
             }
             Record::Chunk { path, file } => {
-                let handle = self.add(Known { live: 1, ..Known::default() });
+                let handle = self.add_chunk(ChunkMeta { live: 1, ..ChunkMeta::default() });
                 if let Some(file) = self.file_mut(path, *file) {
                     file.chunks.push(handle);
                 }
             }
-            Record::Copy { path, file, index } => self.part(path, *file, *index),
+            Record::Copy { path, file, index } => self.unshare(path, *file, *index),
             Record::Tried { handle, version } => {
                 self.change(*handle, |it| it.tried = it.tried.max(*version));
             }
             Record::Led { handle, version, holder } => {
-                let tried = |it: &Known| it.tried.max(*version);
+                let tried = |it: &ChunkMeta| it.tried.max(*version);
                 self.change(*handle, |it| (it.version, it.tried, it.holder) = (*version, tried(it), *holder));
                 if let Some(old) = self.copies.remove(handle) {
                     self.change(old, |it| it.live -= 1);
@@ -376,13 +384,14 @@ impl Names {
             }
             Record::Purge { file } => {
                 let gone: Vec<Trashed> = self.trash.extract_if(.., |it| it.file.id == *file).collect();
-                gone.iter().for_each(|it| self.count(&it.file.chunks, |chunk| chunk.trashed -= 1));
+                gone.iter()
+                    .for_each(|it| self.update_references(&it.file.chunks, |chunk| chunk.trashed -= 1));
             }
             Record::Install { files } => files.iter().for_each(|(path, chunks)| self.install(path, *chunks)),
         }
     }
 
-    fn carry_out(&mut self, verb: &Verb, at: Reading) {
+    fn apply_verb(&mut self, verb: &Verb, at: Reading) {
         match verb {
             Verb::List { .. } => {}
             Verb::Create { path } => {
@@ -392,14 +401,18 @@ impl Names {
             Verb::Mkdir { path } => drop(self.names.insert(path.clone(), Name::Folder)),
             Verb::Delete { path } => {
                 if let Some(Name::File(file)) = self.names.remove(path) {
-                    self.count(&file.chunks, |it| (it.live, it.trashed) = (it.live - 1, it.trashed + 1));
+                    self.update_references(&file.chunks, |it| {
+                        (it.live, it.trashed) = (it.live - 1, it.trashed + 1)
+                    });
                     self.trash.push(Trashed { path: path.clone(), at, file });
                 }
             }
             Verb::Undelete { path } => {
                 let Some(last) = self.trash.iter().rposition(|it| it.path == *path) else { return };
                 let file = self.trash.remove(last).file;
-                self.count(&file.chunks, |it| (it.live, it.trashed) = (it.live + 1, it.trashed - 1));
+                self.update_references(&file.chunks, |it| {
+                    (it.live, it.trashed) = (it.live + 1, it.trashed - 1)
+                });
                 self.names.insert(path.clone(), Name::File(file));
             }
             Verb::Rename { path, to } => {
@@ -419,7 +432,7 @@ impl Names {
                     let copy = match it {
                         Name::Folder => Name::Folder,
                         Name::File(file) => {
-                            self.count(&file.chunks, |it| it.live += 1);
+                            self.update_references(&file.chunks, |it| it.live += 1);
                             Name::File(self.new_file(file.chunks))
                         }
                     };
@@ -434,12 +447,12 @@ impl Names {
         File { id: self.files, chunks }
     }
 
-    fn add(&mut self, chunk: Known) -> Handle {
+    fn add_chunk(&mut self, chunk: ChunkMeta) -> Handle {
         self.chunks.push(chunk);
         self.chunks.len() as Handle - 1
     }
 
-    /// A file, unless it is called otherwise by now.
+    /// Returns the file at `path`, unless the file with this `id` has been renamed or deleted.
     fn file_mut(&mut self, path: &str, id: u64) -> Option<&mut File> {
         match self.names.get_mut(path)? {
             Name::File(file) if file.id == id => Some(file),
@@ -447,34 +460,35 @@ impl Names {
         }
     }
 
-    fn change(&mut self, handle: Handle, change: impl FnOnce(&mut Known)) {
+    fn change(&mut self, handle: Handle, change: impl FnOnce(&mut ChunkMeta)) {
         if let Some(chunk) = self.chunks.get_mut(handle as usize) {
             change(chunk);
         }
     }
 
-    /// The files that chunks are a part of are others.
-    fn count(&mut self, chunks: &Chunked<Handle>, change: impl Fn(&mut Known)) {
+    /// Updates the reference counts of `chunks` with `change`, and cancels pending copies of chunks that
+    /// become unreferenced.
+    fn update_references(&mut self, chunks: &Chunked<Handle>, change: impl Fn(&mut ChunkMeta)) {
         for handle in chunks.iter() {
             self.change(*handle, &change);
             if !self.chunk(*handle).is_needed()
                 && let Some(old) = self.copies.remove(handle)
             {
-                self.change(old, |it| it.live -= 1); // the copy is not wanted any more
+                self.change(old, |it| it.live -= 1); // the pending copy held a reference
             }
         }
     }
 
-    /// A file gets a chunk of its own in the place of one that it shares.
-    fn part(&mut self, path: &str, file: u64, index: u64) {
-        let own = self.add(Known { live: 1, ..Known::default() });
+    /// Replaces the shared chunk at `index` of a file with a new private chunk (copy-on-write).
+    fn unshare(&mut self, path: &str, file: u64, index: u64) {
+        let own = self.add_chunk(ChunkMeta { live: 1, ..ChunkMeta::default() });
         let chunk = self.file_mut(path, file).and_then(|it| it.chunks.get_mut(index as usize));
         let Some(old) = chunk.map(|it| std::mem::replace(it, own)) else { return };
         if self.chunk(old).version > 0 {
             self.copies.insert(own, old);
             return;
         }
-        // Nobody has written to that one: it is nothing, or still what it is to be a copy of.
+        // The old chunk was never written: it is empty, or is itself a pending copy of another chunk.
         self.change(old, |it| it.live -= 1);
         if let Some(source) = self.copies.get(&old).copied() {
             self.change(source, |it| it.live += 1);
@@ -482,22 +496,22 @@ impl Names {
         }
     }
 
-    /// A file that was written to the last byte, and the folders that it is in.
+    /// Creates a file of `chunks` full chunks, and any missing ancestor directories.
     fn install(&mut self, path: &Arc<str>, chunks: u64) {
-        let mut above = parent(path);
-        while above != "/" && !self.has(above) {
-            self.names.insert(above.into(), Name::Folder);
-            above = parent(above);
+        let mut ancestor = parent(path);
+        while ancestor != "/" && !self.exists(ancestor) {
+            self.names.insert(ancestor.into(), Name::Folder);
+            ancestor = parent(ancestor);
         }
-        let written = Known { tried: 1, version: 1, live: 1, trashed: 0, holder: None };
+        let written = ChunkMeta { tried: 1, version: 1, live: 1, trashed: 0, holder: None };
         let mut handles = Chunked::default();
-        (0..chunks).for_each(|_| handles.push(self.add(written)));
+        (0..chunks).for_each(|_| handles.push(self.add_chunk(written)));
         let file = self.new_file(handles);
         self.names.insert(path.clone(), Name::File(file));
     }
 }
 
-/// What something is called when what it is in has moved.
+/// Returns the new path of `name` after its ancestor `from` was renamed to `to`.
 fn moved(name: &str, from: &str, to: &str) -> Arc<str> {
     let rest = if from == "/" { name } else { &name[from.len()..] };
     format!("{to}{rest}").into()
@@ -507,7 +521,7 @@ fn moved(name: &str, from: &str, to: &str) -> Arc<str> {
 mod tests {
     use super::*;
 
-    fn done(names: &mut Names, seq: u64, verb: Verb) -> Result<(), Reason> {
+    fn perform(names: &mut Names, seq: u64, verb: Verb) -> Result<(), Reason> {
         names.check(&verb)?;
         let session = Session { client: NodeId(9), lane: 0, seq };
         names.apply(&Record::Change(Arc::new(Change { session, verb, at: 0 })));
@@ -515,17 +529,17 @@ mod tests {
         Ok(())
     }
 
-    /// With four places, as the paper has it: less than 64 bytes.
+    /// The paper's bound: less than 64 bytes of metadata per chunk, here including four replica locations.
     #[test]
-    fn a_chunk_takes_the_master_a_few_bytes() {
-        assert!(size_of::<Known>() + size_of::<smallvec::SmallVec<[NodeId; 4]>>() < 64);
+    fn chunk_metadata_is_smaller_than_64_bytes() {
+        assert!(size_of::<ChunkMeta>() + size_of::<smallvec::SmallVec<[NodeId; 4]>>() < 64);
     }
 
     #[test]
-    fn folders_list_what_is_in_them_and_not_what_is_below() {
+    fn list_returns_only_direct_children() {
         let mut names = Names::default();
         for (seq, path) in ["/a", "/a-b", "/a/x", "/a/x/y", "/b", "/a/z"].into_iter().enumerate() {
-            done(&mut names, seq as u64 + 1, Verb::Mkdir { path: path.into() }).unwrap();
+            perform(&mut names, seq as u64 + 1, Verb::Mkdir { path: path.into() }).unwrap();
         }
         let list = |path: &str| names.list(path).map(|it| it.join(" "));
         assert_eq!(list("/").unwrap(), "a a-b b");
@@ -537,14 +551,14 @@ mod tests {
     }
 
     #[test]
-    fn what_moves_takes_along_what_is_in_it_and_goes_into_nothing_of_its_own() {
+    fn rename_moves_descendants_and_rejects_a_move_into_itself() {
         let mut names = Names::default();
-        done(&mut names, 1, Verb::Mkdir { path: "/a".into() }).unwrap();
-        done(&mut names, 2, Verb::Create { path: "/a/f".into() }).unwrap();
+        perform(&mut names, 1, Verb::Mkdir { path: "/a".into() }).unwrap();
+        perform(&mut names, 2, Verb::Create { path: "/a/f".into() }).unwrap();
         let into_itself = Verb::Rename { path: "/a".into(), to: "/a/b".into() };
-        assert_eq!(done(&mut names, 3, into_itself), Err(Reason::NoParent));
-        done(&mut names, 3, Verb::Rename { path: "/a".into(), to: "/b".into() }).unwrap();
-        done(&mut names, 4, Verb::Snapshot { path: "/".into(), to: "/all".into() }).unwrap();
+        assert_eq!(perform(&mut names, 3, into_itself), Err(Reason::NoParent));
+        perform(&mut names, 3, Verb::Rename { path: "/a".into(), to: "/b".into() }).unwrap();
+        perform(&mut names, 4, Verb::Snapshot { path: "/".into(), to: "/all".into() }).unwrap();
         assert_eq!(
             names.names.keys().map(|it| &**it).collect::<Vec<_>>(),
             ["/all", "/all/b", "/all/b/f", "/b", "/b/f"]
@@ -552,26 +566,26 @@ mod tests {
     }
 
     #[test]
-    fn a_chunk_is_needed_as_long_as_a_file_has_it() {
+    fn a_chunk_is_needed_while_a_file_references_it() {
         let mut names = Names::default();
         let path: Arc<str> = "/f".into();
         names.apply(&Record::Install { files: vec![(path.clone(), 2)] });
-        done(&mut names, 1, Verb::Snapshot { path: path.clone(), to: "/s".into() }).unwrap();
+        perform(&mut names, 1, Verb::Snapshot { path: path.clone(), to: "/s".into() }).unwrap();
         assert!(names.chunk(0).is_shared() && names.chunk(1).is_shared());
         let file = names.file(&path).unwrap().id;
         names.apply(&Record::Copy { path: path.clone(), file, index: 1 });
-        assert!(names.chunk(1).is_shared(), "as long as the copy is not there");
+        assert!(names.chunk(1).is_shared(), "the source stays shared until the copy is complete");
         names.apply(&Record::Led { handle: 2, version: 1, holder: None });
         assert!(!names.chunk(1).is_shared());
         assert_eq!(names.file(&path).unwrap().chunks.iter().copied().collect::<Vec<_>>(), [0, 2]);
         names.apply(&Record::Copy { path: "/s".into(), file: names.file("/s").unwrap().id, index: 0 });
-        done(&mut names, 3, Verb::Snapshot { path: "/s".into(), to: "/t".into() }).unwrap();
+        perform(&mut names, 3, Verb::Snapshot { path: "/s".into(), to: "/t".into() }).unwrap();
         names.apply(&Record::Copy { path: "/t".into(), file: names.file("/t").unwrap().id, index: 0 });
-        assert_eq!((names.copies[&3], names.copies[&4]), (0, 0), "a copy of a copy that is not there yet");
+        assert_eq!((names.copies[&3], names.copies[&4]), (0, 0), "a copy of a pending copy");
         names.apply(&Record::Led { handle: 3, version: 1, holder: None });
         names.apply(&Record::Led { handle: 4, version: 1, holder: None });
         assert_eq!([0, 3, 4].map(|it| names.chunk(it).live), [1, 1, 1]);
-        done(&mut names, 4, Verb::Delete { path: path.clone() }).unwrap();
+        perform(&mut names, 4, Verb::Delete { path: path.clone() }).unwrap();
         names.apply(&Record::Purge { file });
         assert_eq!([0, 1, 2].map(|it| names.chunk(it).is_needed()), [false, true, false]);
     }

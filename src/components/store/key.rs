@@ -1,6 +1,6 @@
-//! A key of a store, which is compared by its first bytes as an integer.
+//! Keys of the key-value store, with an integer prefix that speeds up comparisons.
 //!
-//! Compared as plain text, a replicated write to one of 100 keys takes 8 to 13 % longer.
+//! With plain string comparisons, a replicated write to one of 100 keys takes 8 to 13 % longer.
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
 
-/// Text, and its beginning as a number that is in the same order. It compares, hashes and is saved as its text.
+/// A string with an order-preserving integer prefix. It is compared, hashed and serialized like the string.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(from = "Arc<str>")]
 pub(super) struct Key {
@@ -16,17 +16,18 @@ pub(super) struct Key {
     pub text: Arc<str>,
 }
 
-/// How many bytes of a text its head has.
-const SHORT: usize = 7;
+/// Number of bytes of the string that `head` holds.
+const PREFIX_LEN: usize = 7;
 
-/// The first bytes of a text, and how many there are, up to one more: all of a short text.
+/// Packs the first 7 bytes of `text` and its length (capped at 8) into an integer. This identifies a string
+/// of up to 7 bytes.
 #[inline]
 fn head(text: &str) -> u64 {
     let (bytes, length) = (text.as_bytes(), text.len());
     if let Some(first) = bytes.first_chunk() {
         return u64::from_be_bytes(*first) & !0xff | 8;
     }
-    // In pieces that may overlap: the end of a loop over them could not be foreseen.
+    // Uses overlapping loads, because the exit of a loop over the bytes would be mispredicted.
     let word = |it: &[u8; 4]| u64::from(u32::from_be_bytes(*it));
     let byte = |at: usize| u64::from(bytes[at]) << (56 - 8 * at);
     length as u64
@@ -37,23 +38,24 @@ fn head(text: &str) -> u64 {
         }
 }
 
-/// A text that is looked for among keys.
+/// A borrowed key for lookups.
 #[derive(Clone, Copy)]
-pub(super) struct Wanted<'a> {
+pub(super) struct SearchKey<'a> {
     head: u64,
     text: &'a str,
 }
 
-impl<'a> Wanted<'a> {
+impl<'a> SearchKey<'a> {
     #[inline]
     pub fn new(text: &'a str) -> Self {
         Self { head: head(text), text }
     }
 
-    /// How a key compares with it.
+    /// Compares `key` with this search key.
     #[inline]
     pub fn compare(self, key: &Key) -> Ordering {
-        let rest = || if self.text.len() <= SHORT { Ordering::Equal } else { (*key.text).cmp(self.text) };
+        let rest =
+            || if self.text.len() <= PREFIX_LEN { Ordering::Equal } else { (*key.text).cmp(self.text) };
         key.head.cmp(&self.head).then_with(rest)
     }
 }
@@ -92,10 +94,10 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(5000))]
 
         #[test]
-        fn keys_are_in_the_order_of_their_texts(both in "[\0aé]{0,9}", one in "[\0aé]{0,3}", other in "[\0aé]{0,3}") {
+        fn keys_order_like_their_strings(both in "[\0aé]{0,9}", one in "[\0aé]{0,3}", other in "[\0aé]{0,3}") {
             let [one, other] = [one, other].map(|it| Key::from(Arc::from(format!("{both}{it}"))));
             prop_assert_eq!(one.cmp(&other), one.text.cmp(&other.text));
-            prop_assert_eq!(Wanted::new(&other.text).compare(&one), one.text.cmp(&other.text));
+            prop_assert_eq!(SearchKey::new(&other.text).compare(&one), one.text.cmp(&other.text));
         }
     }
 }

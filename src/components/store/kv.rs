@@ -1,14 +1,14 @@
-//! Keys and values.
+//! The key-value store.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::sorted::Position;
 use distlab_sim::{SortedMap, Value, own};
 
-use super::key::{Key, Wanted};
+use super::key::{Key, SearchKey};
 use super::{Answer, Op, Refusal};
 
-/// Keys and values, in the order of the keys. Copies share everything until one of them writes.
+/// A sorted map from keys to values. Clones are copy-on-write.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Kv(triomphe::Arc<SortedMap<Key, Value>>);
 
@@ -19,8 +19,8 @@ impl Kv {
     }
 
     fn position(&self, key: &str) -> Option<Position> {
-        let wanted = Wanted::new(key);
-        self.0.position_by(|it| wanted.compare(it))
+        let search = SearchKey::new(key);
+        self.0.position_by(|it| search.compare(it))
     }
 
     /// Sets the value of `key`, and returns the previous one. Null removes the key.
@@ -33,7 +33,7 @@ impl Kv {
         }
     }
 
-    /// Carries out one operation.
+    /// Executes `op` and returns its result.
     pub fn apply(&mut self, op: &Op) -> Answer {
         match op {
             Op::Put { key, value } => {
@@ -46,9 +46,9 @@ impl Kv {
             }
             Op::Swap { key, value } => Answer::Value(self.set(key, value.clone())),
             Op::Cas { key, expected, value } => {
-                let held = self.get(key);
-                if held != *expected {
-                    return Answer::Cas { success: false, current: held };
+                let current = self.get(key);
+                if current != *expected {
+                    return Answer::Cas { success: false, current: current };
                 }
                 self.set(key, value.clone());
                 Answer::Cas { success: true, current: value.clone() }
@@ -64,7 +64,7 @@ impl Kv {
         }
     }
 
-    /// Answers an operation that only reads; any other is refused.
+    /// Executes a read-only operation. Refuses all other operations.
     pub fn query(&self, op: &Op) -> Answer {
         match op {
             Op::Get { key } => Answer::Value(self.get(key)),
@@ -77,12 +77,12 @@ impl Kv {
     }
 }
 
-/// `held` with `more` at its end, where that means anything.
-fn append(held: Value, more: &Value) -> Option<Value> {
-    match (held, more) {
+/// Returns `current` with `more` appended, or `None` if their types do not allow it.
+fn append(current: Value, more: &Value) -> Option<Value> {
+    match (current, more) {
         (Value::Null, Value::Text(_)) => Some(more.clone()),
         (Value::Null, item) => Some([item.clone()].into_iter().collect()),
-        (Value::Text(held), Value::Text(more)) => Some(Value::Text([&*held, &**more].concat().into())),
+        (Value::Text(current), Value::Text(more)) => Some(Value::Text([&*current, &**more].concat().into())),
         (Value::List(items), item) => Some(items.iter().chain([item]).cloned().collect()),
         _ => None,
     }
@@ -100,7 +100,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(50))]
 
         #[test]
-        fn holds_what_a_plain_map_would(steps in prop::collection::vec((0u8..4, 0i64..200), 0..2_000)) {
+        fn behaves_like_a_plain_map(steps in prop::collection::vec((0u8..4, 0i64..200), 0..2_000)) {
             let (mut kv, mut plain) = (Kv::default(), BTreeMap::new());
             for (value, (step, key)) in (0..).map(Value::Int).zip(steps) {
                 let key: Arc<str> = format!("{}{key}", if key % 2 == 0 { "k" } else { "a longer key " }).into();
@@ -119,14 +119,14 @@ mod tests {
         "k".into()
     }
 
-    /// Applies `ops` to an empty store; the last answer.
+    /// Applies `ops` to an empty store and returns the last result.
     fn last(ops: &[Op]) -> Answer {
         let mut kv = Kv::default();
         ops.iter().map(|op| kv.apply(op)).last().unwrap()
     }
 
     #[test]
-    fn append_lengthens_texts_and_lists_and_refuses_numbers() {
+    fn append_extends_strings_and_lists_and_refuses_numbers() {
         let append = |value: Value| Op::Append { key: key(), value };
         let put = |value: Value| Op::Put { key: key(), value };
         let list = |items: &[i64]| items.iter().map(|it| Value::from(*it)).collect::<Value>();
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn cas_writes_only_over_what_was_expected() {
+    fn cas_writes_only_if_the_expected_value_matches() {
         let cas = |expected: Value, value: Value| Op::Cas { key: key(), expected, value };
         let ended = |success, current: i64| Answer::Cas { success, current: current.into() };
         assert_eq!(last(&[cas(Value::Null, 1.into())]), ended(true, 1));
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn swap_answers_the_old_value_and_null_deletes() {
+    fn swap_returns_the_old_value_and_null_deletes() {
         let swap = |value: Value| Op::Swap { key: key(), value };
         assert_eq!(last(&[swap(1.into()), swap(2.into())]), Answer::Value(1.into()));
         let mut kv = Kv::default();

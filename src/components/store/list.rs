@@ -1,4 +1,5 @@
-//! Lists by name that only grow: of all that can be checked, they tell the most (Kingsbury and Alvaro, *Elle*, 2020).
+//! Named append-only lists. Each read reveals the order of all earlier appends, which makes histories easy to
+//! check (Kingsbury and Alvaro, *Elle*, 2020).
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -6,19 +7,19 @@ use distlab_sim::{Chunked, SortedMap, Value};
 
 use super::{Answer, Op, Refusal};
 
-/// Lists that hold something.
+/// The non-empty lists, by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Lists(Arc<SortedMap<Arc<str>, Chunked<Value>>>);
 
 impl Lists {
-    /// Carries out one operation. Unlike that of keys and values, an append answers nothing.
+    /// Executes `op` and returns its result. Unlike in the key-value store, an append returns no value.
     pub fn apply(&mut self, op: &Op) -> Answer {
         let Op::Append { key, value } = op else { return self.query(op) };
         Arc::make_mut(&mut self.0).entry(key.clone()).or_default().push(value.clone());
         Answer::Done
     }
 
-    /// Answers an operation that only reads; any other is refused.
+    /// Executes a read-only operation. Refuses all other operations.
     pub fn query(&self, op: &Op) -> Answer {
         match op {
             Op::Get { key } => {
@@ -34,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_list_holds_what_was_appended_in_its_order() {
+    fn a_list_keeps_items_in_append_order() {
         let mut lists = Lists::default();
         let get = Op::Get { key: "l".into() };
         let list = |items: &[i64]| Answer::Value(items.iter().map(|it| Value::from(*it)).collect());

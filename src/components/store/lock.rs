@@ -1,4 +1,4 @@
-//! Locks with fencing tokens, as a lock service gives them out (Burrows, *Chubby*, 2006, section 2.4).
+//! A lock service with fencing tokens (Burrows, *Chubby*, 2006, section 2.4).
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -6,16 +6,16 @@ use distlab_sim::{SortedMap, Value};
 
 use super::{Answer, Op, Refusal};
 
-/// Locks by name, and who holds them.
+/// Named locks and their holders.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Locks {
     held: Arc<SortedMap<Arc<str>, Holder>>,
-    /// The last token given out. Whoever uses what a lock protects shows its token: a later one has been seen if the
-    /// lock has changed hands since.
+    /// The last fencing token issued. A holder presents its token to the protected resource, which can reject
+    /// it once it has seen a later one.
     token: i64,
 }
 
-/// Who holds a lock.
+/// The holder of a lock, with its fencing token.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Holder {
     owner: Value,
@@ -23,7 +23,7 @@ struct Holder {
 }
 
 impl Locks {
-    /// Carries out one operation.
+    /// Executes `op` and returns its result.
     pub fn apply(&mut self, op: &Op) -> Answer {
         match op {
             Op::Acquire { owner: Value::Null, .. } => Answer::Refused(Refusal::Unsupported),
@@ -43,7 +43,7 @@ impl Locks {
         }
     }
 
-    /// Answers an operation that only reads; any other is refused.
+    /// Executes a read-only operation. Refuses all other operations.
     pub fn query(&self, op: &Op) -> Answer {
         match op {
             Op::Holder { key } => Answer::Value(
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lock_has_one_holder_and_every_holder_a_later_token() {
+    fn a_lock_has_one_holder_and_tokens_increase() {
         let mut locks = Locks::default();
         let acquire = |key: &str, owner: &str| Op::Acquire { key: key.into(), owner: owner.into() };
         let release = |key: &str, owner: &str| Op::Release { key: key.into(), owner: owner.into() };
@@ -70,11 +70,11 @@ mod tests {
         assert_eq!(locks.apply(&acquire("l", "bob")), Answer::Refused(Refusal::Held));
         assert_eq!(locks.apply(&acquire("l", "ann")), Answer::Refused(Refusal::Held));
         assert_eq!(locks.apply(&acquire("m", "bob")), Answer::Value(2.into()));
-        let nobody = Op::Acquire { key: "n".into(), owner: Value::Null };
+        let null_owner = Op::Acquire { key: "n".into(), owner: Value::Null };
         assert_eq!(
-            locks.apply(&nobody),
+            locks.apply(&null_owner),
             Answer::Refused(Refusal::Unsupported),
-            "who holds it is told by null otherwise"
+            "null is reserved for a free lock"
         );
         assert_eq!(locks.apply(&release("l", "bob")), Answer::Refused(Refusal::NotHeld));
         assert_eq!(locks.query(&holder), Answer::Value(["ann".into(), 1.into()].into_iter().collect()));

@@ -1,7 +1,7 @@
-//! What a replicated log replicates: deterministic state machines, as plain values.
+//! Deterministic state machines for replication, as plain values.
 //!
-//! A [`Machine`] takes an [`Op`] and gives an [`Answer`]; equal machines given equal operations stay equal.
-//! None of them can fail: what an operation cannot do is an answer too.
+//! A [`Machine`] executes an [`Op`] and returns an [`Answer`]. Equal machines stay equal under equal
+//! operations. Execution never fails: an invalid operation returns [`Answer::Refused`].
 //!
 //! ```
 //! use distlab_components::store::{Answer, Machine, MachineKind, Op};
@@ -34,19 +34,19 @@ pub use op::{Answer, Op, Refusal};
 pub use queue::Queues;
 pub use tablet::Tablet;
 
-/// The machines, one line each.
+/// Declares [`MachineKind`] and [`Machine`] from a list of the simple state machines.
 macro_rules! machines {
     ($(#[doc = $doc:literal] $(#[$default:meta])? $Variant:ident($inner:ty)),* $(,)?) => {
-        /// Which state machine a store runs.
+        /// The type of a state machine.
         #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
         pub enum MachineKind {
             $(#[doc = $doc] $(#[$default])? $Variant,)*
-            /// One from outside, by its name.
+            /// A user-defined state machine, identified by its name.
             Custom(Arc<str>),
-            /// Keys with all their versions, and transactions about them.
+            /// Spanner's multi-version store with transactions.
             Tablet,
-            /// The names of a file system, and what its files consist of.
+            /// The namespace and chunk metadata of a GFS master.
             Files,
         }
 
@@ -55,16 +55,16 @@ macro_rules! machines {
         #[serde(rename_all = "snake_case")]
         pub enum Machine {
             $(#[doc = $doc] $Variant($inner),)*
-            /// One from outside.
+            /// A user-defined state machine.
             Custom(Custom),
-            /// Keys with all their versions, and transactions about them.
+            /// Spanner's multi-version store with transactions.
             Tablet(Tablet),
-            /// The names of a file system, and what its files consist of.
+            /// The namespace and chunk metadata of a GFS master.
             Files(Names),
         }
 
         impl Machine {
-            /// The machine before its first operation.
+            /// Creates a machine in its initial state.
             pub fn new(kind: &MachineKind) -> Self {
                 match kind {
                     $(MachineKind::$Variant => Self::$Variant(Default::default()),)*
@@ -73,7 +73,7 @@ macro_rules! machines {
                     MachineKind::Files => Self::Files(Names::default()),
                 }
             }
-            /// Which machine it is.
+            /// Returns the type of this machine.
             pub fn kind(&self) -> MachineKind {
                 match self {
                     $(Self::$Variant(_) => MachineKind::$Variant,)*
@@ -82,7 +82,7 @@ macro_rules! machines {
                     Self::Files(_) => MachineKind::Files,
                 }
             }
-            /// Carries out one operation.
+            /// Executes `op` and returns its result.
             pub fn apply(&mut self, op: &Op) -> Answer {
                 match self {
                     $(Self::$Variant(it) => it.apply(op),)*
@@ -91,7 +91,7 @@ macro_rules! machines {
                     Self::Files(it) => it.execute(op),
                 }
             }
-            /// Answers an operation that only reads; any other is refused.
+            /// Executes a read-only operation. Refuses all other operations.
             pub fn query(&self, op: &Op) -> Answer {
                 match self {
                     $(Self::$Variant(it) => it.query(op),)*
@@ -105,16 +105,16 @@ macro_rules! machines {
 }
 
 machines! {
-    /// Keys and values.
+    /// A key-value store.
     #[default]
     Kv(Kv),
-    /// One number.
+    /// An integer counter.
     Counter(Counter),
-    /// Locks by name.
+    /// Named locks with fencing tokens.
     Lock(Locks),
-    /// Queues by name.
+    /// Named FIFO queues.
     Queue(Queues),
-    /// Lists by name that only grow.
+    /// Named append-only lists.
     List(Lists),
 }
 

@@ -1,4 +1,5 @@
-//! Operations and their answers, and how both appear in a workload and in a history.
+//! State machine operations and their results, with conversions from workload requests and to history
+//! operations.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -6,9 +7,9 @@ use distlab_sim::{Access, Operation, Outcome, Request, Value, Verb};
 
 use super::{files, tablet};
 
-/// What a state machine can be asked to do.
+/// An operation on a state machine.
 ///
-/// A key that was never written holds null, and writing null is deleting: nobody can tell them apart.
+/// A key that was never written reads as null, and writing null is equivalent to deleting the key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Op {
@@ -21,79 +22,81 @@ pub enum Op {
     Put {
         /// The key.
         key: Arc<str>,
-        /// Its new value.
+        /// The new value.
         value: Value,
     },
-    /// Writes one key if it holds what is expected. Answers whether it did, and what the key holds now.
+    /// Compare-and-set: writes a key if it has the expected value. Returns whether it succeeded, and the
+    /// key's current value.
     Cas {
         /// The key.
         key: Arc<str>,
-        /// What it must hold.
+        /// The value that the key must have.
         expected: Value,
-        /// Its new value.
+        /// The new value.
         value: Value,
     },
-    /// Lengthens what a key holds: a text by a text, a list by one item. Where nothing is, a text stays a
-    /// text and anything else becomes a list of one. Answers the new value.
+    /// Appends a string to a string, or an item to a list, and returns the new value. If the key is missing,
+    /// a string is stored as it is, and any other value becomes a one-item list.
     Append {
         /// The key.
         key: Arc<str>,
-        /// What to put at the end.
+        /// The value to append.
         value: Value,
     },
-    /// Makes one key hold nothing.
+    /// Deletes one key.
     Delete {
         /// The key.
         key: Arc<str>,
     },
-    /// Writes one key and answers what it held: a read-modify-write in one step.
+    /// Writes one key and returns its previous value, as an atomic read-modify-write.
     Swap {
         /// The key.
         key: Arc<str>,
-        /// Its new value.
+        /// The new value.
         value: Value,
     },
-    /// Reads some keys in order.
+    /// Reads a range of keys in ascending order.
     Scan {
-        /// The least key to read.
+        /// The inclusive lower bound of the range.
         key: Arc<str>,
-        /// How many.
+        /// The maximum number of keys to return.
         count: u32,
     },
-    /// Adds to the counter. Answers the sum.
+    /// Adds to the counter and returns its new value.
     Add {
-        /// How much.
+        /// The amount to add; may be negative.
         by: i64,
     },
     /// Reads the counter.
     Read,
-    /// Takes a lock, if nobody holds it (not even its owner). Answers a token, greater than all before it.
+    /// Acquires a lock if it is free; locks are not reentrant. Returns a fencing token that is greater than
+    /// all earlier ones.
     Acquire {
         /// The lock.
         key: Arc<str>,
-        /// For whom; null is nobody, and is refused.
+        /// The new holder. Null is refused, because it denotes a free lock.
         owner: Value,
     },
-    /// Gives a lock back.
+    /// Releases a lock.
     Release {
         /// The lock.
         key: Arc<str>,
-        /// Who holds it.
+        /// The current holder.
         owner: Value,
     },
-    /// Reads who holds a lock: owner and token, or null.
+    /// Returns the owner and token of a lock, or null if it is free.
     Holder {
         /// The lock.
         key: Arc<str>,
     },
-    /// Puts a value at the end of a queue.
+    /// Appends a value to a queue.
     Enqueue {
         /// The queue.
         key: Arc<str>,
         /// The value.
         value: Value,
     },
-    /// Takes the first value of a queue; null if it is empty.
+    /// Removes and returns the first value of a queue, or null if it is empty.
     Dequeue {
         /// The queue.
         key: Arc<str>,
@@ -103,67 +106,69 @@ pub enum Op {
         /// The queue.
         key: Arc<str>,
     },
-    /// Any command, for a machine from outside. A list that begins with a text is shown as kind, key, arguments; what
-    /// can be said so in two ways, like anything else, as a whole (see [`Op::recalled`]).
+    /// A command for a user-defined state machine.
+    ///
+    /// A history records a list that starts with a string as kind, key and arguments. It records other
+    /// commands, and lists for which that would be ambiguous, as a single argument (see [`Op::recalled`]).
     Apply {
         /// The command.
         command: Value,
     },
-    /// Any question for such a machine, which leaves its state as it is.
+    /// A read-only query for a user-defined state machine.
     Query {
-        /// The question.
+        /// The query.
         command: Value,
     },
-    /// What a tablet's log says about transactions.
+    /// A transaction record of a Spanner tablet's log.
     Tablet(Arc<tablet::Record>),
-    /// What the log of a file system's master says about names and chunks.
+    /// A record of a GFS master's operation log.
     Files(Arc<files::Record>),
 }
 
-/// What an operation gave.
+/// The result of an operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
-    /// It is done; there is nothing to tell.
+    /// The operation succeeded and returns no value.
     #[default]
     Done,
-    /// A value: read, replaced, or new, as the operation says.
+    /// The value that was read, replaced or written, depending on the operation.
     Value(Value),
-    /// How a compare-and-set ended.
+    /// The result of a compare-and-set.
     Cas {
-        /// Whether the key held what was expected, and so was written.
+        /// Whether the key had the expected value and was written.
         success: bool,
-        /// What it holds now.
+        /// The key's value after the operation.
         current: Value,
     },
-    /// Keys and what they hold, in order.
+    /// The key-value pairs of a scan, in ascending order.
     Pairs(Arc<[(Arc<str>, Value)]>),
-    /// Nothing was changed.
+    /// The operation was refused and changed nothing.
     Refused(Refusal),
 }
 
-/// Why an operation could not be done.
+/// The reason why an operation was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Refusal {
-    /// What is stored is of the wrong type for it.
+    /// The stored value has the wrong type for the operation.
     WrongType,
-    /// The result would not fit.
+    /// The result would overflow.
     Overflow,
-    /// This machine does not know the operation, or not as a read.
+    /// The machine does not support the operation, or not as a read-only query.
     Unsupported,
-    /// Its session has gone on to a later operation.
+    /// The client's session has already executed a later operation.
     Superseded,
-    /// Its session has been forgotten: whether it was carried out before, nobody knows.
+    /// The client's session was evicted, so it is unknown whether the operation was executed earlier.
     SessionExpired,
-    /// Somebody holds the lock.
+    /// The lock is already held.
     Held,
-    /// Somebody else, or nobody, holds the lock.
+    /// The lock is free or held by another owner.
     NotHeld,
 }
 
 impl Op {
-    /// Whether it leaves the state as it is.
+    /// Returns `true` if the operation is read-only.
     pub fn is_read(&self) -> bool {
         matches!(
             self,
@@ -176,7 +181,7 @@ impl Op {
         )
     }
 
-    /// The one key that it is about; none: several, or all there is.
+    /// Returns the key that the operation accesses, or `None` if it is not limited to a single key.
     pub fn key(&self) -> Option<&Arc<str>> {
         match self {
             Self::Get { key }
@@ -197,7 +202,8 @@ impl Op {
         }
     }
 
-    /// What a workload's request means here. `None`: it is about several keys, which is no single operation.
+    /// Converts a workload request into an operation. Returns `None` for a multi-key request or a malformed
+    /// command.
     pub fn compose(request: &Request) -> Option<Self> {
         if !request.others.is_empty() {
             return None;
@@ -224,12 +230,12 @@ impl Op {
             Verb::Enqueue => Self::Enqueue { key, value },
             Verb::Dequeue => Self::Dequeue { key },
             Verb::Peek => Self::Peek { key },
-            Verb::Command => return Self::of_command(&value),
+            Verb::Command => return Self::parse_command(&value),
         })
     }
 
-    /// A command of a workload: `["apply", command]` or `["query", question]`.
-    fn of_command(value: &Value) -> Option<Self> {
+    /// Parses a workload command of the form `["apply", command]` or `["query", query]`.
+    fn parse_command(value: &Value) -> Option<Self> {
         let Value::List(parts) = value else { return None };
         match &parts[..] {
             [Value::Text(verb), command] if &**verb == "apply" => {
@@ -242,8 +248,8 @@ impl Op {
         }
     }
 
-    /// What a machine from outside was asked that appears so in a history: the other way round than
-    /// [`describe`](Self::describe).
+    /// Reconstructs an operation on a user-defined state machine from its history entry. This is the inverse
+    /// of [`describe`](Self::describe).
     ///
     /// ```
     /// use distlab_components::store::Op;
@@ -254,7 +260,7 @@ impl Op {
     /// ```
     pub fn recalled(kind: &str, key: &Value, argument: &Value, reads: bool) -> Self {
         let command = match (kind, key, argument) {
-            (WHOLE, Value::Null, command) => command.clone(),
+            (UNSPLIT, Value::Null, command) => command.clone(),
             (kind, Value::Null, Value::Null) => [Value::from(kind)].into_iter().collect(),
             (kind, key, Value::Null) => [kind.into(), key.clone()].into_iter().collect(),
             (kind, key, Value::List(several)) => {
@@ -265,7 +271,7 @@ impl Op {
         if reads { Self::Query { command } } else { Self::Apply { command } }
     }
 
-    /// How it appears in a history, with its answer if there is one.
+    /// Converts the operation, and its result if it has one, into a history entry.
     pub fn describe(&self, answer: Option<&Answer>) -> Operation {
         let (kind, key, argument) = match self {
             Self::Get { key } => ("read", Some(key), Value::Null),
@@ -294,26 +300,27 @@ impl Op {
     }
 }
 
-/// The kind of a command that is shown as a whole.
-const WHOLE: &str = "apply";
+/// The history kind of a command that is not split into kind, key and arguments.
+const UNSPLIT: &str = "apply";
 
-/// How a history calls transactions.
+/// The kinds that a history interprets as transactions.
 const TRANSACTIONS: [&str; 3] = ["txn", "T", "transaction"];
 
-/// A command such as `["add", "x", 3]` in a history: its kind, its key, and the rest.
+/// Converts a command such as `["add", "x", 3]` into a history entry with its kind, key and argument.
 fn describe_custom(command: &Value, answer: Option<&Answer>, reads: bool) -> Operation {
     let result = answer.map_or(Value::Null, Answer::value);
     let (kind, key, argument) =
-        parts_of(command).unwrap_or_else(|| (WHOLE.to_owned(), Value::Null, command.clone()));
+        split_command(command).unwrap_or_else(|| (UNSPLIT.to_owned(), Value::Null, command.clone()));
     Operation { kind: kind.into(), key, argument, result, reads, stamp: None }
 }
 
-/// The kind, the key and the arguments of a command, where nothing else looks the same.
-fn parts_of(command: &Value) -> Option<(String, Value, Value)> {
+/// Splits a command into kind, key and argument. Returns `None` if the command could not be reconstructed
+/// from them.
+fn split_command(command: &Value) -> Option<(String, Value, Value)> {
     let Value::List(parts) = command else { return None };
     let [Value::Text(kind), rest @ ..] = &parts[..] else { return None };
     if TRANSACTIONS.contains(&&**kind) {
-        return None; // to a history these are more than a word
+        return None; // these kinds are reserved for transactions
     }
     let (key, argument) = match rest {
         [] => (Value::Null, Value::Null),
@@ -323,12 +330,12 @@ fn parts_of(command: &Value) -> Option<(String, Value, Value)> {
         [key, one] => (key.clone(), one.clone()),
         [key, several @ ..] => (key.clone(), several.iter().cloned().collect()),
     };
-    (&**kind != WHOLE || key != Value::Null).then(|| (kind.to_string(), key, argument))
+    (&**kind != UNSPLIT || key != Value::Null).then(|| (kind.to_string(), key, argument))
 }
 
 impl Answer {
-    /// What a history shows of it: a compare-and-set as its success, a scan as a list of pairs, and false where a lock
-    /// was refused because of who holds it.
+    /// Returns the result as a history records it: a success flag for a compare-and-set, a list of pairs for
+    /// a scan, and `false` for a refused lock operation.
     pub fn value(&self) -> Value {
         match self {
             Self::Refused(Refusal::Held | Refusal::NotHeld) => false.into(),
@@ -342,7 +349,8 @@ impl Answer {
         }
     }
 
-    /// Whether the operation took effect: a compare-and-set that found something else did not.
+    /// Returns whether the operation took effect. A compare-and-set that found another value counts as
+    /// failed.
     pub fn outcome(&self) -> Outcome {
         match self {
             Self::Refused(Refusal::SessionExpired) => Outcome::Info,
@@ -361,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_a_machine_from_outside_is_told_can_be_told_from_the_history() {
+    fn custom_commands_round_trip_through_the_history() {
         let values =
             [Value::Null, 1.into(), true.into(), "apply".into(), "x".into(), list([]), list([Value::Null])];
         let mut commands = values.to_vec();
@@ -384,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn a_workload_may_ask_for_what_only_some_machines_know() {
+    fn machine_specific_requests_become_operations() {
         let request = |kind, value| Request { kind, key: "k".into(), others: [].into(), value, count: 1 };
         let compose = |verb, value: Value| Op::compose(&request(Access::Only(verb), value));
         let key = || Arc::from("k");

@@ -1,4 +1,4 @@
-//! Queues by name, first in, first out.
+//! Named FIFO queues.
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -7,12 +7,12 @@ use distlab_sim::{SortedMap, Value};
 
 use super::{Answer, Op, Refusal};
 
-/// Queues that hold something.
+/// The non-empty queues, by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Queues(Arc<SortedMap<Arc<str>, VecDeque<Value>>>);
 
 impl Queues {
-    /// Carries out one operation.
+    /// Executes `op` and returns its result.
     pub fn apply(&mut self, op: &Op) -> Answer {
         match op {
             Op::Enqueue { key, value } => {
@@ -33,7 +33,7 @@ impl Queues {
         }
     }
 
-    /// Answers an operation that only reads; any other is refused.
+    /// Executes a read-only operation. Refuses all other operations.
     pub fn query(&self, op: &Op) -> Answer {
         match op {
             Op::Peek { key } => {
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_comes_first_goes_first() {
+    fn values_are_dequeued_in_fifo_order() {
         let mut queues = Queues::default();
         let enqueue = |key: &str, value: i64| Op::Enqueue { key: key.into(), value: value.into() };
         let dequeue = Op::Dequeue { key: "q".into() };
@@ -62,6 +62,6 @@ mod tests {
         }
         assert_eq!(queues.query(&dequeue), Answer::Refused(Refusal::Unsupported));
         queues.apply(&Op::Dequeue { key: "r".into() });
-        assert_eq!(queues, Queues::default(), "what is empty is as if it never was");
+        assert_eq!(queues, Queues::default(), "an empty queue is removed");
     }
 }

@@ -1,14 +1,15 @@
-//! What a group of Spanner replicates: keys with all their versions, and transactions that are prepared or over.
+//! The replicated state of a Spanner group: a multi-version key-value store with its prepared and finished
+//! transactions.
 //!
 //! Notes, section 2.13, definition 13.2; Corbett et al. (2012), sections 2.1 and 4.1.3.
 //!
 //! ```text
 //!   nothing --Prepare--> prepared --Commit--> committed: its writes are versions of their keys
 //!      |                     '------Abort---> aborted
-//!      '--Commit (by whoever decides alone, or for others), Abort--> committed, aborted
+//!      '--Commit (single group, or at the coordinator), Abort--> committed, aborted
 //! ```
-//! Of two outcomes of a transaction the first counts. Whoever writes stamps records in rising order, so a replica knows up
-//! to which time nothing more can come: its *safe time*.
+//! If the log has two outcomes for a transaction, the first counts. The leader assigns timestamps in
+//! increasing order, so a replica knows the time up to which no further write can appear: its *safe time*.
 use std::fmt;
 use std::sync::Arc;
 
@@ -18,155 +19,159 @@ use distlab_sim::{Aside, Reading, SortedMap, SortedSet, Value};
 use super::{Answer, Op, Refusal};
 use crate::commitment::Txn;
 
-/// The time of a version, in nanoseconds.
+/// The timestamp of a version, in nanoseconds.
 pub type Stamp = Reading;
 
-/// A transaction with its age: the lesser is the older, and goes first. Every attempt has a name of its own and keeps the
-/// age of the first.
+/// A transaction with its priority for wound-wait: the lesser value is older and wins. Each retry has a new
+/// identifier but keeps the start time of the first attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Owner {
-    /// When the first attempt began, by its client's clock.
+    /// The start time of the first attempt, on the client's clock.
     pub age: Reading,
-    /// The name of this attempt.
+    /// The identifier of this attempt.
     pub txn: Txn,
 }
 
-/// Keys and what they are to hold.
+/// A write set: keys with their new values.
 pub type Writes = Vec<(Arc<str>, Value)>;
 
-/// What the log says about transactions.
+/// A record of a tablet's log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Record {
-    /// A transaction can commit here, with a stamp that is no less than this one.
+    /// A transaction is prepared in this group. Its commit timestamp will be at least the prepare timestamp.
     Prepare(Arc<Prepared>),
-    /// It is committed.
+    /// A transaction committed.
     Commit {
-        /// Which.
+        /// The transaction.
         txn: Txn,
-        /// When.
+        /// The commit timestamp.
         stamp: Stamp,
-        /// What it writes here, unless it is prepared.
+        /// The writes in this group. Ignored if the transaction was prepared, since its prepare record has
+        /// them.
         #[serde(default)]
         writes: Arc<Writes>,
     },
-    /// It is aborted.
+    /// A transaction aborted.
     Abort {
-        /// Which.
+        /// The transaction.
         txn: Txn,
     },
-    /// Nothing comes at this time or before, but the outcomes of what is prepared.
+    /// Advances the safe time: no later record has a timestamp up to `stamp`, except for outcomes of prepared
+    /// transactions.
     Promise {
-        /// Which time.
+        /// The promised timestamp.
         stamp: Stamp,
-        /// Nobody reads before this time any more.
-        #[serde(default = "never")]
+        /// The garbage collection horizon: reads before this time are no longer supported.
+        #[serde(default = "no_horizon")]
         horizon: Stamp,
     },
-    /// Keys belong to another group from now on; or, if they stay, are a range of their own.
+    /// A key range moves to another group, or is split off as a separate range if source and destination are
+    /// the same.
     Give(Arc<Move>),
-    /// Keys that another group had belong here from now on.
+    /// A key range from another group now belongs to this group.
     Take {
-        /// When.
+        /// The timestamp of this record.
         stamp: Stamp,
-        /// Which, with all there is to know of them.
+        /// The range with all its versions.
         taken: Arc<Taken>,
     },
-    /// The other group has the keys that were given to it at this time.
+    /// The destination group has acknowledged a range that this group gave away.
     Given {
-        /// Which time.
+        /// The timestamp of the move.
         at: Stamp,
     },
 }
 
-/// Keys from one on, up to another one, that go from a group to another one.
+/// The move of a key range from one group to another.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Move {
-    /// When: what the old group has said of them is no later, and what the new one says comes after.
+    /// The time of the move. The source's timestamps for the range are at most this, and the destination's
+    /// are greater.
     pub stamp: Stamp,
-    /// The first key.
+    /// The inclusive start of the range.
     pub first: Arc<str>,
-    /// The first key behind them, if there is one.
+    /// The exclusive end of the range, or `None` if it is unbounded.
     pub end: Option<Arc<str>>,
-    /// Whose they were.
+    /// The source group.
     pub from: u32,
-    /// Whose they are.
+    /// The destination group.
     pub to: u32,
 }
 
 impl Move {
-    /// Whether it is about a key.
+    /// Returns `true` if the range contains `key`.
     pub fn has(&self, key: &str) -> bool {
         *self.first <= *key && self.end.as_deref().is_none_or(|end| key < end)
     }
 }
 
-/// Keys that have come from another group.
+/// The data of a key range that moves between groups.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Taken {
-    /// Which, and from whom.
+    /// The range, with its source and destination.
     pub what: Arc<Move>,
-    /// What they held, and when.
+    /// The versions of each key in the range, oldest first.
     pub versions: Vec<(Arc<str>, Vec<Version>)>,
-    /// Nobody can read them before this time.
+    /// The source's garbage collection horizon: the range cannot be read before this time.
     pub horizon: Stamp,
 }
 
-/// A transaction whose outcome others decide.
+/// A prepared transaction, which waits for its coordinator's decision.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Prepared {
-    /// Which.
+    /// The transaction.
     pub owner: Owner,
-    /// Its stamp will be no less.
+    /// The prepare timestamp, a lower bound for the commit timestamp.
     pub stamp: Stamp,
-    /// The group that decides.
+    /// The coordinator group.
     pub coordinator: u32,
-    /// Keys that it has read, and nobody may write.
+    /// The keys that the transaction has read and holds read locks on.
     #[serde(default)]
     pub reads: Arc<[Arc<str>]>,
-    /// What it writes, and nobody else may read or write.
+    /// The transaction's writes, on whose keys it holds write locks.
     #[serde(default)]
     pub writes: Arc<Writes>,
 }
 
-/// How a transaction ended.
+/// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum End {
-    /// With this stamp.
+    /// The transaction committed with this timestamp.
     Committed(Stamp),
-    /// Without any effect.
+    /// The transaction aborted.
     Aborted,
 }
 
-/// What a key held from some time on.
+/// One version of a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Version {
-    /// From when on.
+    /// The commit timestamp of the write.
     pub stamp: Stamp,
-    /// What.
+    /// The value that was written.
     pub value: Value,
 }
 
-/// The state of a group. Copies share the versions until one of them writes.
+/// The replicated state of a group. Clones share the versions copy-on-write.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Tablet {
-    /// Of every key, oldest first.
+    /// The versions of every key, oldest first.
     versions: Arc<SortedMap<Arc<str>, Vec<Version>>>,
     prepared: SortedMap<Txn, Arc<Prepared>>,
-    /// The same by stamp.
+    /// The prepared transactions, ordered by prepare timestamp.
     in_order: SortedSet<(Stamp, Txn)>,
-    /// Keys that what is prepared writes, with its stamp: the lowest, if there are several.
+    /// For each key that a prepared transaction writes, the writer with the lowest prepare timestamp.
     writing: SortedMap<Arc<str>, (Stamp, Txn)>,
     outcomes: Arc<SortedMap<Txn, End>>,
     highest: Stamp,
     committed: Stamp,
     safe: Stamp,
     horizon: Stamp,
-    /// The ranges that have left, come, or been cut, in order.
+    /// All moves and splits of ranges that involve this group, in log order.
     #[serde(default)]
     moves: Vec<Arc<Move>>,
-    /// Those that have left, and of which it is not known whether the other group has them.
+    /// Outgoing moves that the destination has not acknowledged, by timestamp.
     #[serde(default)]
     leaving: SortedMap<Stamp, Arc<Move>>,
     /// Whether it is known that no two prepared transactions write the same key.
@@ -185,7 +190,7 @@ impl Default for Tablet {
             highest: 0,
             committed: 0,
             safe: 0,
-            horizon: never(),
+            horizon: no_horizon(),
             moves: Vec::new(),
             leaving: SortedMap::new(),
             disjoint: Aside(false),
@@ -200,7 +205,7 @@ impl fmt::Display for Owner {
 }
 
 impl Record {
-    /// The transaction that it is about.
+    /// Returns the transaction that the record belongs to, if any.
     pub fn txn(&self) -> Option<Txn> {
         match self {
             Self::Prepare(it) => Some(it.owner.txn),
@@ -209,7 +214,7 @@ impl Record {
         }
     }
 
-    /// When it says that something is, or will be.
+    /// Returns the record's timestamp, if it has one.
     pub fn stamp(&self) -> Option<Stamp> {
         match self {
             Self::Prepare(it) => Some(it.stamp),
@@ -223,14 +228,14 @@ impl Record {
 }
 
 impl Tablet {
-    /// Carries out one operation.
+    /// Executes `op` and returns its result.
     pub fn apply(&mut self, op: &Op) -> Answer {
         let Op::Tablet(record) = op else { return self.query(op) };
         self.write(record);
         Answer::Done
     }
 
-    /// Answers an operation that only reads; any other is refused.
+    /// Executes a read-only operation. Refuses all other operations.
     pub fn query(&self, op: &Op) -> Answer {
         match op {
             Op::Get { key } => Answer::Value(self.get(key, Stamp::MAX).value),
@@ -238,7 +243,7 @@ impl Tablet {
         }
     }
 
-    /// Takes a record of the log.
+    /// Applies a record of the log.
     pub fn write(&mut self, record: &Record) {
         self.highest = self.highest.max(record.stamp().unwrap_or(self.highest));
         match record {
@@ -256,22 +261,22 @@ impl Tablet {
             Record::Prepare(_) => {}
             Record::Commit { txn, stamp, writes } => self.end(*txn, End::Committed(*stamp), writes),
             Record::Abort { txn } => self.end(*txn, End::Aborted, &Arc::default()),
-            Record::Promise { horizon, .. } => self.collect(*horizon),
+            Record::Promise { horizon, .. } => self.collect_garbage(*horizon),
             Record::Give(it) => {
                 self.moves.push(it.clone());
                 if it.from != it.to {
                     self.leaving.insert(it.stamp, it.clone());
                 }
             }
-            Record::Take { taken, .. } => self.take(taken),
+            Record::Take { taken, .. } => self.import(taken),
             Record::Given { at } => drop(self.leaving.remove(at)),
         }
         let lowest = self.in_order.first().map_or(Stamp::MAX, |(stamp, _)| stamp.saturating_sub(1));
         self.safe = self.highest.min(lowest);
     }
 
-    /// Keys come from another group, with all their versions.
-    fn take(&mut self, taken: &Taken) {
+    /// Imports a key range from another group with all its versions, unless it was imported before.
+    fn import(&mut self, taken: &Taken) {
         if self.has_taken(&taken.what) {
             return;
         }
@@ -282,29 +287,29 @@ impl Tablet {
         Arc::make_mut(&mut self.versions).extend(taken.versions.iter().cloned());
     }
 
-    /// Whether keys have come that another group has given.
+    /// Returns `true` if this move has already been applied.
     pub fn has_taken(&self, what: &Move) -> bool {
         self.moves.iter().any(|it| **it == *what)
     }
 
-    /// The ranges that have left, come, or been cut, in order.
+    /// Returns all moves and splits of ranges that involve this group, in log order.
     pub fn moves(&self) -> &[Arc<Move>] {
         &self.moves
     }
 
-    /// Those that have left, and of which it is not known whether the other group has them.
+    /// Returns the outgoing moves that the destination has not acknowledged.
     pub fn leaving(&self) -> impl Iterator<Item = &Arc<Move>> {
         self.leaving.values()
     }
 
-    /// All that there is to know of the keys of a range.
+    /// Exports the versions of all keys in a range, for transfer to another group.
     pub fn taken(&self, what: &Arc<Move>) -> Taken {
         let versions = self.versions.iter().filter(|(key, _)| what.has(key));
         let versions = versions.map(|(key, versions)| (key.clone(), versions.clone())).collect();
         Taken { what: what.clone(), versions, horizon: self.horizon }
     }
 
-    /// A transaction is over, unless it was before.
+    /// Records the outcome of a transaction and applies its writes, unless it already has an outcome.
     fn end(&mut self, txn: Txn, end: End, writes: &Arc<Writes>) {
         if self.outcomes.contains_key(&txn) {
             return;
@@ -319,7 +324,7 @@ impl Tablet {
                     if *self.disjoint {
                         continue;
                     }
-                    // Locks leave nobody else, but a log may.
+                    // Locks prevent a second prepared writer of the key, but an arbitrary log may have one.
                     let others = self.prepared.values().filter(|it| it.writes.iter().any(|it| it.0 == *key));
                     if let Some(next) = others.map(|it| (it.stamp, it.owner.txn)).min() {
                         self.writing.insert(key.clone(), next);
@@ -346,8 +351,8 @@ impl Tablet {
         }
     }
 
-    /// Forgets the versions that nobody reads any more: those that others have replaced by that time.
-    fn collect(&mut self, horizon: Stamp) {
+    /// Garbage-collects the versions that were overwritten at or before `horizon`.
+    fn collect_garbage(&mut self, horizon: Stamp) {
         if horizon <= self.horizon {
             return;
         }
@@ -362,56 +367,56 @@ impl Tablet {
         }
     }
 
-    /// What a key held at some time.
+    /// Returns the version of `key` that was current at time `at`.
     pub fn get(&self, key: &str, at: Stamp) -> Version {
         let Some(known) = self.versions.get(key) else { return Version::default() };
         let newer = known.partition_point(|it| it.stamp <= at);
         newer.checked_sub(1).map(|at| known[at].clone()).unwrap_or_default()
     }
 
-    /// All versions of a key that there are, oldest first.
+    /// Returns the stored versions of `key`, oldest first.
     pub fn versions(&self, key: &str) -> &[Version] {
         self.versions.get(key).map_or(&[], |known| known)
     }
 
-    /// Up to when nothing more can come.
+    /// Returns the safe time: no further write can commit at or before it.
     pub fn safe_time(&self) -> Stamp {
         self.safe
     }
 
-    /// Up to when nothing more can come to a key.
+    /// Returns the safe time for one key, which only prepared writes of that key hold back.
     pub fn safe_time_of(&self, key: &str) -> Stamp {
         self.writing.get(key).map_or(self.highest, |(stamp, _)| self.highest.min(stamp.saturating_sub(1)))
     }
 
-    /// The highest stamp of any record.
+    /// Returns the highest timestamp of any record.
     pub fn highest(&self) -> Stamp {
         self.highest
     }
 
-    /// The highest stamp of anything committed.
+    /// Returns the highest commit timestamp.
     pub fn committed(&self) -> Stamp {
         self.committed
     }
 
-    /// Nobody can read before this time.
+    /// Returns the garbage collection horizon. Reads before it are not supported.
     pub fn horizon(&self) -> Stamp {
         self.horizon
     }
 
-    /// What waits for the decision of others.
+    /// Returns the prepared transactions, which wait for their coordinators' decisions.
     pub fn prepared(&self) -> &SortedMap<Txn, Arc<Prepared>> {
         &self.prepared
     }
 
-    /// How a transaction ended, if that is known here.
+    /// Returns the outcome of a transaction, if this group has recorded one.
     pub fn outcome(&self, txn: Txn) -> Option<End> {
         self.outcomes.get(&txn).copied()
     }
 }
 
-/// Everything can be read.
-const fn never() -> Stamp {
+/// Returns the initial horizon, under which all versions are readable.
+const fn no_horizon() -> Stamp {
     Stamp::MIN
 }
 
@@ -442,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn every_time_has_its_values() {
+    fn a_read_returns_the_version_at_its_timestamp() {
         let it = tablet(&[commit(1, 10, "x y"), commit(2, 20, "x")]);
         let values = [5, 10, 19, 20, 99].map(|at| it.get("x", at).value);
         assert_eq!(values, [Value::Null, 1.into(), 1.into(), 2.into(), 2.into()]);
@@ -450,8 +455,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_prepared_holds_up_its_keys_until_it_is_over() {
-        let promise = Record::Promise { stamp: 30, horizon: never() };
+    fn a_prepared_transaction_holds_back_the_safe_time_of_its_keys() {
+        let promise = Record::Promise { stamp: 30, horizon: no_horizon() };
         let mut it = tablet(&[commit(1, 10, "x y"), prepare(2, 18, "y"), promise]);
         assert_eq!((it.safe_time(), it.safe_time_of("y"), it.safe_time_of("x")), (17, 17, 30));
         it.write(&Record::Commit { txn: txn(2), stamp: 25, writes: Arc::default() });
@@ -460,7 +465,7 @@ mod tests {
     }
 
     #[test]
-    fn of_several_that_write_a_key_the_first_holds_it_up() {
+    fn the_earliest_prepared_writer_bounds_the_safe_time_of_a_key() {
         let mut it = tablet(&[prepare(1, 10, "x y"), prepare(2, 20, "y"), prepare(3, 15, "x y")]);
         assert_eq!((it.safe_time_of("x"), it.safe_time_of("y")), (9, 9));
         for (over, x, y) in [(1, 14, 14), (3, 20, 19), (2, 20, 20)] {
@@ -470,14 +475,14 @@ mod tests {
     }
 
     #[test]
-    fn the_first_outcome_counts_and_what_comes_after_it_prepares_nothing() {
+    fn records_after_the_first_outcome_are_ignored() {
         let it = tablet(&[Record::Abort { txn: txn(1) }, commit(1, 10, "x"), prepare(1, 12, "x")]);
         assert_eq!((it.outcome(txn(1)), it.versions("x").len()), (Some(End::Aborted), 0));
         assert!(it.prepared().is_empty());
     }
 
     #[test]
-    fn a_range_takes_its_past_along() {
+    fn a_moved_range_keeps_its_versions() {
         let mut old = tablet(&[commit(1, 10, "a m x"), commit(2, 20, "m")]);
         let what = Arc::new(Move { stamp: 25, first: "m".into(), end: Some("x".into()), from: 0, to: 1 });
         old.write(&Record::Give(what.clone()));
@@ -493,13 +498,13 @@ mod tests {
     }
 
     #[test]
-    fn old_versions_go_but_the_one_that_held_at_the_horizon() {
+    fn garbage_collection_keeps_the_version_at_the_horizon() {
         let all = [commit(1, 10, "x"), commit(2, 20, "x"), commit(3, 30, "x"), commit(4, 5, "y")];
         let mut it = tablet(&all);
         it.write(&Record::Promise { stamp: 40, horizon: 25 });
         assert_eq!(it.versions("x").iter().map(|it| it.stamp).collect::<Vec<_>>(), [20, 30]);
         assert_eq!((it.get("x", 25).value, it.get("y", 25).value, it.horizon()), (2.into(), 4.into(), 25));
         it.write(&Record::Promise { stamp: 50, horizon: 3 });
-        assert_eq!(it.horizon(), 25, "it never goes back");
+        assert_eq!(it.horizon(), 25, "the horizon never decreases");
     }
 }

@@ -1,14 +1,14 @@
-//! Nodes that push contents along chains of others, and tell somebody that they live: the flow of bytes that every replicated
-//! store has, and the yardstick of the engine for whole systems.
+//! Nodes that pipeline data along a chain of replicas and send heartbeats. This is the data flow of a
+//! replicated store, and serves as a benchmark of the engine.
 //!
-//! Notes, figure 2.57 and its text, without everything around it: no leases, no order, no second try. Invariants: none.
+//! Follows the notes' figure 2.57, without leases, ordering or retries. It has no invariants.
 //!
 //! ```text
-//! Push(content, [b, c]) --> Load, to b                        [on_call]
-//! Load, at b --as it comes, or when all is there--> Load, to c  [on_message]
-//!            --once its disk has written it--> Kept, to whom asked for it  [on_timer]
-//! Kept, from all --> Done                                     [on_message]
-//! Beat, every so often --> whoever counts them                [on_timer]
+//! Push(content, [b, c]) --> Load, to b                                 [on_call]
+//! Load, at b --cut-through, or store-and-forward--> Load, to c         [on_message]
+//!            --after the disk write--> Kept, to the origin             [on_timer]
+//! Kept, from all --> Done                                              [on_message]
+//! Beat, periodically --> the node that counts heartbeats               [on_timer]
 //! ```
 use std::sync::Arc;
 
@@ -16,98 +16,98 @@ use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Protocol, SortedMap, Span, Status, Time, Whole, Work};
 
-/// What a message weighs beside its content, in bytes.
+/// Size of a message without its content, in bytes.
 const HEADER: u64 = 64;
 
-/// A node. All but `beat` is volatile.
+/// A node. All fields except `beat` are volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// Whom to tell that it lives; none: nobody.
+    /// The heartbeat settings, or `None` to send no heartbeats.
     pub beat: Option<Beat>,
-    /// How many others have told it that they live.
+    /// Number of heartbeats received.
     pub heard: u64,
-    /// What its disk is writing, by who asked for it.
+    /// Disk writes in progress, by origin and push number.
     writing: SortedMap<(NodeId, u64), Content>,
-    /// What it was asked: the operation, and how many have yet to keep it.
+    /// Pushes in progress, by number: the client operation and the number of missing acknowledgements.
     asked: SortedMap<u64, (OpId, u32)>,
     /// The number of the last push.
     last: u64,
 }
 
 impl Node {
-    /// One that tells somebody that it lives.
+    /// Creates a node that sends heartbeats.
     pub fn beating(beat: Beat) -> Self {
         Self { beat: Some(beat), ..Self::default() }
     }
 }
 
-/// Whom a node tells that it lives, and how often.
+/// The destination and interval of a node's heartbeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Beat {
-    /// Whom.
+    /// The node that receives the heartbeats.
     pub to: NodeId,
-    /// From one time to the next, in nanoseconds.
+    /// The interval between heartbeats, in nanoseconds.
     pub every: Time,
 }
 
-/// What nodes say to each other.
+/// A message between nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// A content, to be kept and handed on.
+    /// Data to store and forward.
     Load(Arc<Load>),
-    /// The push of this number is on disk.
+    /// Acknowledges that the push with this number is on disk.
     Kept(u64),
-    /// I live.
+    /// A heartbeat.
     Beat,
 }
 
-/// A content on its way.
+/// The data of a push, with its remaining route.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Load {
-    /// Who was asked for it.
+    /// The node that started the push.
     home: NodeId,
-    /// Which of its pushes it is.
+    /// The number of the push at `home`.
     number: u64,
     content: Content,
-    /// Who gets it next, and after that.
+    /// The remaining nodes of the chain, in order.
     next: Vec<NodeId>,
     relay: bool,
 }
 
-/// Timers.
+/// A node's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// It is time to say that it lives.
+    /// The next heartbeat is due.
     Beat,
-    /// The disk has written a content of this node, of this number.
+    /// The disk write of the push with this origin and number has finished.
     Written(NodeId, u64),
 }
 
-/// What a node may be asked.
+/// A request to a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// Have a content kept by others.
+    /// Replicates data to other nodes.
     Push {
-        /// The content.
+        /// The data.
         content: Content,
-        /// By whom: each gets it from the one before.
+        /// The nodes that store the data. Each receives it from the previous one.
         along: Vec<NodeId>,
-        /// Whether they hand it on as it comes, not when all of it is there.
+        /// Whether to use cut-through forwarding instead of store-and-forward.
         #[serde(default)]
         relay: bool,
     },
 }
 
-/// What the asker is told.
+/// The response to a [`Call`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// All have it on their disks.
+    /// All nodes of the chain have written the data to disk.
     Done,
 }
 
@@ -121,7 +121,7 @@ impl Protocol for Node {
 
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
         if let Some(Beat { every, .. }) = self.beat {
-            // Not all at once.
+            // A random phase keeps the nodes from sending their heartbeats simultaneously.
             cx.arm(Timer::Beat, Span { min: 0, max: every });
         }
     }
@@ -129,7 +129,7 @@ impl Protocol for Node {
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, _: NodeId, msg: Msg) {
         match msg {
             Msg::Beat => self.heard += 1,
-            Msg::Load(load) => self.keep(cx, &load),
+            Msg::Load(load) => self.store_and_forward(cx, &load),
             Msg::Kept(number) => {
                 let Some((op, left)) = self.asked.get_mut(&number) else { return };
                 *left -= 1;
@@ -176,7 +176,7 @@ impl Protocol for Node {
 }
 
 impl Node {
-    fn keep(&mut self, cx: &mut Cx<'_, Self>, load: &Load) {
+    fn store_and_forward(&mut self, cx: &mut Cx<'_, Self>, load: &Load) {
         let Load { home, number, content, next, relay } = load;
         if let Some((first, next)) = next.split_first() {
             let msg = Msg::Load(Arc::new(Load { next: next.to_vec(), ..load.clone() }));

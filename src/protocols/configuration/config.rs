@@ -1,93 +1,95 @@
-//! How a configuration service is set up.
+//! Settings and mutants of the configuration service.
 use distlab_components::configuration::Member;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Span, Time};
 
 use crate::detector::Detector;
 
-/// How the members of a service hang together: this decides what is to be done when one is lost.
+/// The replication scheme of the members. It determines how the service handles a failure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Scheme {
-    /// The first leads, the others back it up.
+    /// The first member is the primary, and the others are backups.
     #[default]
     PrimaryBackup,
-    /// Each follows the one before it.
+    /// Each member receives updates from its predecessor.
     Chain,
-    /// The first says in which order, and all answer.
+    /// The first member orders the requests, and all members respond.
     Active,
 }
 
 impl Scheme {
-    /// Who must say how far they are before `left`, all of them among `before`, can go on.
-    pub fn asks(self, before: &[Member], left: &[Member]) -> Vec<Member> {
+    /// Returns the members that must report their log lengths before the configuration can shrink from
+    /// `before` to `survivors`.
+    pub fn asks(self, before: &[Member], survivors: &[Member]) -> Vec<Member> {
         match self {
-            // A new leader is needed: the one with the longest log.
-            Self::PrimaryBackup | Self::Active if left.first() == before.first() => Vec::new(),
-            Self::PrimaryBackup | Self::Active => left.to_vec(),
-            // Somebody follows another one than before, who must know from where on.
+            // If the primary failed, all survivors report, because the one with the longest log takes over.
+            Self::PrimaryBackup | Self::Active if survivors.first() == before.first() => Vec::new(),
+            Self::PrimaryBackup | Self::Active => survivors.to_vec(),
+            // A member with a new predecessor reports, so that the predecessor knows where to resume.
             Self::Chain => {
                 let followed = |it: &Member| before.iter().position(|other| other == it)?.checked_sub(1);
-                let pairs =
-                    left.windows(2).filter(|pair| followed(&pair[1]).map(|at| before[at]) != Some(pair[0]));
+                let pairs = survivors
+                    .windows(2)
+                    .filter(|pair| followed(&pair[1]).map(|at| before[at]) != Some(pair[0]));
                 pairs.map(|pair| pair[1]).collect()
             }
         }
     }
 }
 
-/// Who says which server goes on when several want to.
+/// The mechanism that decides which server takes over when the primary fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Arbiter {
-    /// The service, which numbers its configurations.
+    /// The configuration service decides, and fences old configurations with epochs.
     #[default]
     Epoch,
-    /// The notes' flag, which a server that has lost the primary tests and sets.
+    /// A server that suspects the primary tests and sets the flag of the lecture notes.
     Flag,
-    /// Nobody: a server that has lost the primary goes on.
+    /// There is no arbiter: a server that suspects the primary continues without it.
     Nobody,
 }
 
-/// How the service is set up.
+/// Settings of the configuration service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The members of the first configuration, in its order.
+    /// The members of the initial configuration, in order.
     pub servers: Vec<NodeId>,
-    /// How they hang together.
+    /// The replication scheme of the members.
     #[serde(default)]
     pub scheme: Scheme,
-    /// What decides.
+    /// The mechanism that decides failovers.
     #[serde(default)]
     pub arbiter: Arbiter,
-    /// How it notices that a member is down.
+    /// The failure detector for members.
     #[serde(default)]
     pub detector: Detector,
-    /// How long a member may act without asking it, if members may.
+    /// Duration of the members' leases in nanoseconds, or `None` if they have none.
     #[serde(default)]
     pub lease: Option<Time>,
-    /// How long it waits for an answer before it asks again.
+    /// Timeout after which the service retransmits an unanswered message.
     pub retry: Span,
-    /// The nodes of the service, if it has several.
+    /// All nodes of a replicated service; empty for a single node.
     #[serde(default)]
     pub peers: Vec<NodeId>,
-    /// The rule it breaks: for testing the tests.
+    /// A deliberate bug to enable, for testing the checkers.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug in the service. Each is checked next to the rule that it breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Lets whoever answers first lead, however short its log is.
+    /// Makes the first member that replies the primary, even if its log is not the longest.
     FirstLeads,
-    /// When all were down, lets one go on whose disk is blank.
+    /// After all members have crashed, resumes with one whose disk was wiped.
     BlankReturns,
-    /// When all were down, lets one go on that did not belong any more.
+    /// After all members have crashed, resumes with a server that had been removed.
     OutsiderReturns,
-    /// Takes the place of a member while that has a lease.
+    /// Replaces a member before its lease has expired.
     LeaseIgnored,
 }
 
@@ -100,9 +102,9 @@ mod tests {
     }
 
     #[test]
-    fn who_is_asked_hangs_on_who_was_lost() {
+    fn the_members_to_seal_depend_on_which_member_failed() {
         let all = members(&[0, 1, 2, 3]);
-        for (scheme, left, asked) in [
+        for (scheme, survivors, sealed) in [
             (Scheme::PrimaryBackup, &[0, 2, 3][..], &[][..]),
             (Scheme::PrimaryBackup, &[1, 2, 3], &[1, 2, 3]),
             (Scheme::Chain, &[1, 2, 3], &[]),
@@ -111,7 +113,7 @@ mod tests {
             (Scheme::Chain, &[0, 3], &[3]),
             (Scheme::Chain, &[0, 1, 2, 3], &[]),
         ] {
-            assert_eq!(scheme.asks(&all, &members(left)), members(asked), "{scheme:?} {left:?}");
+            assert_eq!(scheme.asks(&all, &members(survivors)), members(sealed), "{scheme:?} {survivors:?}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What the service keeps.
+//! The persistent state of the configuration service.
 use std::sync::Arc;
 
 use distlab_components::configuration::{Member, Register};
@@ -7,35 +7,35 @@ use distlab_sim::{NodeId, SortedSet, Storage};
 
 use crate::raft;
 
-/// What survives a crash of the service.
+/// The state that survives a crash of the service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Disk {
-    /// Who belongs.
+    /// The current configuration and epoch.
     pub register: Register,
-    /// Who wants to know.
+    /// The clients that are notified of new configurations.
     pub clients: Arc<[NodeId]>,
-    /// Who does not belong any more, and may not know it.
+    /// Removed members that may not have learned of their removal.
     pub left_out: SortedSet<Member>,
-    /// What Raft keeps, where several nodes keep what was decided.
+    /// Raft's persistent state, if the service has several nodes.
     pub raft: Option<Box<raft::Disk>>,
-    /// The other parts of the service keep nothing.
+    /// The empty disk of the embedded failure detector.
     #[serde(skip)]
     pub nothing: (),
 }
 
-/// A change of it.
+/// A write to the service's [`Disk`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Write {
-    /// Who belongs.
+    /// Replaces the configuration and epoch.
     Register(Box<Register>),
-    /// Who wants to know.
+    /// Replaces the list of clients.
     Clients(Arc<[NodeId]>),
-    /// Who does not belong any more, and may not know it.
+    /// Replaces the set of removed members.
     LeftOut(SortedSet<Member>),
-    /// Raft writes.
+    /// A write of the embedded Raft server.
     Raft(raft::Write),
-    /// Nothing.
+    /// Has no effect.
     Nothing,
 }
 

@@ -1,4 +1,4 @@
-//! What the service, its members and its clients say to each other.
+//! Messages, timers, requests and responses of the configuration service.
 use std::sync::Arc;
 
 use distlab_components::configuration::Configuration;
@@ -8,110 +8,113 @@ use distlab_sim::{Label, NodeId, OpId};
 use crate::detector;
 use crate::raft;
 
-/// A message. Who sent it stands on the envelope.
+/// A message between the service, its members and its clients. The network supplies the sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// A node finds that it does not belong, and wants to.
+    /// A server that is not a member asks to join.
     Join {
-        /// Which of its lives this is.
+        /// The sender's incarnation.
         incarnation: u32,
-        /// In which life its disk was blank: it has what it wrote from then on.
+        /// The incarnation since which the sender's disk is intact: it has all its writes from then on.
         since: u32,
     },
-    /// The service binds a member to an epoch: it is to obey nobody of an earlier one.
+    /// The service fences a member: from now on the member must reject messages of earlier epochs.
     Seal {
-        /// The epoch.
+        /// The new epoch.
         epoch: u32,
     },
-    /// A member is bound, and stands still.
+    /// Reply to `Seal`: the member has stopped accepting updates.
     Sealed {
-        /// To which epoch.
+        /// The epoch to which the member is sealed.
         epoch: u32,
-        /// How long its log is.
+        /// The length of the member's log.
         length: u64,
     },
-    /// The service, or a member in its place, says who belongs from now on.
-    Config(Arc<Told>),
-    /// A member acts by a configuration.
+    /// Announces a new configuration. Sent by the service, or passed on by a member.
+    Config(Arc<Announcement>),
+    /// Reply to `Config`: the member has installed the configuration.
     Ready {
-        /// Its epoch.
+        /// The configuration's epoch.
         epoch: u32,
     },
-    /// A member says that one who joins has all that was committed without it, and that nothing is any more.
+    /// A member reports that a joining server has caught up, and that nothing more is committed without that
+    /// server.
     Complete {
-        /// The configuration by which it joins.
+        /// The epoch in which the server is joining.
         epoch: u32,
-        /// Who.
+        /// The joining server.
         node: NodeId,
     },
-    /// A member wants to go on in place of whoever leads.
+    /// A member asks to take over from the primary.
     TestAndSet {
-        /// The epoch it knows, or, with a flag, what to set it to.
+        /// The epoch that the sender knows or, with [`Arbiter::Flag`](super::Arbiter::Flag), the new value of
+        /// the flag.
         value: u32,
-        /// Who asked the member to, if anybody did.
+        /// The operation that triggered the request, if the member was called from outside.
         op: Option<OpId>,
     },
-    /// The answer to it.
+    /// Reply to `TestAndSet`.
     Tested {
-        /// Whether it may.
+        /// Whether the member won.
         won: bool,
-        /// The epoch, or the flag, now.
+        /// The current epoch or flag.
         value: u32,
-        /// Who asked the member to.
+        /// The `op` of the request.
         op: Option<OpId>,
     },
-    /// A client wants to know who belongs, now and whenever that changes.
+    /// A client requests the current configuration and subscribes to changes.
     Who,
-    /// What tells a crash.
+    /// A message of the failure detector.
     Detector(detector::Msg),
-    /// Among the nodes of a service that has several.
+    /// A Raft message between the nodes of a replicated service.
     Raft(Box<raft::Msg>),
 }
 
-/// A configuration as it is announced.
+/// The announcement of a configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Told {
-    /// Who belongs.
+#[serde(rename = "Told")]
+pub struct Announcement {
+    /// The configuration.
     pub config: Configuration,
-    /// How long the logs of those who serve are, as far as they were asked.
+    /// The log length of each serving member, or `None` for a member that was not sealed.
     pub lengths: Vec<Option<u64>>,
-    /// Who wants to know.
+    /// The clients that are notified of new configurations.
     pub clients: Arc<[NodeId]>,
 }
 
-/// A timer.
+/// A timer of the service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// Somebody has not answered for long.
+    /// Retransmits unanswered messages.
     Resend,
-    /// What tells a crash.
+    /// A timer of the failure detector.
     Detector(detector::Timer),
-    /// Of Raft, in a service that has several nodes.
+    /// A Raft timer of a replicated service.
     Raft(raft::Timer),
 }
 
-/// What the service can be asked from outside.
+/// An external request to the service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// To take a node for dead, rightly or not.
+    /// Makes the service suspect a node, whether or not it has crashed.
     Suspect {
-        /// Which node.
+        /// The node to suspect.
         node: NodeId,
     },
 }
 
-/// What the asker is told.
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// It is noted.
+    /// The request was accepted.
     Noted,
-    /// The question makes no sense here.
+    /// The request is invalid for this node.
     Refused {
-        /// Why.
+        /// The reason, as text.
         reason: Label,
     },
 }

@@ -1,47 +1,56 @@
-//! A configuration service: who belongs to a replicated service, and who leads it.
+//! A configuration service: it decides which servers belong to a replicated service, and which of them is the
+//! primary.
 //!
-//! Notes, section 2.2, definitions 2.5 and 2.6; van Renesse and Schneider, *Chain Replication* (2004), section 3, where it is
-//! called the master; Lin et al., *PacificA* (2008), for a service that only keeps configurations.
+//! Notes, section 2.2, definitions 2.5 and 2.6; van Renesse and Schneider, *Chain Replication* (2004),
+//! section 3, which calls it the master; Lin et al., *PacificA* (2008), for a service that only stores
+//! configurations.
 //!
-//! It is a node of its own, and a part of whatever protocol needs it ([`Cx::lift`](distlab_sim::Cx::lift)): replicas of any
-//! kind, or the masters of a file system. Its state is a value, [`distlab_components::configuration`].
+//! The service runs on its own node and is embedded in the protocol that needs it
+//! ([`Cx::lift`](distlab_sim::Cx::lift)), such as the replication schemes or the masters of a file system.
+//! Its state is defined in [`distlab_components::configuration`].
 //!
-//! # What it promises
-//! 1. An epoch has one configuration, and whoever asks for one by test-and-set gets it alone.
-//! 2. Who serves in a configuration has everything that was acknowledged in earlier ones, if members keep their part.
-//! 3. A suspicion that would leave nobody is not acted on.
+//! # Guarantees
+//! 1. An epoch has one configuration, and at most one server wins the test-and-set for it.
+//! 2. Every serving member has all updates acknowledged in earlier epochs, provided that members follow the
+//!    protocol.
+//! 3. Suspicions are ignored if they would remove all serving members.
 //!
 //! They hold because:
-//! - a configuration is on disk before anybody hears of it                        (1: the order of effects)
-//! - nobody is added to those who serve but by a member's word that it has all    (2: `on_complete`)
-//! - a leader is chosen among members that are bound to the new epoch             (2: `next`)
-//! - when all were down, only who served last and kept its disk may go on         (2: `returned`)
+//! - a configuration is durable before it is announced (1: the order of effects)
+//! - a server starts serving only after a member reports that it has the full state (2: `on_complete`)
+//! - a new primary is chosen among members that are sealed to the new epoch (2: `next_step`)
+//! - after all have crashed, only a member of the last configuration with an intact disk may resume (2:
+//!   `recovered_member`)
 //!
-//! # A change
+//! # Reconfiguration
 //! ```text
-//!                a member is lost, and others must say how far they are
-//!  decided ------------------------------------------------------------> bound [begin]: Seal, Sealed
+//!                a member fails, and the log lengths of others are needed
+//!  decided ------------------------------------------------------------> sealing [begin]: Seal, Sealed
 //!   ^ |  ^                                                                 |
-//!   | |  '------------------all have answered [decide]: Config, Ready------'
+//!   | |  '------------------all have replied [decide]: Config, Ready-------'
 //!   | |
-//!   '-'--any other loss, a node that wants to join, one that has everything [decide]: Config, Ready
+//!   '-'--any other failure, a join request, a completed state transfer [decide]: Config, Ready
 //! ```
-//! Members answer every `Seal` and `Config`; until they do they are asked again.
+//! The service retransmits `Seal` and `Config` until each member has replied.
 //!
-//! One node keeps what was decided on its disk. Where there are several, Raft does (`keeper.rs`), and its leader speaks.
+//! A single-node service stores its decisions on disk. A service with several nodes replicates them with Raft
+//! (`raft_store.rs`), and only the Raft leader acts.
 //!
 //! # Deviations
-//! - The notes' service waits for a backup to ask; here it also acts by itself, as soon as its detector says so.
-//! - `test_and_set` takes an epoch, and answers one who asks again as before. The notes' flag is there, too: `Arbiter::Flag`.
+//! - In the notes, the service waits for a backup's request. Here it also reconfigures as soon as its failure
+//!   detector suspects a member.
+//! - `test_and_set` takes an epoch and is idempotent. The notes' flag is available as `Arbiter::Flag`.
 mod config;
 mod disk;
-mod keeper;
 mod message;
+mod raft_store;
 mod service;
 
 pub use config::{Arbiter, Config, Mutant, Scheme};
 pub use disk::{Disk, Write};
-pub use keeper::Keeper;
-pub use message::{Call, Msg, Reply, Timer, Told};
+pub use message::{Announcement, Call, Msg, Reply, Timer};
+pub use raft_store::RaftStore;
 pub use service::Service;
 pub use service::Service as Node;
+#[doc(hidden)]
+pub use {Announcement as Told, RaftStore as Keeper};

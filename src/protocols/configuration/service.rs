@@ -1,7 +1,7 @@
-//! The service: what it knows, and what it makes of that.
+//! The state and handlers of the configuration service.
 //!
-//! Whatever happens is only noted down; then [`consider`](Service::consider) looks at everything that is known and does what
-//! follows from it. So it does not matter in which order things become known, or how often.
+//! Handlers only record what they learn. [`reconcile`](Service::reconcile) then derives the next step from
+//! the whole state, so the order and duplication of events do not matter.
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -11,67 +11,69 @@ use distlab_sim::{Cx, NodeId, OpId, Part, Protocol, SortedMap, SortedSet, Status
 
 use super::config::{Arbiter, Config, Mutant, Scheme};
 use super::disk::{Disk, Write};
-use super::keeper::{Keeper, Kept};
-use super::message::{Call, Msg, Reply, Timer, Told};
+use super::message::{Announcement, Call, Msg, Reply, Timer};
+use super::raft_store::{Completion, RaftStore};
 use crate::detector::{self, Standing};
 use crate::raft;
 
-/// The service. All but `config` is volatile: a new one needs nothing else.
+/// A node of the configuration service. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Service {
-    /// How it is set up.
+    /// The service's settings.
     pub config: Arc<Config>,
-    /// What it knows of crashes.
+    /// The failure detector for members.
     #[serde(default)]
     pub detector: detector::Node,
-    /// Members that are bound to the epoch that has begun, and how long their logs are.
+    /// The members that are sealed to the pending epoch, with their log lengths.
     #[serde(default)]
     sealed: SortedMap<NodeId, u64>,
-    /// Who wants to belong.
+    /// Pending join requests.
     #[serde(default)]
-    knocking: SortedMap<NodeId, Knock>,
-    /// Who has not answered the present question, or heard of the present configuration.
+    knocking: SortedMap<NodeId, JoinRequest>,
+    /// The members that have not replied to the current `Seal` or `Config`.
     #[serde(default)]
     unheard: SortedSet<NodeId>,
-    /// Whether it waits for them.
+    /// Whether the retransmission timer is armed.
     #[serde(default)]
     waiting: bool,
-    /// Whether clients are to be told as soon as the leader is ready.
+    /// Whether clients must be notified once the new primary is ready.
     #[serde(default)]
     untold: bool,
-    /// Its part in keeping what was decided, where several do.
+    /// The embedded Raft server, if the service has several nodes.
     #[serde(default)]
-    keeper: Option<Keeper>,
-    /// Who waits for a test-and-set while something is being kept.
+    keeper: Option<RaftStore>,
+    /// Test-and-set requests that wait for a Raft request to complete.
     #[serde(default)]
-    tests: VecDeque<Test>,
-    /// The test-and-set that is being kept, whether it won, and what there is then.
+    tests: VecDeque<TestAndSet>,
+    /// The test-and-set that is being stored, whether it won, and the resulting epoch or flag.
     #[serde(default)]
-    tested: Option<(Test, bool, u32)>,
+    tested: Option<(TestAndSet, bool, u32)>,
 }
 
-/// A test-and-set.
+/// A test-and-set request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Test {
+#[serde(rename = "Test")]
+struct TestAndSet {
     from: NodeId,
     value: u32,
     op: Option<OpId>,
 }
 
-/// A node that wants to belong.
+/// A server's request to join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Knock {
+#[serde(rename = "Knock")]
+struct JoinRequest {
     incarnation: u32,
-    /// The life in which its disk was blank.
+    /// The incarnation since which the server's disk is intact.
     since: u32,
 }
 
-/// What follows from what is known.
-enum Next {
-    /// These must say first how far they are.
-    Ask(Vec<Member>),
-    /// These serve from now on, and these join.
+/// The next step of a reconfiguration.
+enum NextStep {
+    /// Seal these members and wait for their log lengths.
+    Seal(Vec<Member>),
+    /// Decide a configuration with these serving and joining members.
     Decide(Vec<Member>, Vec<Member>),
 }
 
@@ -84,7 +86,7 @@ const DETECTOR: Part<Service, detector::Node> = Part {
 };
 
 impl Service {
-    /// A service before its first start.
+    /// Creates a service node that has not started yet.
     pub fn new(config: Arc<Config>) -> Self {
         Self {
             config,
@@ -100,49 +102,51 @@ impl Service {
         }
     }
 
-    /// Whether it is this node that decides, and nothing is being kept.
-    fn speaks(&self) -> bool {
-        self.keeper.as_ref().is_none_or(Keeper::speaks)
+    /// Returns `true` if this node may decide now: it is the leader and has no Raft request in flight.
+    fn can_decide(&self) -> bool {
+        self.keeper.as_ref().is_none_or(RaftStore::speaks)
     }
 
-    /// Whether it is this node that decides. If not, another one answers what all are asked: this one must never do that again.
-    fn leads(&self) -> bool {
-        self.keeper.as_ref().is_none_or(Keeper::leads)
+    /// Returns `true` if this node is the leader. If not, it must drop test-and-set requests, because the
+    /// leader handles them.
+    fn is_leader(&self) -> bool {
+        self.keeper.as_ref().is_none_or(RaftStore::leads)
     }
 
-    /// Hands something to Raft, where that keeps what was decided.
-    fn ask_raft(
+    /// Runs a handler of the embedded Raft server, if there is one.
+    fn step_raft(
         &mut self,
         cx: &mut Cx<'_, Self>,
         body: impl FnOnce(&mut raft::Node, &mut Cx<'_, raft::Node>),
     ) {
         if let Some(keeper) = &mut self.keeper {
-            let kept = keeper.step(cx, body);
-            self.on_kept(cx, kept);
+            let completion = keeper.step(cx, body);
+            self.after_raft_step(cx, completion);
         }
     }
 
-    /// Raft has answered.
-    fn on_kept(&mut self, cx: &mut Cx<'_, Self>, kept: Option<Kept>) {
-        let speaks = self.speaks();
-        self.detector.mute = !speaks && self.keeper.is_some();
-        if !self.leads() {
+    /// Updates the service after a Raft step, and handles the request that completed in it, if any.
+    fn after_raft_step(&mut self, cx: &mut Cx<'_, Self>, completion: Option<Completion>) {
+        let can_decide = self.can_decide();
+        self.detector.mute = !can_decide && self.keeper.is_some();
+        if !self.is_leader() {
             self.tests.clear();
         }
-        match kept {
+        match completion {
             None => {}
-            Some(Kept::Stored(register)) => self.stored(cx, register),
-            Some(Kept::Known(register)) => {
-                // Another one spoke before it, or nobody yet.
+            Some(Completion::Stored(register)) => self.on_stored(cx, register),
+            Some(Completion::Known(register)) => {
+                // Continue from the previous leader's last decision, or from the initial configuration.
                 let register = register.unwrap_or_else(|| cx.disk().register.clone());
                 cx.write(Write::Register(register.into()));
-                self.begin_to_speak(cx);
+                self.take_over(cx);
             }
         }
     }
 
-    /// It has come up, or speaks from now on: whoever spoke before may not have said everything.
-    fn begin_to_speak(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Takes over after a start or an election. Announces the configuration again, because the previous
+    /// leader may not have finished.
+    fn take_over(&mut self, cx: &mut Cx<'_, Self>) {
         (self.tested, self.untold) = (None, self.config.scheme != Scheme::Chain);
         self.sealed.clear();
         self.unheard.clear();
@@ -156,36 +160,36 @@ impl Service {
         if register.epoch > 1 && !register.is_changing() {
             self.unheard = register.decided.members().map(|it| it.node).collect();
             let others = known.iter().filter(|node| !self.unheard.contains(node));
-            // In whichever life they are.
+            // Incarnation 0 stands for any incarnation.
             let others = others.map(|&node| Member { node, incarnation: 0 }).collect();
-            self.leave_out(cx, others);
+            self.set_removed(cx, others);
             self.announce(cx);
         }
         for node in known {
             cx.lift(&DETECTOR, |cx| self.detector.watch(cx, node));
         }
-        self.wait(cx);
-        self.consider(cx);
-        self.test_next(cx);
+        self.arm_resend(cx);
+        self.reconcile(cx);
+        self.next_test_and_set(cx);
     }
 
-    /// Sees to who has waited longest for a test-and-set.
-    fn test_next(&mut self, cx: &mut Cx<'_, Self>) {
-        if self.speaks()
+    /// Handles the oldest queued test-and-set, if this node may decide.
+    fn next_test_and_set(&mut self, cx: &mut Cx<'_, Self>) {
+        if self.can_decide()
             && let Some(test) = self.tests.pop_front()
         {
             self.on_test_and_set(cx, test);
         }
     }
 
-    // --- what becomes known ------------------------------------------------------------------------------
+    // --- incoming messages -------------------------------------------------------------------------------
 
-    fn on_join(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, knock: Knock) {
-        let member = Member { node: from, incarnation: knock.incarnation };
+    fn on_join(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, request: JoinRequest) {
+        let member = Member { node: from, incarnation: request.incarnation };
         if self.detector.standing(member) == Standing::Over {
-            return; // it comes late
+            return; // a late request of an earlier incarnation
         }
-        let earlier = Member { node: from, incarnation: knock.incarnation.saturating_sub(1) };
+        let earlier = Member { node: from, incarnation: request.incarnation.saturating_sub(1) };
         if earlier.incarnation > 0 && self.detector.standing(earlier) != Standing::Over {
             cx.note("told of a return", from.0.into());
         }
@@ -193,12 +197,12 @@ impl Service {
         self.detector.acquit(from);
         cx.lift(&DETECTOR, |cx| self.detector.watch(cx, from));
         self.unheard.remove(&from);
-        self.leave_out(cx, cx.disk().left_out.iter().filter(|it| it.node != from).copied().collect());
-        if self.speaks() && cx.disk().register.decided.members().any(|it| it == member) {
-            return self.announce_to(cx, from); // it does not know yet
+        self.set_removed(cx, cx.disk().left_out.iter().filter(|it| it.node != from).copied().collect());
+        if self.can_decide() && cx.disk().register.decided.members().any(|it| it == member) {
+            return self.announce_to(cx, from); // it missed the announcement
         }
-        self.knocking.insert(from, knock);
-        self.consider(cx);
+        self.knocking.insert(from, request);
+        self.reconcile(cx);
     }
 
     fn on_sealed(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, epoch: u32, length: u64) {
@@ -206,7 +210,7 @@ impl Service {
         if register.is_changing() && register.epoch == epoch {
             self.unheard.remove(&from);
             self.sealed.insert(from, length);
-            self.consider(cx);
+            self.reconcile(cx);
         }
     }
 
@@ -217,7 +221,7 @@ impl Service {
         }
         self.unheard.remove(&from);
         if register.decided.position(from) == Some(0) && std::mem::take(&mut self.untold) {
-            self.tell_clients(cx);
+            self.notify_clients(cx);
         }
     }
 
@@ -225,18 +229,18 @@ impl Service {
         let register = &cx.disk().register;
         let Configuration { epoch: present, serving, joining } = &register.decided;
         let Some(at) = joining.iter().position(|it| it.node == node) else { return };
-        if register.is_changing() || *present != epoch || !self.speaks() {
-            return; // it will be said again
+        if register.is_changing() || *present != epoch || !self.can_decide() {
+            return; // the member will retransmit
         }
         let (mut serving, mut joining) = (serving.clone(), joining.clone());
         serving.push(joining.remove(at));
         self.decide(cx, serving, joining);
     }
 
-    /// A member wants to go on in place of whoever leads.
-    fn on_test_and_set(&mut self, cx: &mut Cx<'_, Self>, test: Test) {
-        if !self.speaks() {
-            return self.tests.extend(self.leads().then_some(test));
+    /// Handles a member's request to take over from the primary.
+    fn on_test_and_set(&mut self, cx: &mut Cx<'_, Self>, test: TestAndSet) {
+        if !self.can_decide() {
+            return self.tests.extend(self.is_leader().then_some(test));
         }
         let mut register = cx.disk().register.clone();
         let leader = register.decided.serving.first().copied();
@@ -246,7 +250,7 @@ impl Service {
             _ => register.test_and_set(test.from, test.value),
         };
         if won && self.config.arbiter == Arbiter::Flag {
-            // The notes stop here: nobody is bound, asked or levelled.
+            // The notes' protocol ends here: members are not sealed, and their logs are not reconciled.
             let others = register.decided.serving.iter().filter(|it| Some(**it) != leader && is_another(it));
             let first = Member { node: test.from, incarnation: 1 };
             let serving = [first].into_iter().chain(others.copied()).collect();
@@ -260,184 +264,186 @@ impl Service {
         self.store(cx, register);
     }
 
-    fn on_who(&mut self, cx: &mut Cx<'_, Self>, from: NodeId) {
+    fn on_subscribe(&mut self, cx: &mut Cx<'_, Self>, from: NodeId) {
         if !cx.disk().clients.contains(&from) {
             let clients = cx.disk().clients.iter().copied().chain([from]).collect();
             cx.write(Write::Clients(clients));
         }
-        if cx.disk().register.decided.epoch > 1 && self.speaks() {
+        if cx.disk().register.decided.epoch > 1 && self.can_decide() {
             self.announce_to(cx, from);
         }
     }
 
-    // --- what follows from it ----------------------------------------------------------------------------
+    // --- reconfiguration ---------------------------------------------------------------------------------
 
-    /// Does what is to be done as things are.
-    fn consider(&mut self, cx: &mut Cx<'_, Self>) {
-        if self.config.arbiter != Arbiter::Epoch || !self.speaks() {
+    /// Performs the next step of a reconfiguration, if the current state calls for one.
+    fn reconcile(&mut self, cx: &mut Cx<'_, Self>) {
+        if self.config.arbiter != Arbiter::Epoch || !self.can_decide() {
             return;
         }
-        match self.next(&cx.disk().register) {
+        match self.next_step(&cx.disk().register) {
             None => {}
-            Some(Next::Decide(serving, joining)) => self.decide(cx, serving, joining),
-            Some(Next::Ask(_)) if !cx.disk().register.is_changing() => {
+            Some(NextStep::Decide(serving, joining)) => self.decide(cx, serving, joining),
+            Some(NextStep::Seal(_)) if !cx.disk().register.is_changing() => {
                 let mut register = cx.disk().register.clone();
                 register.begin();
                 return self.store(cx, register);
             }
-            Some(Next::Ask(asked)) => {
-                for member in asked {
+            Some(NextStep::Seal(to_seal)) => {
+                for member in to_seal {
                     if self.unheard.insert(member.node) {
                         cx.send(member.node, Msg::Seal { epoch: cx.disk().register.epoch });
                     }
                 }
             }
         }
-        self.wait(cx);
+        self.arm_resend(cx);
     }
 
-    fn next(&mut self, register: &Register) -> Option<Next> {
+    fn next_step(&mut self, register: &Register) -> Option<NextStep> {
         let Configuration { serving, joining, .. } = &register.decided;
         let standing = |it: &Member| self.detector.standing(*it);
         let bound = serving.iter().any(|it| standing(it) == Standing::Suspected { bound: true });
         if bound && self.config.mutant != Some(Mutant::LeaseIgnored) {
-            return None; // whoever would be left out may still act
+            return None; // a suspected member may still hold a lease
         }
-        let mut left: Vec<Member> =
+        let mut survivors: Vec<Member> =
             serving.iter().filter(|it| standing(it) == Standing::Up).copied().collect();
-        if left.is_empty() {
-            if let Some(back) = self.returned(register) {
-                return Some(Next::Decide(vec![back], Vec::new()));
+        if survivors.is_empty() {
+            if let Some(back) = self.recovered_member(register) {
+                return Some(NextStep::Decide(vec![back], Vec::new()));
             }
-            // A suspicion that would leave nobody is not acted on.
-            left = serving.iter().filter(|it| standing(it) != Standing::Over).copied().collect();
-            left.iter().for_each(|it| self.detector.acquit(it.node));
-            if left.is_empty() {
+            // Ignore suspicions that would remove all serving members.
+            survivors = serving.iter().filter(|it| standing(it) != Standing::Over).copied().collect();
+            survivors.iter().for_each(|it| self.detector.acquit(it.node));
+            if survivors.is_empty() {
                 return None;
             }
         }
-        let asked = self.config.scheme.asks(serving, &left);
-        if !asked.is_empty() {
+        let to_seal = self.config.scheme.asks(serving, &survivors);
+        if !to_seal.is_empty() {
             let is_sealed = |it: &&Member| register.is_changing() && self.sealed.contains_key(&it.node);
-            let silent: Vec<Member> = asked.iter().filter(|it| !is_sealed(it)).copied().collect();
-            let enough = self.config.mutant == Some(Mutant::FirstLeads) && silent.len() < asked.len();
-            if !silent.is_empty() && !enough {
-                return Some(Next::Ask(silent));
+            let unsealed: Vec<Member> = to_seal.iter().filter(|it| !is_sealed(it)).copied().collect();
+            let enough = self.config.mutant == Some(Mutant::FirstLeads) && unsealed.len() < to_seal.len();
+            if !unsealed.is_empty() && !enough {
+                return Some(NextStep::Seal(unsealed));
             }
-            left = self.order(left);
+            survivors = self.choose_primary(survivors);
         }
         let new = self.knocking.iter().map(|(&node, it)| Member { node, incarnation: it.incarnation });
-        // A node that did not speak has not heard who was let in.
-        let new = new.filter(|it| !left.contains(it) && !joining.contains(it));
+        // A node that was a Raft follower may still hold requests of servers that have since joined.
+        let new = new.filter(|it| !survivors.contains(it) && !joining.contains(it));
         let joining = joining.iter().copied().chain(new);
         let joining: Vec<Member> = joining.filter(|it| self.detector.standing(*it) == Standing::Up).collect();
-        let changes = register.is_changing() || left != *serving || joining != register.decided.joining;
-        changes.then_some(Next::Decide(left, joining))
+        let changes = register.is_changing() || survivors != *serving || joining != register.decided.joining;
+        changes.then_some(NextStep::Decide(survivors, joining))
     }
 
-    /// Nobody is left of those who served. The first of them that returns with its disk has everything, and goes on; who did
-    /// not serve last, or has lost its disk, never does.
-    fn returned(&self, register: &Register) -> Option<Member> {
+    /// Returns the server to resume with after all serving members have crashed: one of them that has
+    /// restarted with its disk intact, and so has all updates. A server that was removed earlier or has lost
+    /// its disk never qualifies.
+    fn recovered_member(&self, register: &Register) -> Option<Member> {
         let mutant = self.config.mutant;
-        let has_all = |(node, knock): &(&NodeId, &Knock)| {
-            let now = Member { node: **node, incarnation: knock.incarnation };
+        let has_full_state = |(node, request): &(&NodeId, &JoinRequest)| {
+            let now = Member { node: **node, incarnation: request.incarnation };
             let served = register.decided.serving.iter().find(|it| it.node == **node);
             match served {
                 _ if self.detector.standing(now) != Standing::Up => false,
-                Some(served) => knock.since <= served.incarnation || mutant == Some(Mutant::BlankReturns),
+                Some(served) => request.since <= served.incarnation || mutant == Some(Mutant::BlankReturns),
                 None => mutant == Some(Mutant::OutsiderReturns),
             }
         };
-        let (&node, knock) = self.knocking.iter().find(has_all)?;
-        Some(Member { node, incarnation: knock.incarnation })
+        let (&node, request) = self.knocking.iter().find(has_full_state)?;
+        Some(Member { node, incarnation: request.incarnation })
     }
 
-    /// Where a leader is needed, whoever has the longest log leads.
-    fn order(&self, mut left: Vec<Member>) -> Vec<Member> {
+    /// Moves the member with the longest log to the front, as the new primary. A chain keeps its order.
+    fn choose_primary(&self, mut survivors: Vec<Member>) -> Vec<Member> {
         if self.config.scheme == Scheme::Chain {
-            return left;
+            return survivors;
         }
         let length = |it: &Member| self.sealed.get(&it.node).copied();
         let first = match self.config.mutant {
-            Some(Mutant::FirstLeads) => left.iter().position(|it| length(it).is_some()),
-            _ => (0..left.len()).rev().max_by_key(|at| length(&left[*at])),
+            Some(Mutant::FirstLeads) => survivors.iter().position(|it| length(it).is_some()),
+            _ => (0..survivors.len()).rev().max_by_key(|at| length(&survivors[*at])),
         };
-        let first = left.remove(first.unwrap_or(0));
-        left.insert(0, first);
-        left
+        let first = survivors.remove(first.unwrap_or(0));
+        survivors.insert(0, first);
+        survivors
     }
 
     fn decide(&mut self, cx: &mut Cx<'_, Self>, serving: Vec<Member>, joining: Vec<Member>) {
         let mut register = cx.disk().register.clone();
         if !register.is_changing() {
-            self.sealed.clear(); // nobody was asked
+            self.sealed.clear(); // no member was sealed for this epoch
         }
         register.decide(serving, joining);
         self.store(cx, register);
     }
 
-    /// Keeps what was decided, before anybody hears of it.
+    /// Persists a decision, on disk or through Raft, before it is announced.
     fn store(&mut self, cx: &mut Cx<'_, Self>, register: Register) {
         match &mut self.keeper {
-            None => self.stored(cx, register),
+            None => self.on_stored(cx, register),
             Some(keeper) => {
-                let kept = keeper.keep(cx, register);
-                self.on_kept(cx, kept);
+                let completion = keeper.store(cx, register);
+                self.after_raft_step(cx, completion);
             }
         }
     }
 
-    /// What was decided is kept: now it is said.
-    fn stored(&mut self, cx: &mut Cx<'_, Self>, register: Register) {
+    /// Announces a decision that has been persisted, and continues with the next step.
+    fn on_stored(&mut self, cx: &mut Cx<'_, Self>, register: Register) {
         let (before, now) = (cx.disk().register.clone(), register.clone());
         cx.write(Write::Register(register.into()));
         if now.decided.epoch > before.decided.epoch {
-            self.say_who_belongs(cx, &before.decided, &now.decided);
+            self.publish(cx, &before.decided, &now.decided);
         } else if now.epoch > before.epoch {
-            // What members said of earlier epochs does not count.
+            // Replies that belong to earlier epochs are obsolete.
             cx.note("epoch", now.epoch.into());
             self.sealed.clear();
             self.unheard.clear();
         }
-        if let Some((Test { from, op, .. }, won, value)) = self.tested.take() {
+        if let Some((TestAndSet { from, op, .. }, won, value)) = self.tested.take() {
             cx.send(from, Msg::Tested { won, value, op });
         }
-        self.consider(cx);
-        self.test_next(cx);
+        self.reconcile(cx);
+        self.next_test_and_set(cx);
     }
 
-    fn say_who_belongs(&mut self, cx: &mut Cx<'_, Self>, before: &Configuration, now: &Configuration) {
+    fn publish(&mut self, cx: &mut Cx<'_, Self>, before: &Configuration, now: &Configuration) {
         cx.note("configuration", now.epoch.into());
         self.knocking.retain(|node, _| now.members().all(|it| it.node != *node));
         let stays = |it: &Member| now.members().any(|other| other.node == it.node);
         let left_out = cx.disk().left_out.iter().copied().chain(before.members());
         let left_out = left_out.filter(|it| !stays(it) && self.detector.standing(*it) != Standing::Over);
-        self.leave_out(cx, left_out.collect());
+        self.set_removed(cx, left_out.collect());
         self.unheard = now.members().map(|it| it.node).collect();
         let new_leader = before.serving.first() != now.serving.first();
         self.announce(cx);
-        // Of a chain, the servers tell the clients.
+        // In a chain, the servers notify the clients.
         self.untold = (self.untold || new_leader) && self.config.scheme != Scheme::Chain;
         if self.config.arbiter == Arbiter::Flag || !new_leader && self.config.scheme == Scheme::Active {
-            self.tell_clients(cx);
+            self.notify_clients(cx);
         }
-        self.wait(cx);
+        self.arm_resend(cx);
     }
 
-    /// These do not belong any more, and may not know it: if they live, they will ask to join.
-    fn leave_out(&mut self, cx: &mut Cx<'_, Self>, left_out: SortedSet<Member>) {
+    /// Stores the set of removed members that may not know of their removal. Once notified, they ask to join
+    /// again.
+    fn set_removed(&mut self, cx: &mut Cx<'_, Self>, left_out: SortedSet<Member>) {
         if self.config.lease.is_some() {
-            left_out.iter().for_each(|it| self.detector.accuse(it.node)); // no new lease until they join
+            left_out.iter().for_each(|it| self.detector.accuse(it.node)); // no lease until they rejoin
         }
         if left_out != cx.disk().left_out {
             cx.write(Write::LeftOut(left_out));
         }
     }
 
-    /// Tells everybody who may not know who belongs.
+    /// Sends the configuration to members that have not acknowledged it, and to removed members.
     fn announce(&self, cx: &mut Cx<'_, Self>) {
         if self.config.arbiter == Arbiter::Flag {
-            return; // servers look after themselves
+            return; // the winner announces the configuration
         }
         let left_out = cx.disk().left_out.iter().map(|it| it.node);
         let all: Vec<NodeId> = self.unheard.iter().copied().chain(left_out).collect();
@@ -445,25 +451,25 @@ impl Service {
     }
 
     fn announce_to(&self, cx: &mut Cx<'_, Self>, node: NodeId) {
-        cx.send(node, Msg::Config(self.told(cx)));
+        cx.send(node, Msg::Config(self.announcement(cx)));
     }
 
-    fn told(&self, cx: &Cx<'_, Self>) -> Arc<Told> {
+    fn announcement(&self, cx: &Cx<'_, Self>) -> Arc<Announcement> {
         let disk = cx.disk();
         let config = disk.register.decided.clone();
         let lengths = config.serving.iter().map(|it| self.sealed.get(&it.node).copied()).collect();
-        Arc::new(Told { config, lengths, clients: disk.clients.clone() })
+        Arc::new(Announcement { config, lengths, clients: disk.clients.clone() })
     }
 
-    fn tell_clients(&self, cx: &mut Cx<'_, Self>) {
-        let told = self.told(cx);
-        for client in told.clients.iter() {
-            cx.send(*client, Msg::Config(told.clone()));
+    fn notify_clients(&self, cx: &mut Cx<'_, Self>) {
+        let announcement = self.announcement(cx);
+        for client in announcement.clients.iter() {
+            cx.send(*client, Msg::Config(announcement.clone()));
         }
     }
 
-    /// Sees to it that those who have not answered are asked again.
-    fn wait(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Arms the retransmission timer if some server has not replied.
+    fn arm_resend(&mut self, cx: &mut Cx<'_, Self>) {
         let all_know = self.unheard.is_empty() && cx.disk().left_out.is_empty();
         if self.config.arbiter == Arbiter::Flag {
             return;
@@ -475,19 +481,19 @@ impl Service {
 
     fn resend(&mut self, cx: &mut Cx<'_, Self>) {
         self.waiting = false;
-        if !self.speaks() {
+        if !self.can_decide() {
             return;
         }
         let Register { decided, epoch, .. } = cx.disk().register.clone();
         let is_over = |it: &Member| self.detector.standing(*it) == Standing::Over;
         self.unheard.retain(|node| !decided.members().any(|it| it.node == *node && is_over(&it)));
-        self.leave_out(cx, cx.disk().left_out.iter().filter(|it| !is_over(it)).copied().collect());
+        self.set_removed(cx, cx.disk().left_out.iter().filter(|it| !is_over(it)).copied().collect());
         if epoch == decided.epoch {
             self.announce(cx);
         } else {
             self.unheard.iter().for_each(|node| cx.send(*node, Msg::Seal { epoch }));
         }
-        self.wait(cx);
+        self.arm_resend(cx);
     }
 }
 
@@ -507,33 +513,33 @@ impl Protocol for Service {
         let config = self.config.clone();
         self.detector = detector::Node::new(config.detector, config.lease);
         if !config.peers.is_empty() {
-            self.detector.overlap = Keeper::OVERLAP;
+            self.detector.overlap = RaftStore::OVERLAP;
         }
         if config.arbiter != Arbiter::Epoch {
             return;
         }
         if config.peers.is_empty() {
-            return self.begin_to_speak(cx);
+            return self.take_over(cx);
         }
-        let mut keeper = Keeper::new(config.peers.clone());
-        let kept = keeper.step(cx, |node, cx| node.on_start(cx));
+        let mut keeper = RaftStore::new(config.peers.clone());
+        let completion = keeper.step(cx, |node, cx| node.on_start(cx));
         self.keeper = Some(keeper);
-        self.on_kept(cx, kept);
+        self.after_raft_step(cx, completion);
     }
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         match msg {
-            Msg::Join { incarnation, since } => self.on_join(cx, from, Knock { incarnation, since }),
+            Msg::Join { incarnation, since } => self.on_join(cx, from, JoinRequest { incarnation, since }),
             Msg::Sealed { epoch, length } => self.on_sealed(cx, from, epoch, length),
             Msg::Ready { epoch } => self.on_ready(cx, from, epoch),
             Msg::Complete { epoch, node } => self.on_complete(cx, epoch, node),
-            Msg::TestAndSet { value, op } => self.on_test_and_set(cx, Test { from, value, op }),
-            Msg::Who => self.on_who(cx, from),
+            Msg::TestAndSet { value, op } => self.on_test_and_set(cx, TestAndSet { from, value, op }),
+            Msg::Who => self.on_subscribe(cx, from),
             Msg::Detector(msg) => {
                 cx.lift(&DETECTOR, |cx| self.detector.on_message(cx, from, msg));
-                self.consider(cx);
+                self.reconcile(cx);
             }
-            Msg::Raft(msg) => self.ask_raft(cx, |node, cx| node.on_message(cx, from, *msg)),
+            Msg::Raft(msg) => self.step_raft(cx, |node, cx| node.on_message(cx, from, *msg)),
             Msg::Seal { .. } | Msg::Config(_) | Msg::Tested { .. } => cx.note("answer to the service", 0),
         }
     }
@@ -541,13 +547,13 @@ impl Protocol for Service {
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
         match timer {
             Timer::Resend => self.resend(cx),
-            Timer::Raft(timer) => self.ask_raft(cx, |node, cx| node.on_timer(cx, timer)),
+            Timer::Raft(timer) => self.step_raft(cx, |node, cx| node.on_timer(cx, timer)),
             Timer::Detector(timer) => {
                 if let detector::Timer::Silence(node) = timer {
                     cx.note("suspected", node.0.into());
                 }
                 cx.lift(&DETECTOR, |cx| self.detector.on_timer(cx, timer));
-                self.consider(cx);
+                self.reconcile(cx);
             }
         }
     }
@@ -556,14 +562,14 @@ impl Protocol for Service {
         let Call::Suspect { node } = call;
         cx.note("suspected", node.0.into());
         self.detector.accuse(node);
-        self.consider(cx);
+        self.reconcile(cx);
         cx.reply(op, Reply::Noted);
     }
 
     fn on_down(&mut self, cx: &mut Cx<'_, Self>, node: NodeId, incarnation: u32) {
         cx.note("told of a crash", node.0.into());
         cx.lift(&DETECTOR, |cx| self.detector.on_down(cx, node, incarnation));
-        self.consider(cx);
+        self.reconcile(cx);
     }
 
     fn watches(&self) -> bool {

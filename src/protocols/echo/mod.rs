@@ -1,21 +1,21 @@
-//! A node that sends everything back: the smallest protocol there is, and the yardstick of the engine.
+//! A node that echoes every message: the smallest protocol, used to benchmark the engine.
 //!
-//! Not from the notes. Invariants: none.
+//! It is not from the lecture notes, and has no invariants.
 //!
 //! ```text
-//! Ping(n) --n > 0--> Ping(n - 1), to where it came from     [on_message]
-//! Ping(0) --asked--> Done                                   [on_message]
+//! Ping(n) --n > 0--> Ping(n - 1), back to the sender     [on_message]
+//! Ping(0) --at the caller--> Done                        [on_message]
 //! ```
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Protocol};
 
-/// A node.
+/// An echo node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// How many messages have arrived.
+    /// Number of messages received.
     pub heard: u64,
-    /// Who is being pinged for whom, oldest first.
+    /// Pings in progress, oldest first: the peer and the client operation.
     pub waiting: Vec<(NodeId, OpId)>,
 }
 
@@ -23,28 +23,28 @@ pub struct Node {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// To be sent back this many times.
+    /// A ping with the number of remaining hops.
     Ping(u32),
 }
 
-/// What a node may be asked.
+/// A request to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// Play with another node.
+    /// Exchanges pings with another node.
     Ping {
         /// The other node.
         to: NodeId,
-        /// How many times there and back; no more than 2^31 - 1 count.
+        /// Number of round trips, capped at 2^31 - 1.
         count: u32,
     },
 }
 
-/// What the asker is told.
+/// The response to a [`Call`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// The last one has come home.
+    /// The last round trip is complete.
     Done,
 }
 

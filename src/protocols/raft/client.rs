@@ -1,16 +1,17 @@
-//! A client: carries out operations exactly once, whoever leads and whatever gets lost.
+//! The Raft client. It finds the leader and retries on timeouts; sessions make each operation execute exactly
+//! once.
 //!
-//! A lane carries one operation at a time:
+//! Concurrent operations use separate *lanes*. Each lane has at most one operation in flight:
 //! ```text
-//!             .--NotLeader with a hint: to the hinted server [on_response]--.
-//!             v                                                             |
-//!  idle --> asking ----------------------------------------------------------
-//!   ^  [begin]   |  ^--no answer, or no (new) hint: to any server [on_timer]
+//!               .--NotLeader with a hint: resend to that server [on_response]--.
+//!               v                                                              |
+//!  idle --> in flight ---------------------------------------------------------'
+//!   ^  [begin]   |  ^--timeout: resend to a random server [on_timer]
 //!   '------------'
 //!      Answer [on_response]
 //! ```
-//! Where servers remember only some sessions, a lane registers before its first command, and again when its session has
-//! been forgotten: the command that finds that out ends without anybody knowing whether it was carried out.
+//! If the servers limit the number of sessions, a lane registers before its first command, and again after
+//! its session has expired. The command that discovers the expiry ends with an unknown outcome.
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -25,67 +26,68 @@ use super::disk::Write;
 use super::log::Command;
 use super::message::{Call, Msg, Reply, Response, Timer};
 
-/// The highest bit of the name of a registration, so that no command has the same.
+/// Set in the sequence number of a registration, so that it differs from those of all commands.
 const REGISTRATION: u64 = 1 << 63;
 
-/// A client. All but `config` is volatile: a new one needs nothing else.
+/// A client. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Client {
-    /// How it is set up.
+    /// The client's settings.
     pub config: ClientConfig,
-    /// The server that answered last.
+    /// The presumed leader: the server that last responded as leader.
     #[serde(default)]
     pub leader: Option<NodeId>,
-    /// Its lanes.
+    /// All lanes that have been created.
     #[serde(default)]
     lanes: Vec<Lane>,
-    /// Lanes on which nothing is under way, the next to be used last.
+    /// A stack of the lanes that have no operation in flight.
     #[serde(default)]
     idle: Vec<u32>,
-    /// The latest index that it knows of, where servers tell.
+    /// The highest log index in any response; stays 0 unless the servers have `tell_index`.
     #[serde(default)]
     pub seen: u64,
-    /// Operations for which there is no lane yet.
+    /// Operations that wait for a free lane.
     #[serde(default)]
     queue: VecDeque<(OpId, Op)>,
 }
 
-/// One operation after the other.
+/// A sequence of operations, of which at most one is in flight. Each lane has its own session.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lane {
-    /// The name of its latest operation.
+    /// The sequence number of the latest operation.
     seq: u64,
-    /// Whether it has a session, as far as it knows.
+    /// Whether the lane has a session that is not known to have expired.
     registered: bool,
-    /// How often it has registered.
+    /// Number of registrations sent on this lane.
     registrations: u32,
-    /// That operation, until it is answered.
-    asking: Option<Asking>,
+    /// The operation in flight, if any.
+    asking: Option<InFlight>,
 }
 
-/// An operation under way.
+/// An operation that has been sent and has no response yet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Asking {
+#[serde(rename = "Asking")]
+struct InFlight {
     op: OpId,
     msg: Msg,
-    /// Whom it was sent to last.
+    /// The server that the request was last sent to.
     server: NodeId,
-    /// What is to follow, if this is a registration.
+    /// If this request is a registration, the operation to send after it.
     then: Option<Op>,
-    /// Whether that server was another's hint. One hint in a row is believed: servers that point at each
-    /// other would send it round in circles.
+    /// Whether `server` came from a leader hint. Only one hint in a row is followed, because servers that
+    /// name each other would cause a loop.
     hinted: bool,
 }
 
 impl Client {
-    /// A client before its first start.
+    /// Creates a client that has not started yet.
     pub fn new(config: ClientConfig) -> Self {
         Self { config, leader: None, seen: 0, lanes: Vec::new(), idle: Vec::new(), queue: VecDeque::new() }
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
-        // A disk that was wiped has forgotten which names are taken.
+        // Sequence numbers must not repeat even if the disk was wiped, so the boot count is a lower bound.
         cx.write(Write::Incarnation(cx.boots().max(cx.disk().incarnation + 1)));
     }
 
@@ -95,7 +97,9 @@ impl Client {
             Call::Execute { .. } | Call::Propose { .. } if self.config.servers.is_empty() => {
                 cx.reply_at_once(op, refuse("no servers to ask"));
             }
-            Call::Execute { op: store } | Call::Propose { op: store } => self.begin(cx, op, store),
+            Call::Execute { op: operation } | Call::Propose { op: operation } => {
+                self.begin(cx, op, operation)
+            }
             _ => cx.reply_at_once(op, refuse("not a server")),
         }
     }
@@ -107,16 +111,16 @@ impl Client {
         }
     }
 
-    /// Nobody has answered, or nobody knew more: anybody may.
+    /// Retries a lane's operation at a random server after a timeout.
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         let Timer::Retry(lane) = timer else { return };
-        let Some(asking) = self.asking(lane) else { return };
-        let silent = asking.server;
-        if self.leader == Some(silent) {
+        let Some(asking) = self.in_flight(lane) else { return };
+        let unresponsive = asking.server;
+        if self.leader == Some(unresponsive) {
             self.leader = None;
         }
-        let server = self.any_server(cx);
-        self.ask(cx, lane, server, false);
+        let server = self.random_server(cx);
+        self.send_request(cx, lane, server, false);
     }
 
     pub(super) fn status(&self) -> Status {
@@ -124,51 +128,51 @@ impl Client {
         vec![("outstanding", outstanding.into()), ("leader", self.leader.map(|id| i64::from(id.0)).into())]
     }
 
-    /// Puts an operation on a free lane, or in the queue.
-    fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, store: Op) {
+    /// Sends an operation on a free lane, or queues it if all lanes are busy.
+    fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, operation: Op) {
         let lane = match self.idle.pop() {
             Some(lane) => lane,
             None if self.lanes.len() < self.config.max_lanes.max(1) as usize => {
-                // A client that comes up again has forgotten its lanes: its names go on above the old ones.
+                // Lanes are lost in a crash. The incarnation keeps new sequence numbers above the old ones.
                 let seq = u64::from(cx.disk().incarnation) << 32;
                 self.lanes.push(Lane { seq, registered: false, registrations: 0, asking: None });
                 (self.lanes.len() - 1) as u32
             }
-            None => return self.queue.push_back((op, store)),
+            None => return self.queue.push_back((op, operation)),
         };
         let (id, mode) = (cx.id, self.config.read_mode);
-        let anybody = matches!(mode, ReadMode::Follower | ReadMode::Session) && store.is_read();
+        let any_replica = matches!(mode, ReadMode::Follower | ReadMode::Session) && operation.is_read();
         let index = self.seen;
-        let server = self.leader.filter(|_| !anybody).unwrap_or_else(|| self.any_server(cx));
+        let server = self.leader.filter(|_| !any_replica).unwrap_or_else(|| self.random_server(cx));
         let slot = &mut self.lanes[lane as usize];
         let mut then = None;
-        let query = store.is_read() && mode != ReadMode::Log;
+        let query = operation.is_read() && mode != ReadMode::Log;
         let msg = if self.config.register && !slot.registered && !query {
             slot.registrations += 1;
             slot.seq = REGISTRATION | u64::from(cx.disk().incarnation) << 32 | u64::from(slot.registrations);
-            then = Some(store);
+            then = Some(operation);
             let session = Session { client: id, lane, seq: slot.seq };
             Msg::Request { command: Arc::new(Command::Register { session }), retry: false }
         } else {
             slot.seq += 1;
             let seq = slot.seq;
             if query && mode == ReadMode::Session {
-                Msg::SessionQuery { lane, seq, index, op: Arc::new(store) }
+                Msg::SessionQuery { lane, seq, index, op: Arc::new(operation) }
             } else if query {
-                Msg::Query { lane, seq, mode, op: Arc::new(store) }
+                Msg::Query { lane, seq, mode, op: Arc::new(operation) }
             } else {
                 let session = Some(Session { client: id, lane, seq });
-                Msg::Request { command: Arc::new(Command::Apply { session, op: store }), retry: false }
+                Msg::Request { command: Arc::new(Command::Apply { session, op: operation }), retry: false }
             }
         };
-        slot.asking = Some(Asking { op, msg, server, then, hinted: false });
-        self.ask(cx, lane, server, false);
+        slot.asking = Some(InFlight { op, msg, server, then, hinted: false });
+        self.send_request(cx, lane, server, false);
     }
 
-    /// Sends a lane's operation to `server`, and waits for the answer.
-    fn ask(&mut self, cx: &mut Cx<'_, Node>, lane: u32, server: NodeId, hinted: bool) {
+    /// Sends a lane's request to `server` and arms the retry timer.
+    fn send_request(&mut self, cx: &mut Cx<'_, Node>, lane: u32, server: NodeId, hinted: bool) {
         let retry = self.config.retry;
-        let Some(asking) = self.asking(lane) else { return };
+        let Some(asking) = self.in_flight(lane) else { return };
         (asking.server, asking.hinted) = (server, hinted);
         cx.send(server, asking.msg.clone());
         if let Msg::Request { retry, .. } = &mut asking.msg {
@@ -180,7 +184,7 @@ impl Client {
     fn on_response(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, lane: u32, seq: u64, result: Response) {
         let Some(slot) = self.lanes.get_mut(lane as usize) else { return };
         if slot.seq != seq || slot.asking.is_none() {
-            return; // answered before
+            return; // duplicate or late response
         }
         match result {
             Response::Answer(answer) => self.on_answer(cx, from, lane, answer),
@@ -192,15 +196,16 @@ impl Client {
                 if self.leader == Some(from) {
                     self.leader = None;
                 }
-                // The servers may be others than they were: who is pointed at belongs to them.
+                // The membership may have changed, so learn new servers from hints.
                 if let Some(server) = hint.filter(|it| !self.config.servers.contains(it)) {
                     self.config.servers.push(server);
                 }
-                // An answer of a server asked earlier says nothing about the one asked now.
-                let current = self.asking(lane).is_some_and(|asking| asking.server == from && !asking.hinted);
+                // Follow a hint only if it comes from the server that the request was last sent to.
+                let current =
+                    self.in_flight(lane).is_some_and(|asking| asking.server == from && !asking.hinted);
                 match hint {
-                    Some(server) if current => self.ask(cx, lane, server, true),
-                    _ => {} // the retry timer asks somebody else
+                    Some(server) if current => self.send_request(cx, lane, server, true),
+                    _ => {} // the retry timer picks a random server
                 }
             }
         }
@@ -208,8 +213,8 @@ impl Client {
 
     fn on_answer(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, lane: u32, answer: Answer) {
         let Some(slot) = self.lanes.get_mut(lane as usize) else { return };
-        let Some(Asking { op, msg, then, .. }) = slot.asking.take() else { return };
-        // Whoever answers these may be anybody.
+        let Some(InFlight { op, msg, then, .. }) = slot.asking.take() else { return };
+        // Follower and session reads can be served by any server, so they do not identify the leader.
         if !matches!(msg, Msg::Query { mode: ReadMode::Follower, .. } | Msg::SessionQuery { .. }) {
             self.leader = Some(from);
         }
@@ -223,18 +228,18 @@ impl Client {
             _ => {
                 cx.disarm(Timer::Retry(lane));
                 cx.reply(op, Reply::Executed { answer });
-                if let Some((op, store)) = self.queue.pop_front() {
-                    self.begin(cx, op, store);
+                if let Some((op, operation)) = self.queue.pop_front() {
+                    self.begin(cx, op, operation);
                 }
             }
         }
     }
 
-    fn asking(&mut self, lane: u32) -> Option<&mut Asking> {
+    fn in_flight(&mut self, lane: u32) -> Option<&mut InFlight> {
         self.lanes.get_mut(lane as usize)?.asking.as_mut()
     }
 
-    fn any_server(&self, cx: &mut Cx<'_, Node>) -> NodeId {
+    fn random_server(&self, cx: &mut Cx<'_, Node>) -> NodeId {
         let servers = &self.config.servers;
         servers[cx.choose(servers.len() as u32) as usize]
     }

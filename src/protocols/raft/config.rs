@@ -1,89 +1,95 @@
-//! What a node is told when it is set up, and the ways to set it up wrong on purpose.
+//! Settings of Raft servers and clients, and the mutants.
 use distlab_components::store::MachineKind;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Span, Time};
 
 const MILLISECOND: Time = 1_000_000;
 
-/// How a server is set up. Only the voters must be given.
+/// Settings of a server. Only `voters` is required. Durations are in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The servers whose votes and copies count.
+    /// The initial voters: the servers that count toward election and commit quorums.
     pub voters: Vec<NodeId>,
-    /// How long a server waits for a leader before it runs for leader itself.
+    /// The range of the randomized election timeout.
     #[serde(default = "election_timeout")]
     pub election_timeout: Span,
-    /// How often a leader is heard.
+    /// The interval between a leader's heartbeats.
     #[serde(default = "heartbeat")]
     pub heartbeat: Time,
-    /// Whether a leader begins its term with an entry that does nothing, so that it can commit at once.
+    /// Whether a new leader appends a no-op entry, so that it can commit entries of earlier terms without
+    /// waiting for a command.
     #[serde(default = "yes")]
     pub noop: bool,
-    /// How many entries one AppendEntries carries at most.
+    /// Maximum number of entries in one AppendEntries.
     #[serde(default = "max_entries")]
     pub max_entries: u32,
-    /// How many AppendEntries with entries may be under way to one server at once.
+    /// Maximum number of non-empty AppendEntries in flight to one follower.
     #[serde(default = "max_inflight")]
     pub max_inflight: u32,
-    /// What the log drives.
+    /// The replicated state machine.
     #[serde(default)]
     pub machine: MachineKind,
-    /// Whether a client's repeated command is recognized and answered from memory.
+    /// Whether duplicate client commands are detected and get their cached result.
     #[serde(default = "yes")]
     pub sessions: bool,
-    /// The rule this server breaks: for testing the tests.
+    /// A deliberate bug to enable, for testing the checkers.
     #[serde(default)]
     pub mutant: Option<Mutant>,
-    /// Whether a server begins a new term only when a majority would vote for it (thesis, section 9.6).
+    /// Pre-vote: a server starts a new term only if a majority would vote for it (thesis, section 9.6).
     #[serde(default)]
     pub prevote: bool,
-    /// Whether a leader that does not hear a majority steps down (thesis, section 6.2).
+    /// Check-quorum: a leader steps down if no majority responds within an election timeout (thesis, section
+    /// 6.2).
     #[serde(default)]
     pub check_quorum: bool,
-    /// Whether a server that hears a leader pays no attention to candidates (thesis, section 4.2.3).
+    /// Leader stickiness: a server ignores RequestVote while it has a live leader (thesis, section 4.2.3).
     #[serde(default)]
     pub leader_liveness: bool,
-    /// Servers that receive the log from the beginning and do not count.
+    /// The initial learners: servers that receive the log but do not count toward quorums.
     #[serde(default)]
     pub learners: Vec<NodeId>,
-    /// From when on a configuration in the log holds.
+    /// The moment at which a configuration entry takes effect.
     #[serde(default)]
     pub conf_effective: ConfEffective,
-    /// How many rounds a server gets to catch up before its vote counts; 0: it counts at once.
+    /// Maximum number of rounds in which a new voter must catch up before it is added. With 0 it is added
+    /// immediately.
     #[serde(default = "catch_up_rounds")]
     pub catch_up_rounds: u32,
-    /// How wrong any clock's speed is at most, in millionths: then leaders answer reads by [`ReadMode::Lease`]
-    /// without a round. Safe only with `leader_liveness`.
+    /// Bound on the drift of all clocks, in parts per million. If set, leaders serve [`ReadMode::Lease`]
+    /// reads without a round of heartbeats. Safe only with `leader_liveness`.
     #[serde(default)]
     pub lease_drift_ppm: Option<u32>,
-    /// When its log is compacted, and how a snapshot is sent.
+    /// The log compaction policy, and the chunk size of snapshots.
     #[serde(default)]
     pub compaction: Compaction,
-    /// How many sessions are remembered, those used last; clients must then register. Without it all are.
+    /// Maximum number of client sessions; the least recently used is evicted. With a limit, clients must
+    /// register. `None` keeps all sessions.
     #[serde(default)]
     pub session_limit: Option<u32>,
-    /// Whether clients are told the index of their entries: what they need for [`ReadMode::Session`].
+    /// Whether responses include the log index, which clients need for [`ReadMode::Session`].
     #[serde(default)]
     pub tell_index: bool,
 }
 
-/// When a server takes a snapshot in place of the beginning of its log, each on its own: as soon as one of the
-/// conditions holds; without any only when it is asked to.
+/// The log compaction policy. Each server independently takes a snapshot as soon as any threshold is reached.
+/// Without thresholds it takes snapshots only on request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Compaction {
-    /// So many entries have been applied since the last.
+    /// Threshold on the number of entries applied since the last snapshot.
     pub entries: Option<u64>,
-    /// The entries applied since the last take so many bytes.
+    /// Threshold on the size of the entries applied since the last snapshot, in bytes.
     pub bytes: Option<u64>,
-    /// They take so many hundredths of what the last snapshot takes (thesis, section 5.1.2).
+    /// Threshold on the size of those entries, as a percentage of the last snapshot's size (thesis, section
+    /// 5.1.2).
     pub factor_percent: Option<u64>,
-    /// So long after the last.
+    /// Interval between periodic snapshots, in nanoseconds.
     pub every: Option<Time>,
-    /// How many of the entries that it stands for stay, for followers that lag a little.
+    /// Number of entries covered by the snapshot that stay in the log, so that slightly lagging followers
+    /// need no snapshot.
     pub keep: u64,
-    /// How many bytes of a snapshot one message carries.
+    /// Maximum number of snapshot bytes in one InstallSnapshot.
     pub chunk: u32,
 }
 
@@ -94,66 +100,68 @@ impl Default for Compaction {
 }
 
 impl Compaction {
-    /// Whether it takes notice of how much the log holds.
+    /// Returns `true` if the policy depends on the size of the log in bytes.
     pub fn weighs(&self) -> bool {
         self.bytes.is_some() || self.factor_percent.is_some()
     }
 }
 
-/// How a client is set up. Only the servers must be given.
+/// Settings of a client. Only `servers` is required.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClientConfig {
-    /// Whom it may ask.
+    /// The servers that the client may contact.
     pub servers: Vec<NodeId>,
-    /// How long it waits for an answer before it asks somebody else.
+    /// Timeout after which the client retries at a random server.
     #[serde(default = "retry")]
     pub retry: Span,
-    /// How its reads are served.
+    /// The way in which the client's reads are served.
     #[serde(default)]
     pub read_mode: ReadMode,
-    /// How many operations it has under way at once; the others queue.
+    /// Maximum number of operations in flight. Further operations are queued.
     #[serde(default = "max_lanes")]
     pub max_lanes: u32,
-    /// Whether it registers its sessions, as it must where only some are remembered.
+    /// Whether the client registers its sessions. Required if the servers have a `session_limit`.
     #[serde(default)]
     pub register: bool,
 }
 
-/// How a read is served.
+/// The way in which a read is served.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReadMode {
-    /// Through the log, like a write.
+    /// The read is replicated through the log, like a write.
     #[default]
     Log,
-    /// By the leader, once a majority has confirmed that it still is one.
+    /// The leader serves the read after a majority has confirmed its leadership.
     ReadIndex,
-    /// By whoever is asked, from what it has: possibly stale.
+    /// The contacted server reads its local state, which may be stale.
     Local,
-    /// By the leader, at once while it has a lease, otherwise as by `ReadIndex`.
+    /// The leader serves the read immediately if it holds a lease, and otherwise as in `ReadIndex`.
     Lease,
-    /// By whoever is asked, once it has come as far as the leader was, confirmed by a majority, when asked.
+    /// The contacted server gets a read index from the leader, and serves the read once it has applied that
+    /// index.
     Follower,
-    /// By whoever is asked, once it has come as far as this client has seen: so it sees its own writes, and never less
-    /// than before (thesis, section 6.4.1). Servers must `tell_index`.
+    /// The contacted server serves the read once it has applied the highest index that the client has seen.
+    /// This gives read-your-writes and monotonic reads (thesis, section 6.4.1). The servers must have
+    /// `tell_index`.
     Session,
 }
 
-/// From when on a configuration in the log holds.
+/// The moment at which a configuration entry takes effect on a server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ConfEffective {
-    /// As soon as a server has it.
+    /// When the entry is appended to the server's log.
     #[default]
     Append,
-    /// When a server applies it. A server that comes up has forgotten what is committed, and so goes back to an
-    /// earlier configuration: unsafe.
+    /// When the entry is applied. This is unsafe: a server that restarts has lost its commit index, and so
+    /// falls back to an earlier configuration.
     Apply,
 }
 
 impl Config {
-    /// The usual setting for `voters`.
+    /// Returns the default settings for a cluster of `voters`.
     pub fn new(voters: Vec<NodeId>) -> Self {
         Self {
             voters,
@@ -180,7 +188,7 @@ impl Config {
 }
 
 impl ClientConfig {
-    /// The usual setting for a client of `servers`.
+    /// Returns the default settings for a client of `servers`.
     pub fn new(servers: Vec<NodeId>) -> Self {
         Self {
             servers,
@@ -217,72 +225,73 @@ fn max_lanes() -> u32 {
     1024
 }
 
-/// A rule to break. Each names the one line that guards it, by `self.breaks(..)` next to the rule.
+/// A deliberate bug in a server. Each is checked with `self.breaks(..)` next to the rule that it breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Grants a vote to everybody who asks, however often in a term.
+    /// Grants votes to several candidates in the same term.
     VoteTwice,
     /// Grants a vote without comparing logs.
     NoLogCheck,
-    /// Lets the granted vote leave before it is on disk.
+    /// Sends a vote before it is durable.
     VoteBeforeSync,
-    /// Wins elections with half of the votes.
+    /// Wins an election or commits with only half of the voters, rounded down.
     MinorityQuorum,
-    /// Commits an entry of an earlier term because it is on a majority.
+    /// Commits an entry of an earlier term because a majority has stored it.
     CommitOldTerm,
-    /// As a leader counts its own copy before it is on disk.
+    /// As leader, counts its own copy of an entry before it is durable.
     CountBeforeSync,
-    /// As a follower acknowledges entries before they are on disk.
+    /// As follower, acknowledges entries before they are durable.
     AckBeforeSync,
-    /// As a follower takes the leader's commit index for its own whole log.
+    /// As follower, applies the leader's commit index to entries that it has not matched with the leader's
+    /// log.
     CommitBeyondMatch,
-    /// As a follower keeps entries that conflict with the leader's.
+    /// As follower, keeps entries that conflict with the leader's.
     NoTruncate,
-    /// As a follower drops whatever follows the entries of a message, even of a late one.
+    /// As follower, truncates its log after the entries of every AppendEntries, even of a delayed one.
     TruncateAlways,
-    /// Accepts entries without checking what comes before them.
+    /// Skips the consistency check on the entry that precedes the new ones.
     NoConsistencyCheck,
-    /// Executes a repeated command again.
+    /// Executes duplicate commands again.
     NoDedup,
-    /// Serves a confirmed read without confirming.
+    /// Serves a ReadIndex read without confirming its leadership.
     ReadWithoutRound,
-    /// Takes what was granted before the term began for votes of the term.
+    /// Counts pre-votes as votes of the new term.
     PreVoteCounts,
-    /// Lets a pre-vote be a vote: whoever grants one notes it as its vote.
+    /// Records a granted pre-vote as its vote in the current term.
     PreVoteBinds,
-    /// Goes from one configuration to any other without a joint one.
+    /// Switches between arbitrary configurations without joint consensus.
     DirectSwitch,
-    /// In a joint configuration lets the new majority decide alone.
+    /// In a joint configuration, requires only a majority of the new voters.
     NewMajorityOnly,
-    /// Begins a change while another is not yet committed.
+    /// Starts a membership change while another one is uncommitted.
     SecondChange,
-    /// Changes the configuration before anything of the leader's term is committed.
+    /// Starts a membership change before it has committed an entry of its term.
     ChangeBeforeCommit,
-    /// Keeps a configuration that is gone from the log.
+    /// Keeps a configuration whose entry was truncated from the log.
     NoRollback,
-    /// Counts learners like voters.
+    /// Counts learners toward the commit quorum.
     LearnersCount,
-    /// Takes a lease for as long as if all clocks ran alike.
+    /// Does not shorten its lease by the clock drift bound.
     LeaseWithoutBound,
-    /// As a follower answers a read before it has come as far as the leader said.
+    /// As follower, serves a read before it has applied the leader's read index.
     FollowerReadAtOnce,
-    /// Leaves out of a snapshot what clients were answered.
+    /// Omits the client sessions from snapshots.
     SnapshotWithoutSessions,
-    /// Leaves out of a snapshot who belongs to the cluster.
+    /// Omits the cluster configuration from snapshots.
     SnapshotWithoutMembers,
     /// Compacts the log before the snapshot is written.
     CompactBeforeSnapshot,
-    /// As a follower installs a snapshot of what it had already left behind.
+    /// As follower, installs a snapshot that is not newer than its commit index.
     InstallOlder,
-    /// As a follower that installs a snapshot keeps a log that does not lead up to it.
+    /// As follower, keeps a log that conflicts with an installed snapshot.
     KeepConflictingLog,
-    /// Puts together the pieces of a snapshot in whatever order they come.
+    /// Concatenates the chunks of a snapshot in arrival order, ignoring their offsets.
     ChunksInAnyOrder,
-    /// Takes a command whose session is forgotten for the first of a new one.
+    /// Treats a command of an expired session as the first command of a new session.
     ExpiredIsNew,
-    /// Votes as if an entry that it cannot read any more had never been there.
+    /// Votes as if a corrupted log entry had never existed.
     VoteWithHole,
-    /// Answers a session's read before it has come as far as the session has seen.
+    /// Serves a session read before it has applied the index that the client has seen.
     SessionReadAtOnce,
 }

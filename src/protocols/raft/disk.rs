@@ -1,4 +1,4 @@
-//! What survives a crash.
+//! Raft's persistent state.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -7,66 +7,66 @@ use distlab_sim::{NodeId, Storage};
 use super::log::{Entries, Log};
 use super::snapshot::Snapshot;
 
-/// A server's persistent state, in the notes' words; a client keeps only how often it has come up.
+/// The persistent state of a server (figure 2 of the paper). A client uses only `incarnation`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Disk {
-    /// The latest term it has seen.
+    /// `currentTerm`: the latest term that the server has seen.
     pub term: u64,
-    /// Whom it voted for in that term.
+    /// `votedFor`: the candidate that received the server's vote in the current term.
     pub voted_for: Option<NodeId>,
-    /// Its log.
+    /// The log.
     pub log: Log,
-    /// How often a client has come up, so that it never gives two commands one name.
+    /// Number of times a client has started. It keeps sequence numbers unique across crashes.
     pub incarnation: u32,
-    /// What the log had made of the state machine, where its beginning is compacted away.
+    /// The latest snapshot, if any.
     pub snapshot: Option<Arc<Snapshot>>,
-    /// Term and index of the last entry that it has ever had and cannot read any more.
+    /// Term and index of the latest entry that was lost to disk corruption, or `(0, 0)`.
     pub unreadable: (u64, u64),
 }
 
-/// A change of the persistent state.
+/// A write to the persistent state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Write {
-    /// A new term, or a vote.
+    /// Sets the term and the vote (etcd's `HardState`).
     Hard {
-        /// The latest term seen.
+        /// The current term.
         term: u64,
-        /// Whom it voted for in that term.
+        /// The vote in that term.
         voted_for: Option<NodeId>,
     },
-    /// Everything from an index on is replaced.
+    /// Truncates the log at an index and appends entries.
     Splice {
-        /// The index of the first entry to go, or to come.
+        /// The index of the first entry that is removed or added.
         from: u64,
-        /// What takes the place of all that followed.
+        /// The entries that replace the log from that index on.
         entries: Entries,
     },
-    /// A client comes up.
+    /// Stores a client's incarnation when it starts.
     Incarnation(u32),
-    /// A snapshot takes the place of the one before.
+    /// Replaces the snapshot.
     Snapshot(Option<Arc<Snapshot>>),
-    /// The log begins elsewhere.
+    /// Moves the start of the log, for compaction or to undo a compaction.
     Begin {
-        /// The index of its first entry.
+        /// The new first index.
         first: u64,
-        /// The term of the entry before that.
+        /// The term of the entry at `first - 1`.
         before: u64,
-        /// What it begins with, before what is there of it from the next index on.
+        /// Entries to put at the start of the log. Existing entries after them are kept.
         entries: Entries,
     },
-    /// An entry cannot be read any more: its term and index.
+    /// Records the term and index of an entry that was lost to corruption.
     Unreadable((u64, u64)),
 }
 
 impl Disk {
-    /// Index of the last entry that the snapshot stands for; 0 where there is none.
+    /// Returns the index of the last entry that the snapshot covers, or 0 without a snapshot.
     pub fn snapshot_index(&self) -> u64 {
         self.snapshot.as_ref().map_or(0, |it| it.last_included_index)
     }
 
-    /// Term and index of the last entry that it has vouched for: it may be unreadable by now.
+    /// Returns the term and index of the last entry, counting one that was lost to corruption.
     pub fn last(&self) -> (u64, u64) {
         (self.log.last_term(), self.log.last_index()).max(self.unreadable)
     }
@@ -94,28 +94,30 @@ impl Storage for Disk {
         }
     }
 
-    /// The last entry goes; what is remembered is that there was one (Alagappan et al., *Protocol-Aware Recovery*,
-    /// 2018): it may have been committed. Term, vote and snapshot are kept twice.
+    /// Corrupts the last log entry. The disk still records its term and index, because the entry may have
+    /// been committed (Alagappan et al., *Protocol-Aware Recovery*, 2018). Term, vote and snapshot are
+    /// assumed to be stored redundantly.
     fn corrupt(&mut self) -> Vec<Write> {
         let (term, from) = (self.log.last_term(), self.log.last_index());
         if from < self.log.first_index() {
             return Vec::new();
         }
         let unreadable = self.unreadable.max((term, from));
-        let gone = Write::Splice { from, entries: Entries::default() };
-        vec![self.apply(gone), self.apply(Write::Unreadable(unreadable))]
+        let truncate = Write::Splice { from, entries: Entries::default() };
+        vec![self.apply(truncate), self.apply(Write::Unreadable(unreadable))]
     }
 
-    /// Of some entries, the first few may have made it. What is written at one place, or has a checksum, as a
-    /// snapshot has, is there or not: so a crash may come between it and what was written after it.
+    /// Returns the part of `write` that survives a crash in the middle of it. Of appended entries, a prefix
+    /// may survive. A snapshot (which has a checksum) and a compaction are atomic, so a crash can also fall
+    /// between the two.
     fn torn(write: &Write, below: &mut dyn FnMut(u32) -> u32) -> Option<Write> {
         let (from, entries) = match write {
             Write::Splice { from, entries } => (from, entries),
             Write::Snapshot(_) | Write::Begin { .. } => return Some(write.clone()).filter(|_| below(2) == 1),
             Write::Hard { .. } | Write::Incarnation(_) | Write::Unreadable(_) => return None,
         };
-        let whole = u32::try_from(entries.len()).ok().filter(|it| *it > 0)?;
-        let left = below(whole) as usize;
-        Some(Write::Splice { from: *from, entries: entries[..left].iter().cloned().collect() })
+        let count = u32::try_from(entries.len()).ok().filter(|it| *it > 0)?;
+        let survivors = below(count) as usize;
+        Some(Write::Splice { from: *from, entries: entries[..survivors].iter().cloned().collect() })
     }
 }

@@ -1,4 +1,4 @@
-//! What must hold after every step.
+//! Raft's safety invariants, checked after every step.
 //!
 //! | invariant | paper | TLA+ (raft.tla, Ongaro; names of Vanlightly's variants) |
 //! |---|---|---|
@@ -9,18 +9,18 @@
 //! | StateMachineSafety | figure 3; 5.4.3 | `ConsistentCommit` |
 //! | CommittedOnQuorum | figure 2: a majority of matchIndex >= N | `CommittedEntriesReachMajority` |
 //! | Monotonic | figure 2: terms, commitIndex and lastApplied only increase | `MonotonicTerm` |
-//! | VoteOnce | figure 2: one vote a term, kept on stable storage | `VotesGrantedOnce` |
+//! | VoteOnce | figure 2: one vote per term, kept on stable storage | `VotesGrantedOnce` |
 //! | StateOrdering | figure 2: compacted <= snapshot <= lastApplied <= commitIndex <= last index | `CommitIndexBounds` |
-//! | MaxOneReconfigurationAtATime | thesis, 4.3: no change before the last is committed | `MaxOneReconfigurationAtATime` |
+//! | MaxOneReconfigurationAtATime | thesis, 4.3: no change before the previous one is committed | `MaxOneReconfigurationAtATime` |
 //! | ConfigurationInLog | thesis, 4.1: the latest configuration in the log, committed or not | |
-//! | SnapshotSafety | notes, proof 3.1: independent snapshots of one prefix are equal, and of what is committed | |
+//! | SnapshotSafety | notes, proof 3.1: snapshots cover only committed entries, and those of one prefix are equal | |
 //!
-//! A check costs what the step changed. Every log that was ever seen, from its beginning to some entry, has
-//! a number: two logs agree up to an index exactly if they have the same number there. So whether a leader
-//! has everything that was committed, and whether two servers apply the same, is one comparison.
+//! The cost of a check is proportional to the changes of the step. The monitor hashes every log prefix that
+//! it sees, so two logs agree up to an index exactly if their hashes there are equal. Leader completeness and
+//! state machine safety then need one comparison each.
 //!
-//! What is on a disk but not yet durable may be lost, and then a term or a vote falls back, harmlessly: nobody
-//! has heard of it. A vote that a candidate has counted was heard.
+//! A crash may lose a write that is not yet durable, so that a term or vote goes back. This is harmless if no
+//! other server has seen it, and is reported only if a candidate has counted the vote.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -32,53 +32,53 @@ use super::quorum::{Tally, Voters};
 use super::states::States;
 use super::{Command, Disk, Entry, Node, Role, Server, Write};
 
-/// What the invariants remember.
+/// The state of the invariant checker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     nodes: Vec<Seen>,
     prefixes: Prefixes,
-    /// What was committed, by index less one.
+    /// The committed entries, at `index - 1`.
     committed: Chunked<Committed>,
-    /// Who led which term.
+    /// The leader of each term.
     leaders: SortedMap<u64, NodeId>,
-    /// In which term whose vote was counted, and for whom.
+    /// For each term and voter, the candidate that counted the vote.
     votes: SortedMap<(u64, NodeId), NodeId>,
-    /// Whether it saw a log whose beginning nobody knew.
+    /// Whether the monitor has seen a compacted log whose earlier entries it did not know.
     guessed: bool,
-    /// Hashes of the states that snapshots hold, by the index of the last entry they stand for.
+    /// The hash of each snapshot, by its last included index.
     snapshots: SortedMap<u64, u64>,
-    /// The states of machines from outside.
+    /// The states of user-defined state machines.
     states: States,
 }
 
-/// A node after its last step.
+/// The state of a server after its last step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Seen {
     incarnation: u32,
     term: u64,
     voted_for: Option<NodeId>,
-    /// The latest term in which its vote was counted.
+    /// The latest term in which a candidate counted this server's vote.
     heard: u64,
     commit: u64,
     applied: u64,
     leading: bool,
-    /// The index of the last configuration in its log.
+    /// The index of the last configuration entry in the log.
     configured: u64,
-    /// The numbers of its log up to every entry.
+    /// The hash of each prefix of the log, at `index - 1`.
     log: Chunked<Prefix>,
-    /// The number of an entry that it had and cannot read any more, by index less one.
+    /// The position (`index - 1`) and prefix hash of an entry that was lost to corruption.
     unreadable: Option<(usize, Prefix)>,
 }
 
-/// The number of a log up to some entry, a hash of all that it holds: whoever has seen the same knows it by the same
-/// number, whatever was seen before. 0 is the empty log.
+/// The hash of a log prefix. It depends only on the entries, not on the order in which the monitor saw logs.
+/// 0 is the empty log.
 type Prefix = u64;
 
-/// What was committed at an index.
+/// A committed entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Committed {
     prefix: Prefix,
-    /// The term in which it was.
+    /// The term in which the entry was committed.
     term: u64,
 }
 
@@ -112,31 +112,32 @@ impl distlab_sim::Monitor<Node> for Monitor {
             let seen = &mut self.nodes[step.node.index()];
             (seen.incarnation, seen.commit, seen.applied, seen.leading) = (node.incarnation, 0, 0, false);
         }
-        let leads = server.is_some_and(|server| matches!(server.role, Role::Leader(_)));
+        let is_leader = server.is_some_and(|server| matches!(server.role, Role::Leader(_)));
         self.check_vote(step, node.disk, report);
         self.note_unreadable(step, node.disk);
         if step.kind == StepKind::Edited && self.guessed {
-            self.learn_anew(view, report);
+            self.rebuild(view, report);
         }
-        let rewritten = self.check_log(step, node.disk, leads, report);
+        let rewritten = self.check_log(step, node.disk, is_leader, report);
         if let Some(server) = server {
             self.check_progress(step, node.disk, server, rewritten, report);
             let machine = &server.replica.machine;
             self.states.check(step.node, step.kind, node.incarnation, server.applied, machine, report);
-            self.check_election(step.node, node.disk, server, leads, report);
+            self.check_election(step.node, node.disk, server, is_leader, report);
             if !server.members.is_empty() {
                 self.check_members(step.node, node.disk, server, report);
             }
         }
         self.check_snapshot(step, node.disk, report);
         let seen = &mut self.nodes[step.node.index()];
-        (seen.term, seen.voted_for, seen.leading) = (node.disk.term, node.disk.voted_for, leads);
+        (seen.term, seen.voted_for, seen.leading) = (node.disk.term, node.disk.voted_for, is_leader);
         seen.configured = server.map_or(0, last_configuration);
     }
 }
 
 impl Monitor {
-    /// Whoever cannot read an entry any more has still vouched for it.
+    /// Remembers an entry that was lost to corruption, because the server has acknowledged it and still
+    /// counts as storing it.
     fn note_unreadable(&mut self, step: &Step<'_, Node>, disk: &Disk) {
         let mut damaged = false;
         (step.writes)(&mut |write| damaged |= matches!(write, Write::Unreadable(_)));
@@ -171,12 +172,13 @@ impl Monitor {
         }
     }
 
-    /// Numbers what is new in a log. Returns the first index that is.
+    /// Hashes and checks the entries that a step has changed. Returns the first changed index, or `u64::MAX`
+    /// if there is none.
     fn check_log(
         &mut self,
         step: &Step<'_, Node>,
         disk: &Disk,
-        leads: bool,
+        is_leader: bool,
         report: &mut Vec<Broken>,
     ) -> u64 {
         let (mut from, mut removed, mut compacted) = (u64::MAX, false, Vec::new());
@@ -195,35 +197,38 @@ impl Monitor {
         if step.kind == StepKind::Edited {
             from = disk.log.first_index();
         }
-        let (purged, stands_for) = (disk.log.first_index() - 1, disk.snapshot_index());
-        if purged > stands_for {
-            let detail = format!("node {:?}: compacted up to {purged}, snapshot {stands_for}", step.node);
+        let (compacted_to, snapshot_index) = (disk.log.first_index() - 1, disk.snapshot_index());
+        if compacted_to > snapshot_index {
+            let node = step.node;
+            let detail = format!(
+                "node {node:?} has compacted its log up to {compacted_to}, but its snapshot ends at {snapshot_index}"
+            );
             report.push(broken("StateOrdering", detail));
         }
         if from == u64::MAX {
             return from;
         }
         let seen = &self.nodes[step.node.index()];
-        if removed && step.kind == StepKind::Handler && leads && seen.leading && seen.term == disk.term {
+        if removed && step.kind == StepKind::Handler && is_leader && seen.leading && seen.term == disk.term {
             let detail = format!("leader {:?} of term {} removes its entry {from}", step.node, disk.term);
             report.push(broken("LeaderAppendOnly", detail));
         }
         self.nodes[step.node.index()].log.truncate((from - 1) as usize);
         for (index, entry) in compacted.iter().filter(|_| step.kind == StepKind::Handler) {
             if *index == self.nodes[step.node.index()].log.len() as u64 + 1 {
-                self.number_entry(step.node, *index, entry, report);
+                self.hash_entry(step.node, *index, entry, report);
             }
         }
-        self.number_log(step.node, disk, report);
+        self.hash_log(step.node, disk, report);
         from
     }
 
-    /// Numbers the entries of a log that have no number yet.
-    fn number_log(&mut self, node: NodeId, disk: &Disk, report: &mut Vec<Broken>) {
-        // What a snapshot has put in the place of entries that were never here is what everybody has committed; but
-        // of a past that was made by hand there may be nobody who knows.
-        let purged = disk.log.first_index() - 1;
-        for at in self.nodes[node.index()].log.len()..purged as usize {
+    /// Hashes the entries of a log that have no prefix hash yet.
+    fn hash_log(&mut self, node: NodeId, disk: &Disk, report: &mut Vec<Broken>) {
+        // An installed snapshot replaces entries that this server never had. Use the committed hashes for
+        // them, or those of another server. After a manual edit there may be neither.
+        let compacted_to = disk.log.first_index() - 1;
+        for at in self.nodes[node.index()].log.len()..compacted_to as usize {
             let committed = self.committed.get(at).map(|it| it.prefix);
             let known = committed.or_else(|| self.nodes.iter().find_map(|it| it.log.get(at).copied()));
             self.guessed |= known.is_none_or(|prefix| prefix == 0);
@@ -231,15 +236,15 @@ impl Monitor {
         }
         let from = self.nodes[node.index()].log.len() as u64 + 1;
         for (index, entry) in (from..).zip(disk.log.iter_from(from)) {
-            self.number_entry(node, index, entry, report);
+            self.hash_entry(node, index, entry, report);
         }
     }
 
-    /// Numbers the next entry of a node's log.
-    fn number_entry(&mut self, node: NodeId, index: u64, entry: &Entry, report: &mut Vec<Broken>) {
+    /// Hashes the next entry of a server's log, and checks log matching.
+    fn hash_entry(&mut self, node: NodeId, index: u64, entry: &Entry, report: &mut Vec<Broken>) {
         let log = &mut self.nodes[node.index()].log;
-        let numbered = self.prefixes.number(index, log.last().copied().unwrap_or(0), entry);
-        log.push(numbered.unwrap_or_else(|prefix| {
+        let hashed = self.prefixes.extend(index, log.last().copied().unwrap_or(0), entry);
+        log.push(hashed.unwrap_or_else(|prefix| {
             let what = format!("entry {index} of term {} of node {node:?}", entry.term);
             let detail = format!("{what} differs from that in another log, or follows different entries");
             report.push(broken("LogMatching", detail));
@@ -247,15 +252,16 @@ impl Monitor {
         }));
     }
 
-    /// A past is made by hand, node by node, and of some nobody knew what preceded it: now somebody may.
-    fn learn_anew(&mut self, view: &View<'_, Node>, report: &mut Vec<Broken>) {
+    /// Rebuilds all hashes after a manual edit. Servers are edited one by one, so a compacted prefix that was
+    /// unknown may now be in another server's log.
+    fn rebuild(&mut self, view: &View<'_, Node>, report: &mut Vec<Broken>) {
         let all = (0..view.len).map(NodeId).filter_map(|id| Some((id, (view.get)(id)?)));
         let mut all: Vec<_> = all.collect();
         all.sort_by_key(|(_, node)| node.disk.log.first_index());
         (self.guessed, self.prefixes, self.committed) = (false, Prefixes::default(), Chunked::default());
         self.nodes.iter_mut().for_each(|it| it.log.truncate(0));
         for (id, node) in &all {
-            self.number_log(*id, node.disk, report);
+            self.hash_log(*id, node.disk, report);
         }
         for (id, node) in &all {
             if let Some(Node::Server(server)) = node.state {
@@ -264,11 +270,12 @@ impl Monitor {
         }
     }
 
-    /// What a snapshot stands for was committed, and is the same wherever one is taken.
+    /// Checks that a new snapshot covers only committed entries and equals all other snapshots at the same
+    /// index.
     fn check_snapshot(&mut self, step: &Step<'_, Node>, disk: &Disk, report: &mut Vec<Broken>) {
-        let mut news = false;
-        (step.writes)(&mut |write| news |= matches!(write, Write::Snapshot(_)));
-        let Some(snapshot) = disk.snapshot.as_ref().filter(|_| news) else { return };
+        let mut changed = false;
+        (step.writes)(&mut |write| changed |= matches!(write, Write::Snapshot(_)));
+        let Some(snapshot) = disk.snapshot.as_ref().filter(|_| changed) else { return };
         let (node, index) = (step.node, snapshot.last_included_index);
         if index > self.committed.len() as u64 {
             let detail =
@@ -277,7 +284,7 @@ impl Monitor {
         }
         let state = Fingerprint::of(&(snapshot.last_included_term, &snapshot.members, &snapshot.replica));
         if *self.snapshots.entry(index).or_insert(state) != state {
-            let detail = format!("the snapshot of node {node:?} at {index} differs from another's");
+            let detail = format!("the snapshot of node {node:?} at {index} differs from another server's");
             report.push(broken("SnapshotSafety", detail));
         }
     }
@@ -296,18 +303,19 @@ impl Monitor {
             let (old, new) = ((seen.commit, seen.applied), (commit, applied));
             report.push(broken(
                 "Monotonic",
-                format!("commit, applied of node {id:?} fall from {old:?} to {new:?}"),
+                format!("(commit, applied) of node {id:?} decreases from {old:?} to {new:?}"),
             ));
         }
         let snapshot = disk.snapshot_index();
         if !(snapshot <= applied && applied <= commit && commit <= last) {
-            let detail =
-                format!("node {id:?}: snapshot {snapshot}, applied {applied}, commit {commit}, last {last}");
+            let detail = format!(
+                "the indices of node {id:?} are out of order: snapshot {snapshot}, applied {applied}, commit {commit}, last {last}"
+            );
             report.push(broken("StateOrdering", detail));
         }
-        let news = commit > seen.commit || rewritten <= commit;
+        let changed = commit > seen.commit || rewritten <= commit;
         (seen.commit, seen.applied) = (commit, applied);
-        if news {
+        if changed {
             let before = self.committed.len() as u64;
             self.check_commit(step.node, disk.term, commit.min(last), report);
             if step.kind == StepKind::Handler && self.committed.len() as u64 > before {
@@ -316,7 +324,7 @@ impl Monitor {
         }
     }
 
-    /// What is committed for the first time is on the disks of a majority.
+    /// Checks that a newly committed entry is stored by a quorum.
     fn check_quorum(&self, node: NodeId, server: &Server, commit: u64, report: &mut Vec<Broken>) {
         let at = (commit - 1) as usize;
         let prefix = self.committed.get(at).map(|it| it.prefix);
@@ -326,31 +334,35 @@ impl Monitor {
             })
         };
         if server.config.conf_effective == ConfEffective::Apply && !server.members.is_empty() {
-            return; // it was committed by the voters before those that it has made
+            return; // the previous configuration committed it, and is no longer known
         }
-        // A configuration that was appended in this very step came after the commit, or made it possible.
-        let news = last_configuration(server) != self.nodes[node.index()].configured;
-        let before = server.leaving().filter(|_| news);
+        // If this step appended a configuration, the commit may have used either that one or the previous
+        // one.
+        let changed = last_configuration(server) != self.nodes[node.index()].configured;
+        let before = server.previous_voters().filter(|_| changed);
         let won = |voters: Voters<'_, NodeId>| voters.vote_result(|id| Some(has(&&id))) == Tally::Won;
-        let all: SmallVec<[NodeId; 8]> = before.unwrap_or(server.deciding()).iter().collect();
+        let all: SmallVec<[NodeId; 8]> = before.unwrap_or(server.voters()).iter().collect();
         let count = all.iter().filter(has).count();
-        if !won(server.deciding()) && !before.is_some_and(won) {
+        if !won(server.voters()) && !before.is_some_and(won) {
             let detail = format!("entry {commit} is committed and on {count} disks of {}", all.len());
             report.push(broken("CommittedOnQuorum", detail));
         }
     }
 
-    /// A server's configuration is that of its log; in a leader's there is one at most that nobody has committed.
+    /// Checks that a server's configuration is in its log, and that a leader has at most one uncommitted
+    /// configuration.
     fn check_members(&self, node: NodeId, disk: &Disk, server: &Server, report: &mut Vec<Broken>) {
-        let gone = server.members.last().filter(|it| {
+        let missing = server.members.last().filter(|it| {
             let entry = disk.log.entry(it.index).map(|entry| &*entry.command);
-            let there =
+            let found =
                 matches!(entry, Some(Command::Configure { membership }) if *membership == it.membership);
-            it.index >= disk.log.first_index() && !there
+            it.index >= disk.log.first_index() && !found
         });
-        if let Some(it) = gone {
-            let detail =
-                format!("the log of node {node:?} has no configuration at {}, as it believes", it.index);
+        if let Some(it) = missing {
+            let detail = format!(
+                "node {node:?} uses the configuration at index {}, which is not in its log",
+                it.index
+            );
             report.push(broken("ConfigurationInLog", detail));
         }
         if !matches!(server.role, Role::Leader(_)) {
@@ -364,7 +376,8 @@ impl Monitor {
         }
     }
 
-    /// What a node takes for committed is what everybody does, and every later leader has it.
+    /// Checks that a server's committed entries match those of all others, and that leaders of later terms
+    /// have them.
     fn check_commit(&mut self, node: NodeId, term: u64, commit: u64, report: &mut Vec<Broken>) {
         let log = &self.nodes[node.index()].log;
         let known = commit.min(self.committed.len() as u64);
@@ -392,11 +405,11 @@ impl Monitor {
         node: NodeId,
         disk: &Disk,
         server: &Server,
-        leads: bool,
+        is_leader: bool,
         report: &mut Vec<Broken>,
     ) {
         let (term, seen) = (disk.term, &self.nodes[node.index()]);
-        let elected = leads && !(seen.leading && seen.term == term);
+        let elected = is_leader && !(seen.leading && seen.term == term);
         if elected || server.role == Role::Candidate {
             self.count_votes(node, term, server, report);
         }
@@ -421,7 +434,7 @@ impl Monitor {
     }
 
     fn count_votes(&mut self, candidate: NodeId, term: u64, server: &Server, report: &mut Vec<Broken>) {
-        for (voter, vote) in server.deciding().iter().zip(&server.votes) {
+        for (voter, vote) in server.voters().iter().zip(&server.votes) {
             if *vote != Some(true) {
                 continue;
             }
@@ -452,14 +465,14 @@ fn incomplete(leader: NodeId, term: u64, index: u64) -> Broken {
     broken("LeaderCompleteness", detail)
 }
 
-/// All logs that were ever seen, as a tree: each entry hangs on what precedes it.
+/// All log prefixes that were ever seen, as a tree in which each entry points to its predecessor.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Prefixes {
-    /// By index less one, in the order of term and number; mostly one at each.
+    /// The entries seen at each index (at `index - 1`), sorted by term and hash. Usually there is one.
     known: Chunked<SmallVec<[Known; 1]>>,
 }
 
-/// An entry, and what precedes it.
+/// A log entry, with the hashes of the prefixes that end at it and before it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Known {
     prefix: Prefix,
@@ -469,12 +482,12 @@ struct Known {
 }
 
 impl Prefixes {
-    /// The number of the log `before` continued by `entry` at `index`; as an error if another entry of that
-    /// index and term is known.
-    fn number(&mut self, index: u64, before: Prefix, entry: &Entry) -> Result<Prefix, Prefix> {
+    /// Returns the hash of the prefix `before` extended by `entry` at `index`. Returns the hash as an error
+    /// if a different entry with the same index and term is known, which violates log matching.
+    fn extend(&mut self, index: u64, before: Prefix, entry: &Entry) -> Result<Prefix, Prefix> {
         let at = (index - 1) as usize;
         let known = self.known.get(at).map_or(&[][..], |it| it);
-        // Comparing addresses first spares comparing commands that are one and the same.
+        // Comparing pointers first avoids comparing the contents of shared commands.
         let same = |it: &&Known| {
             let equal = Arc::ptr_eq(&it.command, &entry.command) || it.command == entry.command;
             it.term == entry.term && it.before == before && equal
@@ -484,13 +497,13 @@ impl Prefixes {
         }
         let first_of_term = known.iter().all(|it| it.term != entry.term);
         let prefix = Fingerprint::of(&(before, entry.term, &entry.command)).max(1);
-        let place = known.partition_point(|it| (it.term, it.prefix) < (entry.term, prefix));
+        let position = known.partition_point(|it| (it.term, it.prefix) < (entry.term, prefix));
         let new = Known { prefix, before, term: entry.term, command: entry.command.clone() };
         while self.known.len() <= at {
             self.known.push(SmallVec::new());
         }
-        if let Some(there) = self.known.get_mut(at) {
-            there.insert(place, new);
+        if let Some(found) = self.known.get_mut(at) {
+            found.insert(position, new);
         }
         if first_of_term { Ok(prefix) } else { Err(prefix) }
     }

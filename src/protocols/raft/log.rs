@@ -1,4 +1,4 @@
-//! The log: entries counted from 1, cheap to copy, and changed in one way only.
+//! The Raft log. Indices start at 1, and clones share their entries.
 mod saved;
 
 use std::fmt;
@@ -15,40 +15,40 @@ use serde::Serializer;
 /// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Entry {
-    /// The term of the leader that made it.
+    /// The term of the leader that created the entry.
     pub term: u64,
-    /// What it tells the state machine.
+    /// The command.
     #[serde(with = "distlab_data::shared")]
     pub command: Arc<Command>,
 }
 
-/// What an entry tells the state machine.
+/// The command in a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Command {
-    /// Nothing: the beginning of a leader's term.
+    /// The no-op that a leader appends at the start of its term.
     Noop,
-    /// To carry out an operation.
+    /// An operation on the state machine.
     Apply {
-        /// Which of a client's commands it is, so that it is carried out once however often it is sent.
+        /// The client's identifier for the command, used to detect duplicates.
         session: Option<Session>,
         /// The operation.
         op: Op,
     },
-    /// Nothing either, but the servers: who belongs to them from here on.
+    /// A new cluster configuration. It does not affect the state machine.
     Configure {
         /// The configuration.
         membership: Arc<Membership<NodeId>>,
     },
-    /// To open a session for a client's lane; its name is that of the registration.
+    /// Opens a session for a client's lane.
     Register {
-        /// The registration.
+        /// The client's identifier for the registration.
         session: Session,
     },
 }
 
 impl Command {
-    /// The client's name for it.
+    /// Returns the client's identifier for the command, if it has one.
     pub fn session(&self) -> Option<&Session> {
         match self {
             Self::Apply { session, .. } => session.as_ref(),
@@ -58,7 +58,7 @@ impl Command {
     }
 }
 
-/// A run of entries, shared by whoever holds it. An empty one costs nothing.
+/// A shared, immutable slice of entries. An empty one does not allocate.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(from = "Vec<Entry>")]
 pub struct Entries(Option<Arc<[Entry]>>);
@@ -95,13 +95,13 @@ impl Serialize for Entries {
     }
 }
 
-/// A server's log, or what compaction has left of it.
+/// A server's log, without the prefix that compaction has removed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(try_from = "saved::Log")]
 pub struct Log {
-    /// The index of the first entry that is here.
+    /// The index of the first stored entry.
     first: u64,
-    /// The term of the entry before it.
+    /// The term of the entry at `first - 1`.
     before: u64,
     entries: Chunked<Entry>,
 }
@@ -113,70 +113,76 @@ impl Default for Log {
 }
 
 impl Log {
-    /// The index of the first entry that is here.
+    /// Returns the index of the first entry that has not been compacted.
     pub fn first_index(&self) -> u64 {
         self.first
     }
-    /// The index of the last entry; one less than the first where there is none.
+    /// Returns the index of the last entry, or `first_index() - 1` if no entry is stored.
     pub fn last_index(&self) -> u64 {
         self.first + self.entries.len() as u64 - 1
     }
-    /// The term of the last entry, even if that is compacted away; 0 where there never was one.
+    /// Returns the term of the last entry, even if it was compacted, or 0 if the log never had one.
     pub fn last_term(&self) -> u64 {
         self.entries.last().map_or(self.before, |entry| entry.term)
     }
-    /// The entry at `index`.
+    /// Returns the entry at `index`.
     pub fn entry(&self, index: u64) -> Option<&Entry> {
         self.entries.get(self.position(index)?)
     }
-    /// The term of the entry at `index`, which may be the one just before the first: of that, compaction leaves
-    /// the term. Before every log stands an entry of term 0.
+    /// Returns the term of the entry at `index`. It is also known for the last compacted entry, and is 0 for
+    /// index 0.
     pub fn term_at(&self, index: u64) -> Option<u64> {
         if index + 1 == self.first { Some(self.before) } else { self.entry(index).map(|entry| entry.term) }
     }
-    /// The entries from `index` on.
+    /// Iterates over the entries from `index` on.
     pub fn iter_from(&self, index: u64) -> impl Iterator<Item = &Entry> {
         self.entries.iter_from(index.saturating_sub(self.first) as usize)
     }
-    /// At most `max` entries from `index` on, copied out.
-    pub fn run(&self, index: u64, max: usize) -> Entries {
+    /// Returns a copy of at most `max` entries from `index` on.
+    pub fn slice(&self, index: u64, max: usize) -> Entries {
         self.iter_from(index).take(max).cloned().collect()
     }
 
-    /// The greatest index, no greater than `index`, at which the term is no greater than `term`: where two
-    /// logs may agree if they differ at `index`. Terms never fall along a log, so halving finds it. Of what is
-    /// compacted away nothing is known but that it was committed: there logs agree.
-    pub fn last_within(&self, index: u64, term: u64) -> u64 {
+    /// Returns the greatest index up to `index` whose entry has a term of at most `term`. If two logs
+    /// conflict at `index`, this is the last place at which they can match.
+    ///
+    /// Terms never decrease along a log, so this is a binary search. Compacted entries were committed, and
+    /// count as matching.
+    pub fn find_conflict_by_term(&self, index: u64, term: u64) -> u64 {
         let (mut low, mut high) = ((self.first - 1).min(index), index.min(self.last_index()));
         while low < high {
             let middle = low + (high - low).div_ceil(2);
             match self.term_at(middle) {
-                Some(there) if there > term => high = middle - 1,
+                Some(found) if found > term => high = middle - 1,
                 _ => low = middle,
             }
         }
         low
     }
 
-    /// Replaces everything from `from` on by `entries`; returns what was there.
+    /// Replaces the entries from index `from` on with `entries`, and returns the replaced entries.
     pub fn splice(&mut self, from: u64, entries: &[Entry]) -> Entries {
-        assert!(from >= self.first && from <= self.last_index() + 1, "a log has no holes");
+        assert!(
+            from >= self.first && from <= self.last_index() + 1,
+            "a splice must not leave a gap in the log"
+        );
         let keep = (from - self.first) as usize;
-        let old = if from > self.last_index() { Entries::default() } else { self.run(from, usize::MAX) };
+        let old = if from > self.last_index() { Entries::default() } else { self.slice(from, usize::MAX) };
         self.entries.truncate(keep);
         entries.iter().for_each(|entry| self.entries.push(entry.clone()));
         old
     }
 
-    /// Makes the log begin at `first`, after an entry of term `before`: with `entries`, and then with what it has
-    /// after them. Returns how to take that back.
+    /// Makes the log start at index `first`, after an entry of term `before`. The log then consists of
+    /// `entries`, followed by the existing entries with higher indices. Returns the arguments that undo the
+    /// change.
     pub fn begin(&mut self, first: u64, before: u64, entries: &[Entry]) -> (u64, u64, Entries) {
         let next = first + entries.len() as u64;
-        let gone =
+        let removed =
             self.iter_from(self.first).take(next.saturating_sub(self.first) as usize).cloned().collect();
-        let stays: Vec<Entry> = entries.iter().chain(self.iter_from(next)).cloned().collect();
-        self.entries = stays.into();
-        (std::mem::replace(&mut self.first, first), std::mem::replace(&mut self.before, before), gone)
+        let kept: Vec<Entry> = entries.iter().chain(self.iter_from(next)).cloned().collect();
+        self.entries = kept.into();
+        (std::mem::replace(&mut self.first, first), std::mem::replace(&mut self.before, before), removed)
     }
 
     fn position(&self, index: u64) -> Option<usize> {
@@ -204,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_splice_is_taken_back_by_splicing_what_it_returned() {
+    fn a_splice_is_undone_by_splicing_the_returned_entries() {
         let mut it = log(&[1, 1, 2, 2]);
         let old = it.splice(3, &entries(&[3]));
         assert_eq!(it, log(&[1, 1, 3]));
@@ -214,41 +220,44 @@ mod tests {
     }
 
     #[test]
-    fn last_within_skips_later_terms() {
+    fn find_conflict_by_term_skips_higher_terms() {
         let it = log(&[1, 1, 2, 4, 4]);
         for (index, term, want) in
             [(5, 4, 5), (5, 3, 3), (5, 1, 2), (5, 0, 0), (2, 9, 2), (9, 9, 5), (0, 9, 0)]
         {
-            assert_eq!(it.last_within(index, term), want, "{index} {term}");
+            assert_eq!(it.find_conflict_by_term(index, term), want, "{index} {term}");
         }
     }
 
     #[test]
-    fn a_new_beginning_is_taken_back_by_what_it_returned() {
+    fn begin_is_undone_by_its_return_value() {
         let whole = log(&[1, 1, 2, 2, 3]);
         for (first, before) in [(1, 0), (2, 1), (4, 2), (6, 3), (9, 7)] {
             let mut it = whole.clone();
-            let (old_first, old_before, gone) = it.begin(first, before, &[]);
+            let (old_first, old_before, removed) = it.begin(first, before, &[]);
             assert_eq!((it.first_index(), it.term_at(first - 1)), (first, Some(before)));
             assert_eq!(it.last_index(), 5.max(first - 1));
             assert_eq!(it.term_at(5), if first > 6 { None } else { Some(3) }, "{first}");
-            assert_eq!(it.begin(old_first, old_before, &gone).0, first);
+            assert_eq!(it.begin(old_first, old_before, &removed).0, first);
             assert_eq!(it, whole);
         }
     }
 
-    /// Scenario C8: of a log that is compacted as a whole the last term is still known.
+    /// Scenario C8: a fully compacted log still has its last term.
     #[test]
-    fn a_compacted_log_knows_the_term_before_it() {
+    fn a_compacted_log_keeps_its_last_term() {
         let mut it = log(&[1, 1, 3]);
         it.begin(4, 3, &[]);
         assert_eq!((it.last_index(), it.last_term()), (3, 3));
         assert_eq!((it.term_at(3), it.term_at(2), it.entry(3)), (Some(3), None, None));
         for (index, term, want) in [(3, 9, 3), (3, 0, 3), (2, 1, 2), (0, 0, 0)] {
-            assert_eq!(it.last_within(index, term), want, "{index} {term}");
+            assert_eq!(it.find_conflict_by_term(index, term), want, "{index} {term}");
         }
         it.splice(4, &entries(&[3, 4]));
-        assert_eq!((it.last_index(), it.last_within(5, 3), it.last_within(5, 1)), (5, 4, 3));
+        assert_eq!(
+            (it.last_index(), it.find_conflict_by_term(5, 3), it.find_conflict_by_term(5, 1)),
+            (5, 4, 3)
+        );
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What servers and clients say, and what they can be asked.
+//! Raft's messages, timers, requests and responses.
 use std::sync::Arc;
 
 use distlab_components::store::{Answer, Op};
@@ -8,11 +8,11 @@ use distlab_sim::{Bytes, Label, NodeId};
 use super::config::ReadMode;
 use super::log::{Command, Entries};
 
-/// A message. Who sent it stands on the envelope: `leaderId` and `candidateId` of the notes.
+/// A Raft message. The network supplies the sender, which is the paper's `leaderId` or `candidateId`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// A candidate asks for a vote.
+    /// A candidate requests a vote.
     RequestVote {
         /// Candidate's term.
         term: u64,
@@ -21,14 +21,14 @@ pub enum Msg {
         /// Term of candidate's last log entry.
         last_log_term: u64,
     },
-    /// The answer to it.
+    /// Reply to `RequestVote` or `RequestVoteNow`.
     RequestVoteReply {
         /// The voter's term, for the candidate to update itself.
         term: u64,
         /// Whether the candidate has the vote.
         vote_granted: bool,
     },
-    /// A leader replicates entries, or only makes itself heard.
+    /// A leader replicates entries. Without entries, this is a heartbeat.
     AppendEntries {
         /// Leader's term.
         term: u64,
@@ -40,90 +40,90 @@ pub enum Msg {
         entries: Entries,
         /// The leader's commit index.
         leader_commit: u64,
-        /// The latest round of messages the leader has begun; the answer repeats it.
+        /// The leader's current heartbeat round. The reply echoes it.
         round: u32,
     },
-    /// The answer to it.
+    /// Reply to `AppendEntries`.
     AppendEntriesReply {
         /// The follower's term, for the leader to update itself.
         term: u64,
         /// Whether the follower had the entry before the new ones.
         success: bool,
-        /// On success the index up to which the logs now agree, else the index at which they do not.
+        /// On success, the index up to which the logs now match. On rejection, the rejected `prev_log_index`.
         index: u64,
-        /// Where they may agree, if they do not: the follower's last entry before `index` whose term is no
-        /// later than what the leader has there.
+        /// On rejection, the last index at which the logs can match: the follower's last entry up to `index`
+        /// whose term is at most `prev_log_term`.
         hint_index: u64,
         /// The term of that entry.
         hint_term: u64,
-        /// The round of the message answered.
+        /// The round of the request.
         round: u32,
     },
-    /// A client wants a command carried out.
+    /// A client submits a command.
     Request {
-        /// The command, named by its session.
+        /// The command, with its session identifier.
         command: Arc<Command>,
-        /// Whether it was sent before: then it may be in the log already.
+        /// Whether this is a retry, in which case the command may already be in the log.
         #[serde(default)]
         retry: bool,
     },
-    /// A client wants to read without the log.
+    /// A client requests a read that bypasses the log.
     Query {
-        /// On which of the client's lanes.
+        /// The client's lane.
         lane: u32,
-        /// Which of the lane's operations.
+        /// The operation's sequence number in the lane.
         seq: u64,
-        /// How the read is to be served.
+        /// The way in which the read is served.
         mode: ReadMode,
-        /// What to read.
+        /// The read-only operation.
         op: Arc<Op>,
     },
-    /// The answer to a client.
+    /// A server's response to a client.
     Response {
-        /// On which of the client's lanes.
+        /// The client's lane.
         lane: u32,
-        /// Which of the lane's operations.
+        /// The operation's sequence number in the lane.
         seq: u64,
-        /// How it ended.
+        /// The result or redirection.
         result: Response,
     },
-    /// A server asks whether it would get a vote, before it begins a term.
+    /// A server checks whether it would get a vote, before it increments its term.
     PreVote {
-        /// The term it would begin.
+        /// The term that the sender would start.
         term: u64,
-        /// Index of its last log entry.
+        /// Index of the sender's last log entry.
         last_log_index: u64,
-        /// Term of its last log entry.
+        /// Term of the sender's last log entry.
         last_log_term: u64,
     },
-    /// The answer to it. It is no vote, and binds nobody.
+    /// Reply to `PreVote`. Granting a pre-vote does not change the voter's state.
     PreVoteReply {
-        /// The answering server's term, for the other to update itself.
+        /// The voter's term, for the pre-candidate to update itself.
         term: u64,
-        /// The term that was asked about.
+        /// The `term` of the request.
         asked: u64,
         /// Whether the server would get the vote.
         granted: bool,
     },
-    /// A follower asks how far it must have come to answer a read.
+    /// A follower requests the index that it must apply before it serves a read.
     ReadIndex {
-        /// Which of its reads.
+        /// The follower's id for the read.
         read: u64,
     },
-    /// The answer to it.
+    /// Reply to `ReadIndex`.
     ReadIndexReply {
-        /// Which of the follower's reads.
+        /// The follower's id for the read.
         read: u64,
-        /// Up to where it must have applied the log; none by a server that does not lead.
+        /// The read index, or `None` if the sender is not the leader.
         index: Option<u64>,
     },
-    /// A leader hands its office over: the receiver is to run for leader at once.
+    /// Leadership transfer: the receiver must start an election immediately.
     TimeoutNow {
         /// Leader's term.
         term: u64,
     },
-    /// As RequestVote, by a candidate whom the leader itself wants for its successor: that a leader is heard is no
-    /// reason to refuse.
+    /// A `RequestVote` by the target of a leadership transfer. Voters handle it even if they have a live
+    /// leader.
     RequestVoteNow {
         /// Candidate's term.
         term: u64,
@@ -132,201 +132,201 @@ pub enum Msg {
         /// Term of candidate's last log entry.
         last_log_term: u64,
     },
-    /// A leader sends a piece of a snapshot, because it has no more the entries that the snapshot stands for.
+    /// A leader sends a chunk of a snapshot to a follower that needs compacted entries.
     InstallSnapshot {
         /// Leader's term.
         term: u64,
-        /// Index of the last entry that the snapshot stands for.
+        /// Index of the last entry that the snapshot covers.
         last_included_index: u64,
-        /// The piece.
+        /// The chunk.
         chunk: Arc<Chunk>,
-        /// The latest round of messages the leader has begun; the answer repeats it.
+        /// The leader's current heartbeat round. The reply echoes it.
         round: u32,
     },
-    /// The answer to it.
+    /// Reply to `InstallSnapshot`.
     InstallSnapshotReply {
         /// The follower's term, for the leader to update itself.
         term: u64,
-        /// Index of the last entry that the snapshot stands for.
+        /// Index of the last entry that the snapshot covers.
         last_included_index: u64,
-        /// How many bytes of the snapshot the follower has: where it is to go on. All that there can be, if it needs
-        /// no more.
+        /// Number of bytes received, and so the offset of the next chunk. `u64::MAX` if the follower needs no
+        /// more chunks.
         offset: u64,
-        /// The round of the message answered.
+        /// The round of the request.
         round: u32,
     },
-    /// A client wants to read from whoever has come as far as it has seen.
+    /// A client requests a read from any server that has applied `index` ([`ReadMode::Session`]).
     SessionQuery {
-        /// On which of the client's lanes.
+        /// The client's lane.
         lane: u32,
-        /// Which of the lane's operations.
+        /// The operation's sequence number in the lane.
         seq: u64,
-        /// The latest index that the client knows of.
+        /// The highest log index that the client has seen.
         index: u64,
-        /// What to read.
+        /// The read-only operation.
         op: Arc<Op>,
     },
 }
 
-/// A piece of a snapshot.
+/// A chunk of a serialized snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Chunk {
-    /// Term of the last entry that the snapshot stands for.
+    /// Term of the last entry that the snapshot covers.
     pub last_included_term: u64,
-    /// Where in the snapshot the piece belongs, in bytes.
+    /// Byte offset of the chunk in the snapshot.
     pub offset: u64,
-    /// The bytes; none only to ask how many have arrived.
+    /// The chunk's bytes. Empty in a probe for the follower's offset.
     pub data: Bytes,
-    /// Whether it is the last piece.
+    /// Whether this is the last chunk.
     pub done: bool,
 }
 
-/// How a client's request ended.
+/// The result of a client's request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Response {
-    /// It was carried out.
+    /// The operation was executed with this result.
     Answer(Answer),
-    /// The server cannot serve it: it is no leader, or no longer. Another may know more.
+    /// The server is not the leader, or has lost leadership. The client should retry elsewhere.
     NotLeader {
-        /// The leader it knows.
+        /// The server to try next, usually the current leader, if one is known.
         hint: Option<NodeId>,
     },
-    /// It was carried out, and the client wants to know when.
+    /// Like `Answer`, with the log index. Sent by servers that have `tell_index`.
     Seen {
-        /// What it gave.
+        /// The operation's result.
         answer: Answer,
-        /// The index of its entry; of a read, how far it saw.
+        /// The index of the command's entry or, for a read, the applied index that it observed.
         index: u64,
     },
 }
 
-/// A timer.
+/// A timer of a server or client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// A server has not heard of a leader for long.
+    /// The election timeout of a follower or candidate.
     Election,
-    /// A leader must make itself heard.
+    /// The leader's next heartbeat is due.
     Heartbeat,
-    /// A client has waited long for an answer on this lane.
+    /// The client's request on this lane has timed out.
     Retry(u32),
-    /// A server has not heard of its leader for the shortest election timeout.
+    /// The minimum election timeout has passed since the last message from the leader.
     Silence,
-    /// A leader looks whom it has heard lately.
+    /// The leader's periodic check-quorum.
     Quorum,
-    /// A leader has waited long for its successor.
+    /// A leadership transfer has timed out.
     Transfer,
-    /// Newcomers have taken long to catch up.
+    /// A catch-up round of new servers has taken an election timeout.
     CatchUp,
-    /// A follower has waited long for the leader's word on a read.
+    /// A follower's `ReadIndex` request has timed out.
     Forward,
-    /// The log has not been compacted for long.
+    /// The next periodic snapshot is due.
     Compaction,
 }
 
-/// What a node can be asked.
+/// An external request to a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// Of a client: to have an operation carried out, exactly once, whoever leads.
+    /// To a client: executes an operation exactly once, retrying until a leader responds.
     Execute {
         /// The operation.
         op: Op,
     },
-    /// Of a server: to replicate an operation, if it leads.
+    /// To a server: replicates an operation, if the server is the leader.
     Propose {
         /// The operation.
         op: Op,
     },
-    /// Of a server: to replicate some operations at once. The answer is that of the last.
+    /// To a server: replicates several operations at once. The response is that of the last.
     ProposeBatch {
         /// The operations.
         ops: Vec<Op>,
     },
-    /// Of a server: to read.
+    /// To a server: executes a read.
     Read {
-        /// What to read.
+        /// The read-only operation.
         op: Op,
-        /// How.
+        /// The way in which the read is served.
         mode: ReadMode,
     },
-    /// Of a leader: to hand its office over.
+    /// To the leader: transfers leadership.
     Transfer {
-        /// To whom.
+        /// The server that should become leader.
         to: NodeId,
     },
-    /// Of a follower: to act as if it had not heard of its leader for long.
+    /// To a follower: forgets the current leader, so that the server grants votes and pre-votes immediately.
     ForgetLeader,
-    /// Of a leader: to change who belongs to the cluster.
+    /// To the leader: changes the cluster membership.
     ChangeMembership {
-        /// Those whose votes and copies count from then on.
+        /// The new voters.
         voters: Vec<NodeId>,
-        /// Those who receive the log and do not count.
+        /// The new learners, which receive the log but do not count toward quorums.
         #[serde(default)]
         learners: Vec<NodeId>,
-        /// By which way.
+        /// The kind of transition.
         #[serde(default)]
-        way: Way,
+        way: Transition,
     },
-    /// Of a leader: to end a change that was begun by [`Way::Joint`].
+    /// To the leader: leaves a joint configuration that was entered with [`Transition::Joint`].
     LeaveJoint,
-    /// Of a server: to take a snapshot now.
+    /// To a server: takes a snapshot now.
     Snapshot,
-    /// Of a server: to forget the entries up to an index, if a snapshot stands for them.
+    /// To a server: discards the entries up to an index, which the snapshot must cover.
     Compact {
-        /// The last index to go.
+        /// The last index to discard.
         index: u64,
     },
 }
 
-/// The way from one configuration to another.
+/// The kind of transition from one configuration to another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Way {
-    /// Through a joint one, which is left as soon as it is committed.
+#[serde(rename = "Way", rename_all = "snake_case")]
+pub enum Transition {
+    /// Joint consensus. The joint configuration is left automatically once it is committed.
     #[default]
     Auto,
-    /// To a joint one, to be left when one is asked to.
+    /// Joint consensus. The joint configuration stays until [`Call::LeaveJoint`].
     Joint,
-    /// At once: for one voter at most.
+    /// A single-server change without a joint configuration. At most one voter may be added or removed.
     Simple,
 }
 
-/// What the asker is told.
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// By a client: the operation was carried out.
+    /// From a client: the operation was executed.
     Executed {
-        /// What it gave.
+        /// The operation's result.
         answer: Answer,
     },
-    /// By a server: the operation is committed and applied.
+    /// From a server: the operation is committed and applied.
     Done {
-        /// The index of its entry; of a read, how far it saw.
+        /// The index of the entry or, for a read, the applied index that it observed.
         index: u64,
-        /// The term of its entry; of a read, the server's.
+        /// The term of the entry or, for a read, the server's term.
         term: u64,
-        /// What it gave.
+        /// The operation's result.
         answer: Answer,
     },
-    /// By a server that does not lead: it did nothing.
+    /// From a server that is not the leader. The request had no effect.
     NotLeader {
-        /// The leader it knows.
+        /// The server to try next, usually the current leader, if one is known.
         hint: Option<NodeId>,
     },
-    /// By a server that led: another leader's entry has taken the place of the operation's here. It takes
-    /// effect only if some server that still holds it comes to lead.
+    /// From a former leader: the outcome is unknown, usually because a new leader overwrote the entry on this
+    /// server. The entry can still be committed if a server that has it is elected.
     Lost {
-        /// The index of its entry.
+        /// The index of the entry.
         index: u64,
-        /// The term of its entry.
+        /// The term of the entry.
         term: u64,
     },
-    /// The question makes no sense here.
+    /// The request is invalid for this node or in its current state.
     Refused {
-        /// Why.
+        /// The reason, as text.
         reason: Label,
     },
 }

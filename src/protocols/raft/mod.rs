@@ -1,69 +1,77 @@
-//! Raft: consensus by a replicated log.
+//! Raft: consensus on a replicated log.
 //!
 //! Notes, section 2.3; Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm* (2014);
-//! Ongaro's thesis (2014) for what goes beyond.
+//! Ongaro's thesis (2014) for the extensions.
 //!
 //! # Invariants
-//! 1. *Election safety*: at most one server leads in a term.
+//! 1. *Election safety*: at most one leader is elected in a term.
 //! 2. *Leader append-only*: a leader never overwrites or removes an entry of its log.
-//! 3. *Log matching*: entries of two logs with the same index and term are the same, and so is all before.
-//! 4. *Leader completeness*: who leads a term has every entry that was committed in earlier ones.
-//! 5. *State machine safety*: no two servers apply different commands at one index.
-//! 6. A term never falls and a vote, once it has counted, never changes, crashes or not.
-//! 7. applied <= commit <= last index; neither of the first two falls while a server is up.
+//! 3. *Log matching*: if two logs have an entry with the same index and term, they are identical up to that
+//!    index.
+//! 4. *Leader completeness*: the leader of a term has every entry that was committed in earlier terms.
+//! 5. *State machine safety*: no two servers apply different commands at the same index.
+//! 6. A server's term never decreases, and a vote that has been counted never changes, even across crashes.
+//! 7. `applied <= commit <= last index`, and neither `applied` nor `commit` decreases while a server is up.
 //!
 //! They hold because:
-//! - a server votes once a term, for a log no worse than its own        (1, 4: `server/election.rs`)
-//! - a follower takes entries only where its log has their predecessor  (3: `server/appending.rs`)
-//! - only entries of the present term are committed by counting         (4: `server/replication.rs`)
-//! - whatever a message promises is on disk before the message leaves   (6: the order of effects)
+//! - a server votes once per term, and only for a log at least as up to date as its own (1, 4:
+//!   `server/election.rs`)
+//! - a follower appends entries only if its log contains the preceding entry (3: `server/appending.rs`)
+//! - only entries of the current term are committed by counting replicas (4: `server/replication.rs`)
+//! - the state that a message depends on is durable before the message is sent (6: the order of effects)
 //!
-//! # A server
+//! # Server states
 //! ```text
-//!            .--time out [campaign]---.   .--time out: a new term [campaign]--.
+//!            .--timeout [campaign]----.   .--timeout: new term [campaign]-----.
 //!            |                        v   v                                   |
 //!  start -> Follower               Candidate ---------------------------------'
 //!            ^   ^                  |     |
-//!            |   '--a leader [on_append_entries], refused by a majority [count_vote],
-//!            |      a later term [observe_term]
-//!            |                            '--votes of a majority [lead]--> Leader
+//!            |   '--current leader [on_append_entries], rejected by a majority [count_vote],
+//!            |      higher term [observe_term]
+//!            |                            '--majority [become_leader]--> Leader
 //!            |                                                               |
-//!            '------------a later term [observe_term]------------------------'
+//!            '------------higher term [observe_term]-------------------------'
 //! ```
-//! A command: `[admit]` appended by the leader, `[replicate]` sent, `[store]` appended by followers,
-//! `[advance_commit]` on a majority's disks, `[apply]` applied and answered; followers learn of the commit
-//! by the next message, and apply it too.
+//! The leader appends a command (`append_commands`) and sends it (`replicate`). Followers append it
+//! (`append_from_leader`). Once it is durable on a majority, the leader commits it (`advance_commit`),
+//! applies it and responds (`apply`). Followers learn the commit index from the next message, and then apply
+//! the command too.
 //!
-//! # Beyond the paper
-//! All of it is off unless the configuration asks for it, and then costs no message, timer or draw.
-//! - pre-votes, leaders that followers mind, leaders that check their quorum   (`server/liveness.rs`)
-//! - an office that is handed over                                             (`server/transfer.rs`)
-//! - joint consensus, single changes, learners, newcomers that catch up        (`server/members.rs`)
-//! - reads by a lease, and at followers                        (`server/lease.rs`, `server/forwarding.rs`)
-//! - snapshots in place of the beginning of a log             (`server/compaction.rs`, `server/install.rs`)
+//! # Extensions
+//! Each is inactive unless it is configured or requested, and an inactive one costs no message, timer or
+//! random number.
+//! - pre-vote, leader stickiness and check-quorum (`server/liveness.rs`)
+//! - leadership transfer (`server/transfer.rs`)
+//! - membership changes: joint consensus, single-server changes, learners and catch-up (`server/members.rs`)
+//! - lease reads and follower reads (`server/lease.rs`, `server/forwarding.rs`)
+//! - log compaction and InstallSnapshot (`server/compaction.rs`, `server/install.rs`)
 //!
-//! # Deviations
-//! - A follower that refuses entries tells not the conflicting term's first index but the entry just before
-//!   it, or an even earlier one if that is still of a later term than the leader's: the leader skips from
-//!   there by the same rule, so that every refusal passes over a term on either side.
-//! - `leaderId` and `candidateId` stand on the envelope. A `round` is added to AppendEntries: it
-//!   confirms reads (thesis, section 6.4), and tells answers that were overtaken from a disk that was lost.
-//! - A leader takes entries for stored as soon as they are sent and goes on (thesis, section 10.2.1), and
-//!   sends them while its own disk still writes; its own copy counts when that is done.
-//! - A candidate refused by a majority becomes a follower at once.
-//! - Newcomers that catch up are known to the leader alone, not to the log; a change that its leader does not
-//!   survive at that point must be asked for again.
-//! - A leader sends to those who leave until that is committed: whoever has heard of it never runs again.
-//! - A candidate steps down before an *equal* term's leader too; the notes name only higher terms.
-//! - The answer to a piece of a snapshot tells how much has arrived, so that the leader can go on from there after
-//!   a loss; `lastIncludedTerm`, `offset`, `data` and `done` stand in the piece. A snapshot's bytes say who belongs
-//!   to the cluster and what clients were answered, besides what the state machine holds.
+//! # Deviations from the paper
+//! - A follower that rejects entries does not return the first index of the conflicting term. It returns its
+//!   last entry whose term is at most `prevLogTerm`. The leader backs up from there by the same rule, so
+//!   every rejection skips a whole term on both sides.
+//! - `leaderId` and `candidateId` are the message's sender, not fields. AppendEntries has an extra field
+//!   `round`, which confirms reads (thesis, section 6.4) and distinguishes reordered replies from a follower
+//!   that has lost its disk.
+//! - The leader pipelines AppendEntries, and sends entries in parallel with its own disk write (thesis,
+//!   section 10.2). Its own copy counts toward the majority once it is durable.
+//! - A candidate that is rejected by a majority becomes a follower immediately.
+//! - Only the leader knows which new servers are catching up; the log does not record them. If the leader
+//!   fails at that stage, the membership change must be requested again.
+//! - The leader keeps replicating to removed servers until their removal is committed. A server that has
+//!   learned of that commit never starts an election again.
+//! - A candidate also steps down for a leader of the *same* term. The lecture notes mention only higher
+//!   terms.
+//! - The reply to InstallSnapshot reports the number of bytes received, so that the leader can resume after a
+//!   loss. `lastIncludedTerm`, `offset`, `data` and `done` are fields of [`Chunk`]. Besides the state
+//!   machine, a snapshot contains the cluster configuration and the client sessions.
 mod client;
 mod config;
 mod disk;
 mod invariants;
 mod log;
 mod message;
+mod old_names;
 mod progress;
 mod replica;
 mod server;
@@ -80,22 +88,25 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Operation, Outcome, Protocol, Request, Status, by_role};
 pub use invariants::Monitor;
 pub use log::{Command, Entries, Entry, Log};
-pub use message::{Call, Chunk, Msg, Reply, Response, Timer, Way};
+pub use message::{Call, Chunk, Msg, Reply, Response, Timer, Transition};
 pub use progress::{Peer, Progress, Transmission};
 pub use replica::Replica;
 pub use server::{
-    Adopted, Asker, Change, Forwarded, Incoming, Leader, Lease, Pending, Reads, Role, Server, Transfer,
+    Change, ConfigEntry, Forwarded, Incoming, Leader, Lease, Pending, Reads, Requester, Role, Server,
+    Transfer,
 };
 pub use snapshot::Snapshot;
+#[doc(hidden)]
+pub use {ConfigEntry as Adopted, Requester as Asker, Transition as Way};
 
 /// A node of a Raft cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[allow(clippy::large_enum_variant)] // there are few nodes, and nearly all are the large ones
+#[allow(clippy::large_enum_variant)] // there are few nodes, and most are the large variant
 pub enum Node {
-    /// One that keeps a copy of the log.
+    /// A server, which stores a copy of the log.
     Server(Server),
-    /// One that asks them.
+    /// A client, which sends commands to the servers.
     Client(Client),
 }
 

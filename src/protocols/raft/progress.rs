@@ -1,20 +1,22 @@
-//! What a leader knows of one server, and how much it may send it.
+//! The leader's replication progress and flow control for each follower (etcd's `Progress`).
 //!
 //! ```text
 //!         --success [acknowledged]-->
 //!  Probe                               Replicate
-//!   |     <--refusal [refused]-------   |     ^
+//!   |     <--rejection [refused]-----   |     ^
 //!   |                                   |     |
-//!   '----what it lacks is compacted-----'     |
+//!   '-----next entry is compacted-------'     |
 //!                     | [begin_snapshot]      |
 //!                     v                       |
-//!                  Snapshot -----all of it----' [acknowledged]
+//!                  Snapshot -----complete-----' [acknowledged]
 //! ```
-//! Probing, one message is under way at a time and is sent again until it is answered. Replicating, entries
-//! are taken for stored as soon as they are sent, and as many messages as the window allows are under way.
-//! A refusal then means that something got lost, or was overtaken: the window halves, and grows again by one
-//! with every acknowledgement, as TCP's does. Otherwise each loss would have everything after it sent again.
-//! A snapshot goes in chunks, each when the one before it has arrived.
+//! - In `Probe`, at most one AppendEntries with entries is in flight. Heartbeats repeat the probe if it is
+//!   lost.
+//! - In `Replicate`, the leader advances `next_index` optimistically and pipelines as many messages as the
+//!   window allows. A rejection means that a message was lost or reordered. The window then halves, and grows
+//!   by one with each acknowledgement, as in TCP. Otherwise each loss would cause everything after it to be
+//!   retransmitted.
+//! - In `Snapshot`, each chunk is sent when the previous one has been acknowledged.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
@@ -22,61 +24,62 @@ use distlab_sim::{Bytes, NodeId};
 
 use super::log::Log;
 
-/// One server, as the leader sees it.
+/// The leader's state for one server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Peer {
-    /// Which server.
+    /// The server.
     pub id: NodeId,
-    /// Index of the highest entry known to be on its disk.
+    /// `matchIndex`: the highest index known to be durable on the server.
     pub match_index: u64,
-    /// Index of the next entry to send it.
+    /// `nextIndex`: the index of the next entry to send.
     pub next_index: u64,
-    /// How sure the leader is of `next_index`.
+    /// The replication mode.
     pub progress: Progress,
-    /// How many messages with entries may be under way, as far as experience goes.
+    /// The congestion window: the maximum number of non-empty AppendEntries in flight.
     pub window: u32,
-    /// The latest round it has answered.
+    /// The latest heartbeat round that the server has replied to.
     pub round: u32,
-    /// The round that was under way when `match_index` last rose: whatever was sent in a later one finds at
-    /// least so much there.
+    /// The leader's round when `match_index` last increased. A message of a later round arrives after the
+    /// server had that index.
     pub since: u32,
 }
 
-/// How sure the leader is of where a server's log continues its own.
+/// The mode in which the leader replicates to a server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Progress {
-    /// Not at all.
+    /// The leader is searching for the index at which the server's log matches its own.
     Probe {
-        /// Whether a message is under way to find out.
+        /// Whether a probe is in flight.
         paused: bool,
     },
-    /// Sure.
+    /// The logs match, and entries are pipelined.
     Replicate {
-        /// The last index of every message with entries that is under way.
+        /// The last index of each non-empty AppendEntries in flight, oldest first.
         inflight: VecDeque<u64>,
     },
-    /// It lacks entries that the leader has no more.
+    /// The server needs compacted entries and is receiving a snapshot.
     Snapshot(Transmission),
 }
 
-/// A snapshot on its way.
+/// A snapshot transfer in progress, on the leader's side.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Transmission {
-    /// Index of the last entry that the snapshot stands for.
+    /// Index of the last entry that the snapshot covers.
     pub last_included_index: u64,
     /// Term of that entry.
     pub last_included_term: u64,
-    /// All of it.
+    /// The whole serialized snapshot.
     pub data: Bytes,
-    /// How many bytes of it have arrived.
+    /// Number of bytes that the follower has acknowledged.
     pub offset: u64,
-    /// The round that was under way when the latest piece was sent: an answer to a later one tells what became of it.
+    /// The leader's round when the latest chunk was sent. A reply to a later round shows whether that chunk
+    /// arrived.
     pub since: u32,
 }
 
 impl Peer {
-    /// A server of which a leader with this last index knows nothing yet.
+    /// Creates the initial progress for server `id`, given the leader's last index.
     pub fn new(id: NodeId, last_index: u64) -> Self {
         Self {
             id,
@@ -89,16 +92,16 @@ impl Peer {
         }
     }
 
-    /// Whether entries may be sent now, when so many messages are allowed at most.
-    pub fn may_send(&self, most: u32) -> bool {
+    /// Returns `true` if another AppendEntries with entries may be sent, with at most `limit` in flight.
+    pub fn may_send(&self, limit: u32) -> bool {
         match &self.progress {
             Progress::Probe { paused } => !paused,
-            Progress::Replicate { inflight } => inflight.len() < self.window.min(most) as usize,
+            Progress::Replicate { inflight } => inflight.len() < self.window.min(limit) as usize,
             Progress::Snapshot(_) => false,
         }
     }
 
-    /// So many entries have been sent.
+    /// Records that `count` entries were sent in one message.
     pub fn sent(&mut self, count: usize) {
         match &mut self.progress {
             Progress::Probe { paused } => *paused = true,
@@ -106,11 +109,12 @@ impl Peer {
                 self.next_index += count as u64;
                 inflight.push_back(self.next_index - 1);
             }
-            Progress::Snapshot(_) => {} // chunks are no entries
+            Progress::Snapshot(_) => {} // no entries are sent in this mode
         }
     }
 
-    /// How far it has come: entries, or bytes of what stands for them.
+    /// Returns a measure of progress for catch-up: `match_index` plus the acknowledged bytes of a snapshot in
+    /// transfer.
     pub fn reached(&self) -> u64 {
         match &self.progress {
             Progress::Snapshot(transmission) => self.match_index + transmission.offset,
@@ -118,14 +122,15 @@ impl Peer {
         }
     }
 
-    /// It has everything up to `index`, as is known in round `now`. Whether that is news.
+    /// Records that the server has all entries up to `index`; `now` is the current round. Returns `true` if
+    /// `match_index` increased.
     pub fn acknowledged(&mut self, index: u64, now: u32) -> bool {
         if index < self.match_index {
-            return false; // overtaken by a later answer
+            return false; // a reordered, older reply
         }
         match &mut self.progress {
-            Progress::Probe { .. } if index + 1 < self.next_index => {} // not yet what the probe asks
-            Progress::Snapshot(it) if index < it.last_included_index => {} // of what was sent before it
+            Progress::Probe { .. } if index + 1 < self.next_index => {} // not the reply to the probe
+            Progress::Snapshot(it) if index < it.last_included_index => {} // sent before the snapshot
             Progress::Probe { .. } | Progress::Snapshot(_) => {
                 self.progress = Progress::Replicate { inflight: VecDeque::new() };
             }
@@ -144,26 +149,28 @@ impl Peer {
         true
     }
 
-    /// Its log differs from `log` at `index`, and may agree at `hint_index`, where it has `hint_term`; so it
-    /// answers to a message of `round`. Whether that is news.
+    /// Handles the rejection of an AppendEntries of `round` at `index`, and moves `next_index` back. The
+    /// server's log can match `log` at `hint_index`, where it has `hint_term`. Returns `false` if the
+    /// rejection is stale.
     pub fn refused(&mut self, log: &Log, round: u32, index: u64, hint_index: u64, hint_term: u64) -> bool {
         if matches!(self.progress, Progress::Snapshot(_)) {
-            return false; // that is known
+            return false; // the snapshot will repair the log
         }
-        // Whoever has everything up to `match_index` refuses nothing up to there, and hints at nothing before.
+        // A server that has all entries up to `match_index` cannot reject or hint below it, unless it lost
+        // its disk.
         if index <= self.match_index || hint_index < self.match_index {
             if round <= self.since {
-                return false; // it was overtaken by the acknowledgement
+                return false; // a reordered, older reply
             }
-            self.match_index = 0; // the disk was lost
+            self.match_index = 0; // the server has lost its disk
         } else if matches!(self.progress, Progress::Probe { .. }) && index + 1 != self.next_index {
-            return false; // not what the probe asks
+            return false; // not the reply to the probe
         }
         if let Progress::Replicate { inflight } = &self.progress {
             self.window = (inflight.len() as u32 / 2).max(1);
         }
-        let agree = log.last_within(hint_index.min(index.saturating_sub(1)), hint_term);
-        self.next_index = agree.max(self.match_index) + 1;
+        let matching = log.find_conflict_by_term(hint_index.min(index.saturating_sub(1)), hint_term);
+        self.next_index = matching.max(self.match_index) + 1;
         self.progress = Progress::Probe { paused: false };
         true
     }
@@ -173,18 +180,18 @@ impl Peer {
 mod tests {
     use super::*;
 
-    /// A refusal of what was acknowledged is an old answer, or the disk was lost. Sending again at once upon
-    /// an old answer would be refused at once, for ever.
+    /// A rejection below `match_index` is either a stale reply or a sign of a lost disk. Retransmitting on a
+    /// stale reply would cause an endless loop of rejections.
     #[test]
     fn only_a_later_round_shows_that_a_disk_was_lost() {
         let log = Log::default();
         let mut peer = Peer::new(NodeId(1), 9);
         assert!(peer.refused(&log, 0, 9, 5, 0));
-        assert_eq!(peer.next_index, 1, "an empty log agrees with nothing");
+        assert_eq!(peer.next_index, 1, "an empty log matches no entry");
         assert!(peer.acknowledged(5, 1));
         peer.sent(1);
         for (index, hint) in [(5, 0), (3, 0), (6, 4)] {
-            assert!(!peer.refused(&log, 1, index, hint, 0), "{index} {hint}: it was overtaken");
+            assert!(!peer.refused(&log, 1, index, hint, 0), "{index} {hint}: the reply is stale");
         }
         assert_eq!(peer.match_index, 5);
         assert!(peer.refused(&log, 2, 5, 0, 0));
@@ -192,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn the_window_halves_with_a_refusal_and_grows_with_acknowledgements() {
+    fn the_window_halves_on_rejection_and_grows_with_acknowledgements() {
         let mut peer = Peer::new(NodeId(1), 0);
         assert!(peer.acknowledged(1, 0));
         (0..8).for_each(|_| peer.sent(1));
@@ -201,6 +208,6 @@ mod tests {
         assert_eq!(peer.window, 4);
         assert!(peer.acknowledged(2, 0));
         (0..5).for_each(|_| peer.sent(1));
-        assert!(!peer.may_send(8), "five are under way");
+        assert!(!peer.may_send(8), "five messages are in flight");
     }
 }

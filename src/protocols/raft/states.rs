@@ -1,27 +1,28 @@
-//! State machines to which the same log was applied up to the same entry are equal (StateMachineSafety, of states).
+//! Detects nondeterministic state machines: replicas that have applied the same entries must be equal
+//! (StateMachineSafety).
 //!
-//! The machines of this crate cannot do otherwise. One from outside may: it draws lots, reads a clock, or goes through a set
-//! in the order of addresses; then logs agree, and states do not. Of the last indices at which somebody stood after a
-//! step, the states are kept; a difference stays, so that looking at some indices is enough.
+//! Built-in machines are deterministic. A user-defined one may draw random numbers, read a clock or iterate
+//! over a set in address order, so that equal logs give different states. The monitor keeps the states at the
+//! latest indices that servers have reached. A divergence persists, so comparing at some indices is enough.
 
 use distlab_components::store::{Custom, Machine};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, Bytes, NodeId, SortedMap, StepKind};
 
-/// How many states are kept.
-const KEPT: usize = 64;
+/// Maximum number of states to keep.
+const MAX_STATES: usize = 64;
 
-/// The states that machines from outside were in.
+/// Recent states of user-defined state machines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct States {
-    /// By the index of the last entry that was applied: the first node that stood there, and its state.
+    /// For each applied index, the first server that was seen there and its serialized state.
     at: SortedMap<u64, (NodeId, Bytes)>,
-    /// Where each node stood after its last step.
+    /// The incarnation and applied index of each server after its last step.
     stood: SortedMap<NodeId, (u32, u64)>,
 }
 
 impl States {
-    /// After a step of a node, whose machine stands at an index.
+    /// Compares the state of a server that has applied `index` with the first state seen at that index.
     pub fn check(
         &mut self,
         node: NodeId,
@@ -33,7 +34,7 @@ impl States {
     ) {
         let Machine::Custom(machine) = machine else { return };
         if kind == StepKind::Edited {
-            // Somebody has made another past by hand.
+            // A manual edit has replaced the history.
             *self = Self::default();
         } else if self.stood.get(&node) == Some(&(incarnation, index)) {
             return;
@@ -42,16 +43,16 @@ impl States {
         let state = machine.state();
         let Some((other, known)) = self.at.get(&index) else {
             self.at.insert(index, (node, state));
-            if self.at.len() > KEPT {
+            if self.at.len() > MAX_STATES {
                 self.at.pop_first();
             }
             return;
         };
         if *known != state {
-            let theirs = Custom::in_state(machine.kind(), known).map(|it| it.show()).unwrap_or_default();
-            let ours = machine.show();
+            let expected = Custom::in_state(machine.kind(), known).map(|it| it.show()).unwrap_or_default();
+            let actual = machine.show();
             let detail = format!(
-                "after entry {index} the state machine of node {node:?} is {ours}, that of node {other:?} was {theirs}: \
+                "after entry {index} the state machine of node {node:?} is {actual}, that of node {other:?} was {expected}: \
                  apply() is not deterministic"
             );
             report.push(Broken { invariant: "StateMachineSafety".into(), detail });

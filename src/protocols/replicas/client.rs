@@ -1,13 +1,15 @@
-//! A client: has operations carried out once, whoever leads and whatever gets lost.
+//! The client of a replicated service. It follows configuration changes and retries on timeouts; sessions
+//! make each operation execute once.
 //!
 //! ```text
-//!  idle --[begin]--> asking --Answer [on_answer]--> idle
+//!  idle --[begin]--> in flight --Answer [on_answer]--> idle
 //!                     ^  |
-//!                     |  |--others are to be asked: asks them [on_config]
-//!                     '--'--no answer for long: asks again, and the service who is to be asked [on_timer]
+//!                     |  |--new configuration: resend to the new servers [on_config]
+//!                     '--'--timeout: resend, and request the configuration [on_timer]
 //! ```
-//! Of active replicas it asks all, and waits until all that belong have answered in the same epoch, the latest in which any
-//! has: what was said in an earlier one may have been given up when somebody was lost.
+//! With active replication the client sends to all servers, and waits until all members have responded in the
+//! epoch of its current configuration. A response from an earlier epoch does not count, because a failover
+//! may have discarded the request.
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -21,86 +23,87 @@ use super::config::{Config, Readers};
 use super::disk::Write;
 use super::message::{Call, Msg, Reply, Timer};
 use super::state::{Command, Effect, Named};
-use crate::configuration::{self, Scheme, Told};
+use crate::configuration::{self, Announcement, Scheme};
 
-/// How many operations a client has under way at once; the others queue.
-const MOST_LANES: usize = 1_024;
+/// Maximum number of operations in flight per client. Further operations are queued.
+const MAX_LANES: usize = 1_024;
 
-/// A client. All but `config` is volatile: a new one needs nothing else.
+/// A client. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Client {
-    /// How it is set up.
+    /// The cluster's settings.
     pub config: Arc<Config>,
-    /// The epoch of the configuration that it knows.
+    /// The epoch of the latest configuration that the client has received.
     #[serde(default)]
     pub epoch: u32,
-    /// Who serves in it.
+    /// The serving members of that configuration, in order.
     #[serde(default)]
     pub serving: Vec<NodeId>,
-    /// Who joins.
+    /// The joining members of that configuration.
     #[serde(default)]
     joining: Vec<NodeId>,
-    /// Its lanes.
+    /// All lanes that have been created.
     #[serde(default)]
     lanes: Vec<Lane>,
-    /// Lanes on which nothing is under way, the next to be used last.
+    /// A stack of the lanes that have no operation in flight.
     #[serde(default)]
     idle: Vec<u32>,
-    /// Operations for which there is no lane yet.
+    /// Operations that wait for a free lane.
     #[serde(default)]
     queue: VecDeque<(OpId, Op, Option<NodeId>)>,
-    /// Whose turn it is to answer a read, where anybody may.
+    /// Round-robin counter for reads that any server may serve.
     #[serde(default)]
     turn: u32,
 }
 
-/// One operation after the other.
+/// A sequence of operations, of which at most one is in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lane {
-    /// The name of its latest operation.
+    /// The sequence number of the latest operation.
     seq: u64,
-    /// That operation, until it is answered.
-    asking: Option<Asking>,
+    /// The operation in flight, if any.
+    asking: Option<InFlight>,
 }
 
-/// An operation under way.
+/// An operation that has been sent and is not complete yet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Asking {
+#[serde(rename = "Asking")]
+struct InFlight {
     op: OpId,
     command: Arc<Command>,
-    /// Whether it only looks, and is no matter for all servers.
+    /// Whether the operation is a read that bypasses the log.
     reads: bool,
-    /// What each server has answered, and in which epoch, where all are asked.
+    /// With active replication, each server's latest response and its epoch.
     answers: Vec<(NodeId, u32, Answer)>,
 }
 
-impl Asking {
-    /// Whether a server has answered in an epoch.
+impl InFlight {
+    /// Returns `true` if `node` has responded in `epoch`.
     fn is_answered(&self, node: NodeId, epoch: u32) -> bool {
         self.answers.iter().any(|it| it.0 == node && it.1 == epoch)
     }
 }
 
 impl Client {
-    /// A client before its first start.
+    /// Creates a client that has not started yet.
     pub fn new(config: Arc<Config>) -> Self {
         let (serving, joining, lanes, idle) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         Self { config, epoch: 0, serving, joining, lanes, idle, queue: VecDeque::new(), turn: 0 }
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
-        // A disk that was wiped has forgotten which names are taken.
+        // Sequence numbers must not repeat even if the disk was wiped, so the boot count is a lower bound.
         let incarnation = cx.boots().max(cx.disk().own().incarnation + 1);
         cx.write(Write::Life { incarnation, since: incarnation });
         (self.epoch, self.serving) = (1, self.config.servers.clone());
         self.turn = cx.id.0;
-        self.ask_who_serves(cx);
+        self.request_configuration(cx);
     }
 
     pub(super) fn on_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: Call) {
         match call {
-            Call::Execute { op: store, server } => self.begin(cx, op, store, server),
+            Call::Execute { op: operation, server } => self.begin(cx, op, operation, server),
             _ => cx.reply_at_once(op, Reply::Refused { reason: "not a server".into() }),
         }
     }
@@ -108,22 +111,22 @@ impl Client {
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         match msg {
             Msg::Answer { lane, epoch, seq, answer } => self.on_answer(cx, from, lane, epoch, seq, answer),
-            Msg::Service(configuration::Msg::Config(told)) => self.on_config(cx, &told),
+            Msg::Service(configuration::Msg::Config(announcement)) => self.on_config(cx, &announcement),
             _ => cx.note("request to a client", 0),
         }
     }
 
-    /// Nobody has answered for long.
+    /// Retries a lane's operation after a timeout, and requests the current configuration.
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         let Timer::Retry(lane) = timer else { return };
-        if self.asking(lane).is_none() {
+        if self.in_flight(lane).is_none() {
             return;
         }
         if self.config.service.is_empty() && !self.serving.is_empty() {
-            self.serving.rotate_left(1); // nobody knows who leads: perhaps the next
+            self.serving.rotate_left(1); // without a service, try the next server as primary
         }
-        self.ask_who_serves(cx);
-        self.ask(cx, lane, None, true);
+        self.request_configuration(cx);
+        self.send_request(cx, lane, None, true);
     }
 
     pub(super) fn status(&self) -> Status {
@@ -135,7 +138,7 @@ impl Client {
         ]
     }
 
-    /// The requests that it waits for; what it only reads is none.
+    /// Returns the requests in flight, except reads that bypass the log.
     pub(super) fn open(&self) -> impl Iterator<Item = Session> + '_ {
         self.lanes
             .iter()
@@ -144,42 +147,43 @@ impl Client {
             .map(|it| it.command.session)
     }
 
-    fn ask_who_serves(&self, cx: &mut Cx<'_, Node>) {
+    fn request_configuration(&self, cx: &mut Cx<'_, Node>) {
         for node in &self.config.service {
             cx.send(*node, Msg::Service(configuration::Msg::Who));
         }
     }
 
-    /// Puts an operation on a free lane, or in the queue.
-    fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, store: Op, server: Option<NodeId>) {
+    /// Sends an operation on a free lane, or queues it if all lanes are busy.
+    fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, operation: Op, server: Option<NodeId>) {
         let lane = match self.idle.pop() {
             Some(lane) => lane,
-            None if self.lanes.len() < MOST_LANES => {
-                // A client that comes up again has forgotten its lanes: its names go on above the old ones.
+            None if self.lanes.len() < MAX_LANES => {
+                // Lanes are lost in a crash. The incarnation keeps new sequence numbers above the old ones.
                 self.lanes.push(Lane { seq: u64::from(cx.disk().own().incarnation) << 32, asking: None });
                 (self.lanes.len() - 1) as u32
             }
-            None => return self.queue.push_back((op, store, server)),
+            None => return self.queue.push_back((op, operation, server)),
         };
         let slot = &mut self.lanes[lane as usize];
         slot.seq += 1;
         let session = Session { client: cx.id, lane, seq: slot.seq };
-        let reads = store.is_read() && self.config.scheme != Scheme::Active;
-        let command = Arc::new(Named { session, effect: Effect::Op(store) }.into());
-        slot.asking = Some(Asking { op, command, reads, answers: Vec::new() });
-        self.ask(cx, lane, server, false);
+        let reads = operation.is_read() && self.config.scheme != Scheme::Active;
+        let command = Arc::new(Named { session, effect: Effect::Op(operation) }.into());
+        slot.asking = Some(InFlight { op, command, reads, answers: Vec::new() });
+        self.send_request(cx, lane, server, false);
     }
 
-    /// Sends a lane's operation to whom it concerns, and waits for the answer.
-    fn ask(&mut self, cx: &mut Cx<'_, Node>, lane: u32, server: Option<NodeId>, retry: bool) {
+    /// Sends a lane's operation to `server`, or else to the servers responsible for it, and arms the retry
+    /// timer.
+    fn send_request(&mut self, cx: &mut Cx<'_, Node>, lane: u32, server: Option<NodeId>, retry: bool) {
         let Some(asking) = self.lanes.get(lane as usize).and_then(|it| it.asking.as_ref()) else { return };
         let (command, reads) = (asking.command.clone(), asking.reads);
         if self.config.scheme == Scheme::Active && server.is_none() {
-            let silent = |node: &&NodeId| !asking.is_answered(**node, self.epoch);
-            for node in self.serving.iter().chain(&self.joining).filter(silent) {
+            let unanswered = |node: &&NodeId| !asking.is_answered(**node, self.epoch);
+            for node in self.serving.iter().chain(&self.joining).filter(unanswered) {
                 cx.send(*node, Msg::Request { command: command.clone(), retry });
             }
-        } else if let Some(server) = server.or_else(|| self.whom(reads)) {
+        } else if let Some(server) = server.or_else(|| self.target(reads)) {
             let msg = if reads { Msg::Query { command } } else { Msg::Request { command, retry } };
             cx.send(server, msg);
             self.turn = self.turn.wrapping_add(reads.into());
@@ -187,8 +191,8 @@ impl Client {
         cx.arm(Timer::Retry(lane), self.config.retry);
     }
 
-    /// Whom it asks to write, or to read.
-    fn whom(&self, reads: bool) -> Option<NodeId> {
+    /// Returns the server to which a read (if `reads`) or a write is sent.
+    fn target(&self, reads: bool) -> Option<NodeId> {
         match (self.config.scheme, self.config.readers) {
             (Scheme::Chain, Readers::Tail) if reads => self.serving.last().copied(),
             (Scheme::Chain, _) if reads => {
@@ -198,28 +202,28 @@ impl Client {
         }
     }
 
-    /// Others serve now, or join.
-    fn on_config(&mut self, cx: &mut Cx<'_, Node>, told: &Told) {
-        if told.config.epoch <= self.epoch {
+    /// Installs a new configuration, and resends the operations whose server has changed.
+    fn on_config(&mut self, cx: &mut Cx<'_, Node>, announcement: &Announcement) {
+        if announcement.config.epoch <= self.epoch {
             return;
         }
-        cx.note("configuration known", told.config.epoch.into());
+        cx.note("configuration known", announcement.config.epoch.into());
         let ends = |it: &Self| (it.serving.first().copied(), it.serving.last().copied());
         let before = ends(self);
-        self.epoch = told.config.epoch;
-        self.serving = told.config.serving.iter().map(|it| it.node).collect();
-        self.joining = told.config.joining.iter().map(|it| it.node).collect();
+        self.epoch = announcement.config.epoch;
+        self.serving = announcement.config.serving.iter().map(|it| it.node).collect();
+        self.joining = announcement.config.joining.iter().map(|it| it.node).collect();
         let (first, last) = (before.0 != ends(self).0, before.1 != ends(self).1);
         for lane in 0..self.lanes.len() as u32 {
-            let Some(asking) = self.asking(lane) else { continue };
-            let concerned = match self.config.scheme {
+            let Some(asking) = self.in_flight(lane) else { continue };
+            let must_resend = match self.config.scheme {
                 Scheme::PrimaryBackup => first,
                 Scheme::Chain if asking.reads => last,
                 Scheme::Chain => first,
                 Scheme::Active => !self.complete(cx, lane),
             };
-            if concerned {
-                self.ask(cx, lane, None, true);
+            if must_resend {
+                self.send_request(cx, lane, None, true);
             }
         }
     }
@@ -234,24 +238,24 @@ impl Client {
         answer: Answer,
     ) {
         let Some(slot) = self.lanes.get_mut(lane as usize) else { return };
-        let Some(asking) = slot.asking.as_mut().filter(|_| slot.seq == seq) else { return }; // answered before
+        let Some(asking) = slot.asking.as_mut().filter(|_| slot.seq == seq) else { return }; // duplicate or late response
         if self.config.scheme != Scheme::Active {
             return self.finish(cx, lane, from, answer);
         }
         if asking.answers.iter().any(|it| it.0 == from && it.1 >= epoch) {
-            return; // it was told again, or late
+            return; // duplicate or stale response
         }
         asking.answers.retain(|it| it.0 != from);
         asking.answers.push((from, epoch, answer));
         if epoch > self.epoch {
-            self.ask_who_serves(cx);
+            self.request_configuration(cx);
         }
         self.complete(cx, lane);
     }
 
-    /// Whether all that belong have answered; then the operation is done.
+    /// Finishes the lane's operation and returns `true` if all members have responded in the current epoch.
     fn complete(&mut self, cx: &mut Cx<'_, Node>, lane: u32) -> bool {
-        let Some(asking) = self.asking(lane) else { return true };
+        let Some(asking) = self.in_flight(lane) else { return true };
         let mut members = self.serving.iter().chain(&self.joining);
         let all = !self.serving.is_empty() && members.all(|it| asking.is_answered(*it, self.epoch));
         if all && let Some((server, _, answer)) = asking.answers.iter().find(|it| it.1 == self.epoch).cloned()
@@ -263,16 +267,16 @@ impl Client {
 
     fn finish(&mut self, cx: &mut Cx<'_, Node>, lane: u32, server: NodeId, answer: Answer) {
         let slot = self.lanes.get_mut(lane as usize).and_then(|it| it.asking.take());
-        let Some(Asking { op, .. }) = slot else { return };
+        let Some(InFlight { op, .. }) = slot else { return };
         cx.disarm(Timer::Retry(lane));
         cx.reply(op, Reply::Executed { answer, server });
         self.idle.push(lane);
-        if let Some((op, store, server)) = self.queue.pop_front() {
-            self.begin(cx, op, store, server);
+        if let Some((op, operation, server)) = self.queue.pop_front() {
+            self.begin(cx, op, operation, server);
         }
     }
 
-    fn asking(&self, lane: u32) -> Option<&Asking> {
+    fn in_flight(&self, lane: u32) -> Option<&InFlight> {
         self.lanes.get(lane as usize)?.asking.as_ref()
     }
 }

@@ -1,4 +1,4 @@
-//! How servers and clients are set up, and the ways to set them up wrong on purpose.
+//! Settings of replicated servers and their clients, and the mutants.
 use distlab_components::store::MachineKind;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Span, Time};
@@ -6,47 +6,47 @@ use distlab_sim::{NodeId, Span, Time};
 use crate::configuration::{Arbiter, Scheme};
 use crate::detector::Detector;
 
-/// How a node is set up; all nodes of a cluster alike.
+/// Settings shared by all servers and clients of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// How the servers hang together.
+    /// The replication scheme.
     pub scheme: Scheme,
-    /// The servers of the first configuration, in its order.
+    /// The servers of the initial configuration, in order.
     pub servers: Vec<NodeId>,
-    /// The configuration service; nobody where servers do without.
+    /// The nodes of the configuration service; empty if there is none.
     #[serde(default)]
     pub service: Vec<NodeId>,
-    /// Who says which server goes on when the primary is lost.
+    /// The mechanism that decides which server takes over when the primary fails.
     #[serde(default)]
     pub arbiter: Arbiter,
-    /// What is replicated.
+    /// The replicated state machine.
     #[serde(default)]
     pub machine: MachineKind,
-    /// What a forward carries.
+    /// Whether requests or states are forwarded.
     #[serde(default)]
     pub replicate: Replicate,
-    /// When a client is answered.
+    /// The point at which a client gets its response.
     #[serde(default)]
     pub acks: Acks,
-    /// Whether active replicas carry out everything in one order.
+    /// Whether a sequencer orders the requests of active replication.
     #[serde(default = "yes")]
     pub ordered: bool,
-    /// Why a server may answer a read.
+    /// The check by which a server makes sure that it has not been replaced before it serves a read.
     #[serde(default)]
     pub authority: Authority,
-    /// Which server of a chain answers reads.
+    /// The servers of a chain that serve reads.
     #[serde(default)]
     pub readers: Readers,
-    /// How a crash is noticed.
+    /// The failure detector.
     #[serde(default)]
     pub detector: Detector,
-    /// How long a lease is, where reads need one.
+    /// Duration of a lease in nanoseconds, if reads need one.
     #[serde(default)]
     pub lease: Option<Time>,
-    /// How long anybody waits for an answer before asking again.
+    /// The retransmission timeout of servers and clients.
     pub retry: Span,
-    /// The rule that servers break: for testing the tests.
+    /// A deliberate bug to enable, for testing the checkers.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
@@ -55,72 +55,73 @@ fn yes() -> bool {
     true
 }
 
-/// What a forward carries.
+/// The content that is forwarded to downstream servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Replicate {
-    /// The request: every server carries it out.
+    /// The request, which every server executes (state machine replication).
     #[default]
     Request,
-    /// The whole state that it led to, as the first server found it.
+    /// The whole state after the first server has executed the request (state transfer).
     State,
 }
 
-/// When a client is answered.
+/// The point at which a client gets its response.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Acks {
-    /// When all servers have what it asked for.
+    /// When all servers have the request (synchronous replication).
     #[default]
     All,
-    /// When the first has it.
+    /// When the first server has the request (asynchronous replication).
     Early,
 }
 
-/// Why a server may answer a read from what it has.
+/// The check by which a server makes sure that it has not been replaced before it serves a read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Authority {
-    /// Because nobody has told it that another has taken its place: right only if crashes are told and never suspected.
+    /// No check. This is correct only with a perfect failure detector, which never suspects a live server.
     #[default]
     Trust,
-    /// Because nobody can take its place before its lease has run out.
+    /// The server must hold a lease, and is not replaced before the lease expires.
     Lease,
-    /// Because it has asked all others whether somebody has.
+    /// The server asks all other members to confirm its epoch.
     Confirm,
 }
 
-/// Which servers of a chain answer reads.
+/// The servers of a chain that serve reads.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Readers {
-    /// The tail.
+    /// Only the tail.
     #[default]
     Tail,
-    /// Any; one that has unacknowledged writes asks the tail how far it is (Terrace and Freedman, *Object Storage on CRAQ*, 2009).
+    /// Any server. One that has unacknowledged writes to the key first asks the tail for its version (Terrace
+    /// and Freedman, *Object Storage on CRAQ*, 2009).
     Any,
-    /// Any, without asking: possibly stale.
+    /// Any server, from its local state, which may be stale.
     Weak,
 }
 
-/// A rule to break. Each names the one line that guards it, by `self.breaks(..)` next to the rule.
+/// A deliberate bug in a server. Each is checked with `self.breaks(..)` next to the rule that it breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Carries out a repeated request again.
+    /// Executes duplicate requests again.
     NoDedup,
-    /// Obeys whoever sends, of whatever epoch, and pays no attention to being left out.
+    /// Accepts messages of any epoch and sender, and ignores its own removal.
     NoFencing,
-    /// Says that one who joins has everything as soon as its state is sent, before its acknowledgements count.
+    /// Reports a joining server as caught up as soon as the state is sent, before any acknowledgement.
     JoinAtOnce,
-    /// As a tail goes on while the one that takes its place begins.
+    /// As tail, keeps responding while its successor becomes the new tail.
     TailStays,
-    /// As a new primary answers before all others have what it has.
+    /// As new primary, responds before the backups have its whole log.
     AnswerUnlevelled,
-    /// As a new predecessor sends only what is new.
+    /// As new predecessor in a chain, forwards only new requests and not its Sent list.
     ForgetSent,
-    /// Acknowledges before its disk has what it acknowledges.
+    /// Acknowledges requests before they are durable.
     AckBeforeSync,
-    /// Keeps the latest epoch in memory alone.
+    /// Forgets the promised epoch in a crash.
     ForgetPromise,
 }

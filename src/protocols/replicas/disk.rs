@@ -1,4 +1,4 @@
-//! What survives a crash.
+//! The persistent state of servers, clients and the configuration service.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -11,69 +11,71 @@ use crate::configuration;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Disk {
-    /// A server's, or a client's, which only counts its lives.
-    Own(Kept),
-    /// The configuration service's.
+    /// The disk of a server or a client. A client stores only its incarnation.
+    Own(PersistentState),
+    /// The disk of a node of the configuration service.
     Service(configuration::Disk),
 }
 
-/// What a server keeps.
+/// The persistent state of a server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Kept {
-    /// How often it has come up.
+#[serde(rename = "Kept")]
+pub struct PersistentState {
+    /// Number of times the node has started.
     pub incarnation: u32,
-    /// In which of its lives the disk was blank: it has everything from then on.
+    /// The incarnation since which the disk is intact: it has all writes from then on. The two largest values
+    /// mark a blank and a corrupted disk.
     pub since: u32,
-    /// The latest epoch that it has promised to obey.
+    /// The latest epoch that the server has promised. It rejects messages of earlier epochs.
     pub promise: u32,
-    /// What it was told to do.
+    /// The log of requests.
     pub log: Log,
-    /// The parts of a server keep nothing.
+    /// The empty disk of the embedded failure detector.
     #[serde(skip)]
     pub nothing: (),
 }
 
-/// Requests by their numbers, from 1 on; the first of them may have become a state.
+/// A log of requests, indexed from 1. A snapshot may replace a prefix of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Log {
-    /// The number before the first entry.
+    /// The index before the first stored entry.
     before: u64,
-    /// The state after that number, or a later one; none where the log begins with 1.
+    /// The state at index `before` or later; `None` if the log starts at index 1.
     snapshot: Option<Arc<Snapshot>>,
     entries: Chunked<Entry>,
 }
 
-/// A change of a disk.
+/// A write to a [`Disk`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Write {
-    /// A node comes up.
+    /// Stores the node's incarnation, and the incarnation since which its disk is intact.
     Life {
-        /// How often it has.
+        /// Number of times the node has started.
         incarnation: u32,
-        /// In which of these lives the disk was blank.
+        /// The incarnation since which the disk is intact.
         since: u32,
     },
-    /// It promises to obey an epoch.
+    /// Stores the promised epoch.
     Promise(u32),
-    /// An entry at the end of the log.
+    /// Appends one entry to the log.
     Append(Entry),
-    /// All entries after a number go.
+    /// Truncates the log after this index.
     Cut(u64),
-    /// Entries at the end of the log.
+    /// Appends several entries to the log.
     Extend(Vec<Entry>),
-    /// Another log.
+    /// Replaces the whole log.
     Log(Log),
-    /// The configuration service writes.
+    /// A write of the configuration service.
     Service(configuration::Write),
 }
 
-/// A life that no disk has seen: what was on it is damaged.
+/// The `since` of a corrupted disk. It exceeds all real incarnations, so the disk never counts as intact.
 pub const NEVER: u32 = u32::MAX;
-/// Nor this one: it was blank, and has been given no state since.
+/// The `since` of a blank disk that has not received a state yet. It also exceeds all real incarnations.
 pub const BLANK: u32 = NEVER - 1;
 
-static NOTHING: Kept = Kept {
+static EMPTY: PersistentState = PersistentState {
     incarnation: 0,
     since: 0,
     promise: 0,
@@ -83,61 +85,62 @@ static NOTHING: Kept = Kept {
 
 impl Default for Disk {
     fn default() -> Self {
-        Self::Own(Kept::default())
+        Self::Own(PersistentState::default())
     }
 }
 
 impl Disk {
-    /// What a server keeps.
+    /// Returns a server's or client's persistent state, or an empty state for a service's disk.
     #[inline]
-    pub fn own(&self) -> &Kept {
+    pub fn own(&self) -> &PersistentState {
         match self {
             Self::Own(kept) => kept,
-            Self::Service(_) => &NOTHING,
+            Self::Service(_) => &EMPTY,
         }
     }
 
-    fn own_mut(&mut self) -> &mut Kept {
+    fn own_mut(&mut self) -> &mut PersistentState {
         if let Self::Service(_) = self {
             *self = Self::default();
         }
         match self {
             Self::Own(kept) => kept,
-            Self::Service(_) => unreachable!("it was just made another"),
+            Self::Service(_) => unreachable!("the variant was replaced above"),
         }
     }
 
-    /// What a part keeps that keeps nothing.
+    /// Returns the empty disk of the embedded failure detector.
     pub(super) fn nothing(&mut self) -> &mut () {
         &mut self.own_mut().nothing
     }
 
-    /// What the configuration service keeps.
+    /// Returns the disk of the configuration service, formatting it if necessary.
     pub(super) fn service(&mut self) -> &mut configuration::Disk {
         if let Self::Own(_) = self {
             *self = Self::Service(configuration::Disk::default());
         }
         match self {
             Self::Service(disk) => disk,
-            Self::Own(_) => unreachable!("it was just made another"),
+            Self::Own(_) => unreachable!("the variant was replaced above"),
         }
     }
 }
 
 impl Log {
-    /// A log that begins after a state.
+    /// Creates a log that consists of `snapshot` and the `entries` after it.
     pub fn after(snapshot: Arc<Snapshot>, entries: impl IntoIterator<Item = Entry>) -> Self {
         let entries = entries.into_iter().collect::<Vec<_>>().into();
         Self { before: snapshot.index, snapshot: Some(snapshot), entries }
     }
 
-    /// What is left of it after a number, with a state after that, or a later one.
+    /// Returns the log without the entries up to index `before`. `snapshot` must be the state at that index
+    /// or later.
     pub fn since(&self, before: u64, snapshot: Arc<Snapshot>) -> Self {
         let entries = self.entries.tail(before.saturating_sub(self.before) as usize);
         Self { before, snapshot: Some(snapshot), entries }
     }
 
-    /// Puts an entry at its end; returns what takes that back.
+    /// Appends an entry, and returns the write that undoes the append.
     #[inline]
     fn append(&mut self, entry: Entry) -> Write {
         let last = self.last();
@@ -145,28 +148,28 @@ impl Log {
         Write::Cut(last)
     }
 
-    /// The number of the last entry.
+    /// Returns the index of the last entry.
     pub fn last(&self) -> u64 {
         self.before + self.entries.len() as u64
     }
 
-    /// The number before the first entry that is here.
+    /// Returns the index before the first stored entry.
     pub fn before(&self) -> u64 {
         self.before
     }
 
-    /// The state after that number, or a later one.
+    /// Returns the snapshot, which is the state at [`before`](Self::before) or later.
     pub fn snapshot(&self) -> Option<&Arc<Snapshot>> {
         self.snapshot.as_ref()
     }
 
-    /// The request with a number.
+    /// Returns the request at `index`.
     pub fn get(&self, index: u64) -> Option<&Arc<Command>> {
         let at = usize::try_from(index.checked_sub(self.before + 1)?).ok()?;
         self.entries.get(at).map(|Entry(command)| command)
     }
 
-    /// The entries after a number, in order.
+    /// Iterates over the entries after `index`, in order.
     pub fn after_number(&self, index: u64) -> impl Iterator<Item = &Entry> {
         self.entries.iter_from(index.saturating_sub(self.before) as usize)
     }
@@ -189,9 +192,9 @@ impl Storage for Disk {
                 since: std::mem::replace(&mut kept.since, since),
             },
             Write::Cut(last) => {
-                let gone = log.after_number(last).cloned().collect();
+                let removed = log.after_number(last).cloned().collect();
                 log.entries.truncate(last.saturating_sub(log.before) as usize);
-                Write::Extend(gone)
+                Write::Extend(removed)
             }
             Write::Extend(entries) => {
                 let last = log.last();
@@ -199,11 +202,11 @@ impl Storage for Disk {
                 Write::Cut(last)
             }
             Write::Log(new) => Write::Log(std::mem::replace(log, new)),
-            Write::Service(write) => Write::Service(write), // seen to above
+            Write::Service(write) => Write::Service(write), // handled above
         }
     }
 
-    /// The last entry goes, and with it the disk's claim to have everything.
+    /// Corrupts the last log entry, and marks the disk as no longer intact.
     fn corrupt(&mut self) -> Vec<Write> {
         let Self::Own(kept) = self else { return Vec::new() };
         let (incarnation, last) = (kept.incarnation, kept.log.last());
@@ -229,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn every_write_can_be_taken_back() {
+    fn every_write_is_undone_by_its_inverse() {
         let snapshot = Arc::new(Snapshot { index: 7, ..Snapshot::default() });
         let mut disk = Disk::default();
         let writes = [
@@ -257,9 +260,9 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_with_an_unreadable_record_does_not_claim_to_have_everything() {
+    fn a_corrupted_disk_is_marked_as_not_intact() {
         let mut disk = Disk::default();
-        assert!(disk.corrupt().is_empty(), "there is nothing to read");
+        assert!(disk.corrupt().is_empty(), "an empty log has no entry to corrupt");
         disk.apply(Write::Append(entry(1)));
         disk.corrupt();
         assert_eq!((disk.own().log.last(), disk.own().since), (0, NEVER));

@@ -1,16 +1,17 @@
-//! What must hold after every step.
+//! The safety invariants of the replication schemes, checked after every step.
 //!
 //! | invariant | van Renesse and Schneider (2004) |
 //! |---|---|
-//! | OnePrimary | section 3: the master tells one server that it is the head, and one that it is the tail |
-//! | PrefixLogs | Update Propagation Invariant: of servers i before j, Hist(j) is a prefix of Hist(i) |
+//! | OnePrimary | section 3: the master designates one head and one tail |
+//! | PrefixLogs | Update Propagation Invariant: if server i precedes j, Hist(j) is a prefix of Hist(i) |
 //! | AcknowledgedKept | section 2: an update that was replied to is reflected by every later query |
 //! | SentKept | Inprocess Requests Invariant: Hist(i) = Hist(j) + Sent(i) |
-//! | CarriedOutOnce | section 2: requests are carried out at most once |
+//! | CarriedOutOnce | section 2: requests are executed at most once |
 //!
-//! Who serves says the configuration service; where there is none, everybody who thinks so. Logs are compared where one of them
-//! has grown: as long as every entry agrees when it is written, all do. Nodes that are down count with what is on their disks,
-//! until they come up again and are others.
+//! The serving members are those of the service's latest configuration or, without a service, all servers
+//! that consider themselves serving. Logs are compared only where a step has changed one: if every entry
+//! matches when it is written, the logs match. A crashed member counts with the contents of its disk until it
+//! restarts as a new incarnation.
 
 use distlab_components::answered::Session;
 use distlab_components::configuration::Member;
@@ -18,19 +19,19 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Aside, Broken, NodeId, SortedMap, SortedSet, Step, StepKind, View};
 
 use super::disk::NEVER;
-use super::{Client, Disk, Kept, Log, Node, Server, Write};
+use super::{Client, Disk, Log, Node, PersistentState, Server, Write};
 use crate::configuration::Scheme;
 
-/// What the invariants remember.
+/// The state of the invariant checker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    /// Who was the first, and who the last, of which epoch.
+    /// The first (`false`) and last (`true`) server of each epoch.
     ends: SortedMap<(u32, bool), NodeId>,
-    /// The requests that every client waits for.
+    /// Each client's requests in flight.
     open: SortedMap<NodeId, Vec<Session>>,
-    /// Of those that clients were told of, the one with the greatest number.
+    /// The log index and identifier of the acknowledged request with the highest index.
     answered: Option<(u64, Session)>,
-    /// Every server's copy of the state.
+    /// A summary of each server's replica.
     copies: SortedMap<NodeId, Seen>,
     #[serde(skip)]
     index: Aside<Index>,
@@ -43,7 +44,8 @@ struct Index {
     len: u32,
     /// The nodes that are not known to be clients.
     hosts: SortedSet<NodeId>,
-    /// By client and lane: its latest sequence number, and the lowest index at which a log has had that request.
+    /// For each client and lane, the latest sequence number and the lowest log index at which that request
+    /// has appeared.
     placed: SortedMap<(NodeId, u32), (u64, u64)>,
     /// The members when the logs of all pairs were last compared.
     compared: Vec<Member>,
@@ -55,13 +57,13 @@ impl Index {
         for id in (std::mem::replace(&mut self.len, view.len)..view.len).map(NodeId) {
             if let Some(node) = (view.get)(id).filter(|it| !matches!(it.state, Some(Node::Client(_)))) {
                 self.hosts.insert(id);
-                self.place(&node.disk.own().log, 0);
+                self.index_log(&node.disk.own().log, 0);
             }
         }
     }
 
     /// Indexes the entries of a log from `from` on.
-    fn place(&mut self, log: &Log, from: u64) {
+    fn index_log(&mut self, log: &Log, from: u64) {
         for index in from.max(log.before() + 1)..=log.last() {
             let Some(Session { client, lane, seq }) = log.get(index).map(|it| it.session) else { return };
             let known = self.placed.entry((client, lane)).or_insert((seq, index));
@@ -71,7 +73,7 @@ impl Index {
         }
     }
 
-    /// Returns the first index of a request in a log, which may have it several times.
+    /// Returns the first index of a request in a log, which may contain it several times.
     fn first_of(&self, log: &Log, session: Session) -> Option<u64> {
         let has_it = |index: &u64| log.get(*index).is_some_and(|it| it.session == session);
         let placed = self.placed.get(&(session.client, session.lane)).filter(|it| it.0 == session.seq);
@@ -97,16 +99,16 @@ impl Index {
     }
 }
 
-/// A copy of the state after the last step of its server.
+/// A summary of a server's replica after its last step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Seen {
-    /// The number of the last request that it has seen.
+    /// The index of the last applied request.
     applied: u64,
-    /// How many it has carried out.
+    /// Number of requests executed.
     count: u64,
-    /// The last request that it has seen of every lane.
+    /// The last applied sequence number of each client lane.
     lanes: SortedMap<(NodeId, u32), u64>,
-    /// Whether these are all lanes: it was handed over otherwise.
+    /// Whether `lanes` is complete. It is not after a restart, a state transfer or a compaction.
     whole: bool,
 }
 
@@ -124,13 +126,13 @@ impl distlab_sim::Monitor<Node> for Monitor {
             }
             Some(Node::Server(server)) => {
                 self.check_ends(step.node, server, report);
-                self.check_copy(step, server, node.disk.own(), report);
+                self.check_executed_once(step, server, node.disk.own(), report);
                 check_links(view, step.node, server, report);
             }
             Some(Node::Service(_)) | None => drop(self.open.remove(&step.node)),
         }
-        if let Some(from) = rewritten(step) {
-            self.index.place(&node.disk.own().log, from);
+        if let Some(from) = first_changed(step) {
+            self.index.index_log(&node.disk.own().log, from);
             let members = self.index.members(view);
             let all_pairs = from == u64::MAX || members != self.index.compared;
             check_logs(view, &members, (step.node, from), all_pairs, report);
@@ -141,7 +143,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
 }
 
 impl Monitor {
-    /// An epoch has one primary; of a chain, one head and one tail.
+    /// Checks that an epoch has one primary or, in a chain, one head and one tail.
     fn check_ends(&mut self, id: NodeId, server: &Server, report: &mut Vec<Broken>) {
         let Some(office) = &server.office else { return };
         let is_chain = server.config.scheme == Scheme::Chain;
@@ -156,13 +158,19 @@ impl Monitor {
         }
     }
 
-    /// A copy of the state sees every request once.
-    fn check_copy(&mut self, step: &Step<'_, Node>, server: &Server, own: &Kept, report: &mut Vec<Broken>) {
-        let mut another = step.kind == StepKind::Edited;
-        (step.writes)(&mut |write| another |= matches!(write, Write::Log(_) | Write::Life { .. }));
+    /// Checks that a replica executes each request exactly once.
+    fn check_executed_once(
+        &mut self,
+        step: &Step<'_, Node>,
+        server: &Server,
+        own: &PersistentState,
+        report: &mut Vec<Broken>,
+    ) {
+        let mut replaced = step.kind == StepKind::Edited;
+        (step.writes)(&mut |write| replaced |= matches!(write, Write::Log(_) | Write::Life { .. }));
         let (applied, count) = (server.applied, server.replica.count);
         let seen = self.copies.entry(step.node).or_default();
-        if another || applied < seen.applied {
+        if replaced || applied < seen.applied {
             *seen = Seen { applied, count, whole: applied == 0, lanes: SortedMap::new() };
             return;
         }
@@ -175,15 +183,16 @@ impl Monitor {
                 _ => new += 1,
             }
         }
-        let done = count.saturating_sub(seen.count);
+        let executed = count.saturating_sub(seen.count);
         (seen.applied, seen.count) = (applied, count);
-        if !(new..=new + unsure).contains(&done) {
-            let detail = format!("node {:?} has executed {done} requests where {new} were new", step.node);
+        if !(new..=new + unsure).contains(&executed) {
+            let detail =
+                format!("node {:?} has executed {executed} requests where {new} were new", step.node);
             report.push(broken("CarriedOutOnce", detail));
         }
     }
 
-    /// Takes note of what a client was told: everybody who serves has it.
+    /// Records the requests that a client has completed, and checks that every serving member has them.
     fn note_answered(
         &mut self,
         view: &View<'_, Node>,
@@ -196,7 +205,7 @@ impl Monitor {
         // Both lists are in the order of lanes.
         for session in before.into_iter().filter(|it| now.binary_search(it).is_err()) {
             let members = self.index.members(view);
-            let logs = members.iter().filter_map(|it| kept(view, *it).map(|own| (it.node, &own.log)));
+            let logs = members.iter().filter_map(|it| member_state(view, *it).map(|own| (it.node, &own.log)));
             for (node, log) in logs {
                 match self.index.first_of(log, session) {
                     Some(index) if self.answered.is_none_or(|it| it.0 < index) => {
@@ -212,11 +221,11 @@ impl Monitor {
         }
     }
 
-    /// Whoever serves has what clients were told of.
+    /// Checks that every serving member has the latest acknowledged request.
     fn check_answered(&self, view: &View<'_, Node>, members: &[Member], report: &mut Vec<Broken>) {
         let Some((index, session)) = self.answered else { return };
         for member in members {
-            let Some(own) = kept(view, *member) else { continue };
+            let Some(own) = member_state(view, *member) else { continue };
             let has = own.log.before() >= index || own.log.get(index).is_some_and(|it| it.session == session);
             if !has {
                 let detail =
@@ -227,8 +236,8 @@ impl Monitor {
     }
 }
 
-/// From which number on a step has changed a log; greater than all if others serve than before.
-fn rewritten(step: &Step<'_, Node>) -> Option<u64> {
+/// Returns the first log index that a step has changed, or `u64::MAX` if it may have changed the membership.
+fn first_changed(step: &Step<'_, Node>) -> Option<u64> {
     let mut from = None;
     (step.writes)(&mut |write| match write {
         Write::Cut(last) => from = Some(from.unwrap_or(u64::MAX).min(last + 1)),
@@ -239,8 +248,8 @@ fn rewritten(step: &Step<'_, Node>) -> Option<u64> {
     from.or((step.kind == StepKind::Edited).then_some(0))
 }
 
-/// What a member has, unless that life of it is over or its disk was damaged.
-fn kept<'a>(view: &View<'a, Node>, member: Member) -> Option<&'a Kept> {
+/// Returns a member's persistent state, unless the node has restarted since or its disk is corrupted.
+fn member_state<'a>(view: &View<'a, Node>, member: Member) -> Option<&'a PersistentState> {
     let own = (view.get)(member.node)?.disk.own();
     (own.incarnation == member.incarnation && own.since != NEVER).then_some(own)
 }
@@ -254,7 +263,8 @@ fn check_logs(
     all_pairs: bool,
     report: &mut Vec<Broken>,
 ) {
-    let logs: Vec<_> = members.iter().filter_map(|it| Some((it.node, &kept(view, *it)?.log))).collect();
+    let logs: Vec<_> =
+        members.iter().filter_map(|it| Some((it.node, &member_state(view, *it)?.log))).collect();
     let mut compare = |(one, a): (NodeId, &Log), (other, b): (NodeId, &Log)| {
         let last = a.last().min(b.last());
         let first = if [one, other].contains(&changed) { from } else { last };
@@ -275,11 +285,14 @@ fn check_logs(
     }
 }
 
-/// What a server takes for handed on is there, unless the other has promised a later epoch: it may have begun anew.
+/// Checks that each downstream server has the entries that `server` believes it has. One that has promised a
+/// later epoch is skipped, because it may have replaced its log.
 fn check_links(view: &View<'_, Node>, id: NodeId, server: &Server, report: &mut Vec<Broken>) {
     let Some(office) = &server.office else { return };
     for link in office.below.iter().filter(|it| !it.joins && server.config.scheme != Scheme::Active) {
-        let Some(own) = kept(view, link.member).filter(|it| it.promise <= office.epoch()) else { continue };
+        let Some(own) = member_state(view, link.member).filter(|it| it.promise <= office.epoch()) else {
+            continue;
+        };
         if let Some(stored) = link.stored.filter(|it| *it > own.log.last()) {
             let (other, last) = (link.member.node, own.log.last());
             let detail = format!(

@@ -1,4 +1,4 @@
-//! What servers and clients say, and what they can be asked.
+//! Messages, timers, requests and responses of the replication schemes.
 use std::sync::Arc;
 
 use distlab_components::store::{Answer, Op};
@@ -9,99 +9,100 @@ use super::state::{Command, Snapshot};
 use crate::configuration;
 use crate::detector;
 
-/// A message. Who sent it stands on the envelope.
+/// A message between servers, clients and the configuration service. The network supplies the sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// A client wants something carried out.
+    /// A client submits an operation for replication.
     Request {
-        /// What, named by the client.
+        /// The operation, with its session identifier.
         command: Arc<Command>,
-        /// Whether it was sent before.
+        /// Whether this is a retry.
         retry: bool,
     },
-    /// A client wants to read.
+    /// A client requests a read that bypasses the log.
     Query {
-        /// What, named by the client.
+        /// The read, with its session identifier.
         command: Arc<Command>,
     },
-    /// The answer to a client.
+    /// A server's response to a client.
     Answer {
-        /// On which of the client's lanes.
+        /// The client's lane.
         lane: u32,
-        /// In which epoch it was found.
+        /// The server's epoch when it responded.
         epoch: u32,
-        /// Which of the lane's operations.
+        /// The operation's sequence number in the lane.
         seq: u64,
-        /// What it gave.
+        /// The operation's result.
         answer: Answer,
     },
-    /// A server hands a request on.
+    /// A server forwards a request downstream.
     Forward {
         /// The epoch.
         epoch: u32,
-        /// Its number.
+        /// The request's log index.
         index: u64,
         /// The request.
         command: Arc<Command>,
     },
-    /// A server says how far it is.
+    /// A server reports its progress upstream.
     Ack {
         /// The epoch.
         epoch: u32,
-        /// The number of the last request that it has.
+        /// The index of the last request in the sender's log.
         length: u64,
-        /// Up to which number all below it have everything, too.
+        /// The index up to which all servers downstream of the sender also have the log.
         settled: u64,
     },
-    /// One who joins has nothing yet.
+    /// A joining server requests the state.
     Blank {
         /// The epoch.
         epoch: u32,
     },
-    /// Everything up to a number, for one who joins or has fallen far behind.
+    /// A state transfer to a server that is joining or has fallen behind the sender's log.
     State {
         /// The epoch.
         epoch: u32,
-        /// What there is.
+        /// The state, with its log index.
         snapshot: Arc<Snapshot>,
     },
-    /// A server asks the tail how far it is.
+    /// A server asks the tail for its applied index (CRAQ's version query).
     Version {
         /// The epoch.
         epoch: u32,
-        /// For which of its reads.
+        /// The sender's id for the read.
         read: u64,
     },
-    /// The answer to it.
+    /// Reply to `Version`.
     VersionIs {
         /// The epoch.
         epoch: u32,
-        /// For which read.
+        /// The id of the read.
         read: u64,
-        /// The number of the last request that the tail has carried out.
+        /// The index of the last request that the tail has executed.
         index: u64,
     },
-    /// A server asks whether anybody has taken its place.
+    /// Before a read, a server asks another member to confirm that its epoch is still current.
     Confirm {
-        /// The epoch that it knows.
+        /// The sender's epoch.
         epoch: u32,
-        /// For which of its reads.
+        /// The sender's id for the read.
         read: u64,
     },
-    /// Nobody has, as far as the other knows.
+    /// Reply to `Confirm`: the sender has not promised a later epoch.
     Confirmed {
-        /// The epoch that was asked about.
+        /// The epoch of the request.
         epoch: u32,
-        /// For which read.
+        /// The id of the read.
         read: u64,
     },
-    /// To and from the configuration service.
+    /// A message to or from the configuration service.
     Service(configuration::Msg),
 }
 
 impl Msg {
-    /// The epoch of what servers say to each other as members: they heed it in no other.
+    /// Returns the epoch of a message between members. The receiver handles such a message only in that
+    /// epoch.
     #[inline]
     pub(super) fn epoch(&self) -> Option<u32> {
         match self {
@@ -125,62 +126,62 @@ impl Msg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// A client has waited long for an answer on this lane.
+    /// The client's request on this lane has timed out.
     Retry(u32),
-    /// A server has waited long for acknowledgements, or for what it misses.
+    /// A server's retransmission timeout for unacknowledged or missing entries.
     Resend,
-    /// A server has waited long to belong.
+    /// A server's join request has timed out.
     Join,
-    /// What tells a crash.
+    /// A timer of the failure detector.
     Detector(detector::Timer),
-    /// One of the configuration service.
+    /// A timer of the configuration service.
     Service(configuration::Timer),
 }
 
-/// What a node can be asked.
+/// An external request to a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// Of a client: to have an operation carried out, once.
+    /// To a client: executes an operation exactly once.
     Execute {
         /// The operation.
         op: Op,
-        /// Whom to ask first, whoever leads.
+        /// The server for the first attempt, overriding the client's choice.
         #[serde(default)]
         server: Option<NodeId>,
     },
-    /// Of a server: to ask the configuration service for the lead.
+    /// To a server: sends a test-and-set to the configuration service, in order to become primary.
     TestAndSet {
-        /// The epoch to follow, or, with a flag, what to set it to.
+        /// The expected current epoch or, with the flag as arbiter, the new value of the flag.
         value: u32,
     },
-    /// Of the configuration service.
+    /// A request to the configuration service.
     Service(configuration::Call),
 }
 
-/// What the asker is told.
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// By a client: the operation was carried out.
+    /// From a client: the operation was executed.
     Executed {
-        /// What it gave.
+        /// The operation's result.
         answer: Answer,
-        /// The server that answered last.
+        /// The server whose response was used.
         server: NodeId,
     },
-    /// By a server: what came of the test-and-set.
+    /// From a server: the result of the test-and-set.
     Tested {
-        /// Whether it may go on.
+        /// Whether the server won.
         won: bool,
-        /// The epoch, or the flag, then.
+        /// The resulting epoch or flag.
         value: u32,
     },
-    /// By the configuration service.
+    /// A response from the configuration service.
     Service(configuration::Reply),
-    /// The question makes no sense here.
+    /// The request is invalid for this node.
     Refused {
-        /// Why.
+        /// The reason, as text.
         reason: Label,
     },
 }

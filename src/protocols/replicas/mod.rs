@@ -1,33 +1,38 @@
-//! What [primary-backup](crate::primary_backup), [chains](crate::chain) and [active replication](crate::active_replication)
-//! have in common, which is nearly all: servers with copies of one state, clients, and a configuration service.
+//! The shared implementation of [primary-backup](crate::primary_backup), [chain replication](crate::chain)
+//! and [active replication](crate::active_replication): servers with copies of one state machine, clients,
+//! and a configuration service.
 //!
-//! Servers form a tree. A request is numbered at its top and handed on downwards; whoever has heard from all below it that they
-//! have it (who has nobody below has) carries it out, and says so upwards. A star of depth one is a primary with its backups, a
-//! path is a chain. What is left are the questions who answers, and what is to be done when somebody is lost: the latter is the
-//! [configuration service's](crate::configuration), which lives in the same protocol as a part of it.
+//! The servers form a tree. The root assigns each request a log index and forwards it downstream. A server
+//! *settles* a request when all its downstream servers have acknowledged it (a leaf does so immediately); it
+//! then executes the request and acknowledges it upstream. A star is a primary with its backups, and a path
+//! is a chain. The schemes also differ in which server responds to clients, and in how the embedded
+//! [configuration service](crate::configuration) handles a failure.
 //!
 //! # Invariants
 //! | | invariant | |
 //! |---|---|---|
-//! | 1 | `OnePrimary` | at most one server is the first of an epoch, and one the last |
-//! | 2 | `PrefixLogs` | of those who serve, every log is a prefix of the longest |
-//! | 3 | `AcknowledgedKept` | what a client was answered is in the log of everybody who serves |
-//! | 4 | `SentKept` | whoever hands on still has what those below it lack: Hist(i) = Hist(j) + Sent(i) for i above j |
-//! | 5 | `CarriedOutOnce` | no copy of the state has seen a request twice |
+//! | 1 | `OnePrimary` | an epoch has at most one primary or head, and at most one tail |
+//! | 2 | `PrefixLogs` | the log of every serving member is a prefix of the longest one |
+//! | 3 | `AcknowledgedKept` | every request acknowledged to a client is in the log of every serving member |
+//! | 4 | `SentKept` | a server keeps what its downstream servers lack: Hist(i) = Hist(j) + Sent(i) for i upstream of j |
+//! | 5 | `CarriedOutOnce` | no replica executes a request twice |
 //!
 //! They hold because:
-//! - who belongs is decided by the service alone, and everybody obeys the latest epoch it knows   (1, 2: `server/office.rs`)
-//! - a new primary has the longest log of those who serve, and levels the others                  (2, 3: `server/office.rs`)
-//! - a client is answered when all have its request, on disk                                      (3: `server/requests.rs`)
-//! - one who joins serves only when nothing is settled without it, and it has all                 (3: `server/joining.rs`)
-//! - answers are remembered beside the state, and handed over with it                             (5: `state.rs`)
+//! - only the service decides the membership, and every server rejects earlier epochs (1, 2:
+//!   `server/role.rs`)
+//! - a new primary has the longest log of the serving members, and brings the others up to date (2, 3:
+//!   `server/role.rs`)
+//! - a client gets its response only when the request is durable on all servers (3: `server/requests.rs`)
+//! - a joining server serves only once it has caught up and nothing is settled without it (3:
+//!   `server/joining.rs`)
+//! - cached results are part of the replicated state, and are transferred with it (5: `state.rs`)
 //!
-//! # A server
+//! # Server states
 //! ```text
-//!  start --first life--> serving <--------Config------- joining <--State-- blank <--Config-- outside
+//!  start --first boot--> serving <--------Config------- joining <--State-- blank <--Config-- outside
 //!                          |   ^                           |                 |                ^  ^
-//!                          |   '--all others are gone, and its disk has all--+----------------'  |
-//!                          '--------------left out of a configuration, or a crash [leave_office]-'
+//!                          |   '--all members crashed, and its disk is intact+----------------'  |
+//!                          '--------------removed from the configuration [leave], or a crash-----'
 //! ```
 mod client;
 mod config;
@@ -35,19 +40,21 @@ mod disk;
 mod invariants;
 mod message;
 mod server;
-mod shape;
 mod state;
+mod topology;
 
 pub use client::Client;
 pub use config::{Acks, Authority, Config, Mutant, Readers, Replicate};
-pub use disk::{Disk, Kept, Log, Write};
+pub use disk::{Disk, Log, PersistentState, Write};
 use distlab_components::store::{MachineKind, Op};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, Status};
 pub use invariants::Monitor;
 pub use message::{Call, Msg, Reply, Timer};
-pub use server::{Link, Office, Server, Waiting};
+pub use server::{Link, RoleState, Server, Waiting};
 pub use state::{Command, Effect, Entry, Named, Replica, Snapshot};
+#[doc(hidden)]
+pub use {PersistentState as Kept, RoleState as Office};
 
 use crate::configuration::{self, Service};
 use crate::detector;
@@ -55,13 +62,13 @@ use crate::detector;
 /// A node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[allow(clippy::large_enum_variant)] // there are few nodes, and nearly all are the large ones
+#[allow(clippy::large_enum_variant)] // there are few nodes, and most are the large variant
 pub enum Node {
-    /// One that keeps a copy of the state.
+    /// A server, which stores a copy of the state.
     Server(Server),
-    /// One that asks them.
+    /// A client, which sends requests to the servers.
     Client(Client),
-    /// One that says who belongs.
+    /// A node of the configuration service.
     Service(Service),
 }
 
@@ -81,7 +88,7 @@ const DETECTOR: Part<Node, detector::Node> = Part {
     write: |()| Write::Extend(Vec::new()),
 };
 
-fn tell_service(service: &mut Service, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+fn deliver_to_service(service: &mut Service, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
     match msg {
         Msg::Service(msg) => cx.lift(&SERVICE, |cx| service.on_message(cx, from, msg)),
         _ => cx.note("request to the service", 0),
@@ -113,7 +120,7 @@ impl Protocol for Node {
         match self {
             Self::Server(server) => server.on_message(cx, from, msg),
             Self::Client(client) => client.on_message(cx, from, msg),
-            Self::Service(service) => tell_service(service, cx, from, msg),
+            Self::Service(service) => deliver_to_service(service, cx, from, msg),
         }
     }
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {

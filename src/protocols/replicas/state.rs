@@ -1,4 +1,4 @@
-//! What is replicated: a state machine, and the memory that lets a request repeat without effect.
+//! The replicated state: a state machine, and the client sessions that detect duplicate requests.
 use std::sync::Arc;
 
 use distlab_components::answered::{Answered, Memory, Once, Session};
@@ -6,46 +6,46 @@ use distlab_components::store::{Answer, Machine, MachineKind, Op, Refusal};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Hashed;
 
-/// A client's request, as servers hand it on.
+/// A client's request as it is forwarded between servers, with its hash cached.
 pub type Command = Hashed<Named>;
 
-/// What a request does, and its name.
+/// A request's effect, with its identifier.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Named {
-    /// The client's name for it.
+    /// The client's identifier for the request.
     pub session: Session,
-    /// What it does.
+    /// The effect on a replica.
     pub effect: Effect,
 }
 
-/// What a request does to a copy of the state.
+/// The effect of a request on a replica.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Effect {
-    /// Whatever carrying it out does.
+    /// Executes this operation.
     Op(Op),
-    /// It becomes this, as somebody has found out who has carried it out.
+    /// Replaces the state with the one that the first server computed by executing the request.
     State {
-        /// The state.
+        /// The new state.
         machine: Machine,
-        /// What the client is told.
+        /// The result for the client.
         answer: Answer,
     },
 }
 
-/// A copy of the state: equal on all servers that have carried out equally much.
+/// A copy of the replicated state. It is equal on all servers that have applied the same index.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Replica {
     /// The state machine.
     pub machine: Machine,
-    /// What clients were answered.
+    /// The last result of each client session.
     pub answered: Answered<Answer>,
-    /// How many requests it has carried out, each time counted.
+    /// Number of executions, including any repeated execution of a duplicate.
     pub count: u64,
 }
 
 impl Replica {
-    /// The state before the first request.
+    /// Creates the state before the first request.
     pub fn new(kind: &MachineKind) -> Self {
         Self { machine: Machine::new(kind), answered: Answered::default(), count: 0 }
     }
@@ -63,32 +63,32 @@ impl Replica {
                 }
             }
         });
-        read(&told(once))
+        read(&to_answer(once))
     }
 
-    /// The answer to a request that was carried out already.
+    /// Returns the cached result of a request that has already been executed.
     pub fn recall(&self, session: &Session, memory: Memory) -> Option<Answer> {
-        if memory == Memory::Off { None } else { self.answered.recall(session, memory).map(told) }
+        if memory == Memory::Off { None } else { self.answered.recall(session, memory).map(to_answer) }
     }
 }
 
-/// What a client is told of its request.
-fn told(once: Once<Answer>) -> Answer {
+/// Converts the result of deduplication into the client's result.
+fn to_answer(once: Once<Answer>) -> Answer {
     match once {
         Once::Answer(answer) => answer,
         Once::Superseded | Once::Expired => Answer::Refused(Refusal::Superseded),
     }
 }
 
-/// A copy of the state after some request. It shares everything with the one it was made of until one of them changes.
+/// The replicated state at a log index. It shares its contents with the replica copy-on-write.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// The number of the last request that it has seen.
+    /// The index of the last applied request.
     pub index: u64,
     /// The state.
     pub replica: Replica,
 }
 
-/// An entry of a log: a request that is shared by all logs that have it.
+/// A log entry. All logs that contain the request share one allocation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Entry(#[serde(with = "distlab_data::shared")] pub Arc<Command>);

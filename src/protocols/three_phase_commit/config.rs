@@ -1,35 +1,35 @@
-//! What a node is told when it is set up, and the ways to set it up wrong on purpose.
+//! Settings and mutants of three-phase commit.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Span, Time};
 
 const MILLISECOND: Time = 1_000_000;
 
-/// How coordinators and participants are set up; the same for all of them.
+/// Settings shared by all coordinators and participants.
 ///
-/// The protocol is safe only if a silent node is a crashed one: a round trip of messages, with what the disks take,
-/// is shorter than `poll_timeout` and `ack_timeout`, and a coordinator that is up has moved on before
-/// `decision_timeout` is over.
+/// The protocol is safe only if a timeout implies a crash. A round trip, including disk writes, must take
+/// less than `poll_timeout` and `ack_timeout`, and a live coordinator must send its next message within
+/// `decision_timeout`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whether participants acknowledge decisions, so that the coordinator repeats one until all have it.
+    /// Whether participants acknowledge the decision. If so, the coordinator retransmits it until all have.
     pub acks: bool,
-    /// Whether a coordinator aborts when an acknowledgement of a pre-commit does not come: the notes' wording.
-    /// Otherwise it commits: all have voted YES, and who is silent has crashed.
+    /// Whether the coordinator aborts if a pre-commit is not acknowledged, as in the lecture notes. Otherwise
+    /// it commits: all have voted YES, and a silent participant has crashed.
     pub abort_on_missing_ack: bool,
-    /// How long a coordinator waits for votes.
+    /// Time for which the coordinator waits for votes.
     pub vote_timeout: Span,
-    /// How long a participant that has work waits to be asked for its vote.
+    /// Time for which a participant that has its operations waits for the vote request.
     pub prepare_timeout: Span,
-    /// How long a coordinator waits for acknowledgements.
+    /// Time for which the coordinator waits for acknowledgements.
     pub ack_timeout: Span,
-    /// How long a participant in doubt hears nothing before it asks the others.
+    /// Time for which an in-doubt participant waits before it polls the others.
     pub decision_timeout: Span,
-    /// How long it waits for what the others say.
+    /// Time for which a node waits for the replies to a poll.
     pub poll_timeout: Span,
-    /// How often, in a million, a participant votes NO though it could commit.
+    /// Probability that a participant votes NO although it could commit, in parts per million.
     pub no_per_million: u32,
-    /// The rule this node breaks: for testing the tests.
+    /// A deliberate bug to enable, for testing the checkers.
     pub mutant: Option<Mutant>,
 }
 
@@ -49,24 +49,25 @@ impl Default for Config {
     }
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each is checked with `breaks(..)` next to the rule that it breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// A participant that comes up again has forgotten its votes.
+    /// A participant forgets its votes in a crash.
     ForgetVote,
-    /// A coordinator that comes up again has forgotten its decisions.
+    /// The coordinator forgets its decisions in a crash.
     ForgetDecision,
-    /// A participant's YES leaves before it is on disk.
+    /// A participant sends YES before the vote is durable.
     VoteBeforeSync,
-    /// A coordinator takes missing votes for YES.
+    /// The coordinator counts missing votes as YES.
     CommitWithoutAllVotes,
-    /// A participant in doubt decides by what it knows alone: commit if it has the pre-commit, else abort.
+    /// An in-doubt participant decides unilaterally on a timeout: it commits if it has the pre-commit, and
+    /// otherwise aborts.
     ResolveAlone,
-    /// Who resolves commits without passing on the pre-commit first.
+    /// The termination protocol commits without first sending the pre-commit to the other participants.
     SkipPrecommit,
-    /// Who resolves also counts those that have been down.
+    /// The termination protocol also counts participants that have recovered from a crash.
     CountRecovered,
-    /// A participant that comes up again in doubt decides by what it knows alone.
+    /// A participant that recovers in doubt decides unilaterally.
     RecoverAlone,
 }

@@ -1,4 +1,4 @@
-//! The coordinator: collects votes, tells everybody that all are YES, and then decides.
+//! The coordinator: collects the votes, sends the pre-commit if all are YES, and then decides.
 use std::sync::Arc;
 
 use distlab_components::commitment::{
@@ -12,45 +12,47 @@ use super::config::{Config, Mutant};
 use super::message::{Msg, Timer};
 use crate::two_phase_commit as two_phase;
 
-/// A coordinator. All but `config` is volatile: a new one needs nothing else.
+/// A coordinator. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Coordinator {
-    /// How it is set up.
+    /// The protocol's settings.
     pub config: Arc<Config>,
-    /// Transactions that it has not decided.
+    /// The undecided transactions.
     #[serde(default)]
     undecided: SortedMap<Txn, Undecided>,
-    /// Who has not acknowledged which decision.
+    /// For each decided transaction, the participants that have not acknowledged the decision.
     #[serde(default)]
     unacknowledged: SortedMap<Txn, SortedSet<NodeId>>,
 }
 
-/// A transaction that is not decided.
+/// The coordinator's state for an undecided transaction.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Undecided {
     collecting: Collecting,
     phase: Phase,
 }
 
-/// How far it is.
+/// The phase of an undecided transaction.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 enum Phase {
-    /// Not everybody has voted.
+    /// Some votes are missing.
     Voting,
-    /// All have voted YES; these have not acknowledged that they know.
+    /// All participants voted YES; these have not acknowledged the pre-commit.
     Precommitting(SortedSet<NodeId>),
-    /// The coordinator has been down, and the participants may have decided without it: it asks them.
+    /// The coordinator has recovered from a crash and polls the participants, which may have decided without
+    /// it.
     Asking,
 }
 
 impl Coordinator {
-    /// A coordinator before its first start.
+    /// Creates a coordinator that has not started yet.
     pub fn new(config: Config) -> Self {
         Self { config: config.into(), undecided: SortedMap::new(), unacknowledged: SortedMap::new() }
     }
 
-    /// Asks the participants what became of what it had not decided; announces what it had.
+    /// Recovers: polls the participants about undecided transactions, and retransmits unacknowledged
+    /// decisions.
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         if self.breaks(Mutant::ForgetDecision) {
             let settled: Vec<_> = cx.disk().settled.keys().copied().collect();
@@ -60,7 +62,7 @@ impl Coordinator {
             match open {
                 Open::Collecting(collecting) => {
                     self.undecided.insert(txn, Undecided { collecting, phase: Phase::Asking });
-                    self.ask(cx, txn);
+                    self.poll(cx, txn);
                 }
                 Open::Announcing { participants, .. } => {
                     self.unacknowledged.insert(txn, participants.iter().copied().collect());
@@ -83,7 +85,7 @@ impl Coordinator {
             // The participants have decided without the coordinator.
             Msg::DoCommit { txn } => self.decide(cx, txn, Decision::Commit, None),
             Msg::Abort { txn } => self.decide(cx, txn, Decision::Abort, Some(from)),
-            Msg::State { .. } => {} // they will decide, or be told
+            Msg::State { .. } => {} // still in doubt: the termination protocol will decide
             _ => cx.note("not for a coordinator", 0),
         }
     }
@@ -101,9 +103,9 @@ impl Coordinator {
                 let aborts = self.config.abort_on_missing_ack;
                 self.decide(cx, txn, if aborts { Decision::Abort } else { Decision::Commit }, None);
             }
-            Timer::Round(txn) if phase(&txn) == Some(&Phase::Asking) => self.ask(cx, txn),
+            Timer::Round(txn) if phase(&txn) == Some(&Phase::Asking) => self.poll(cx, txn),
             Timer::Acks(txn) => self.announce(cx, txn),
-            _ => {} // fired by hand out of season
+            _ => {} // fired manually in a state that has no such timer
         }
     }
 
@@ -116,13 +118,13 @@ impl Coordinator {
         ]
     }
 
-    /// A client wants a commit, or asks again for the result.
+    /// Handles a client's commit request. A retry gets the outcome, if there is one.
     fn on_transaction(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, participants: Participants) {
         if self.undecided.contains_key(&txn) {
-            return; // the result comes with the decision
+            return; // the result is sent with the decision
         }
         if cx.disk().settled.contains_key(&txn) {
-            return tell_client(cx, txn);
+            return send_result(cx, txn);
         }
         let collecting = Collecting::new(participants.clone());
         write(cx, txn, Some(Open::Collecting(collecting.clone())), None);
@@ -149,11 +151,12 @@ impl Coordinator {
         }
     }
 
-    /// All have voted YES, and before anybody commits, everybody is to know.
+    /// Sends the pre-commit after all participants have voted YES.
     fn precommit(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(Undecided { collecting, phase }) = self.undecided.get_mut(&txn) else { return };
         if !collecting.answers().is_empty() {
-            // Whoever commits, it is the coordinator that must tell the client what was read.
+            // Persist the values read: the coordinator must return them to the client even if the
+            // participants commit without it.
             write(cx, txn, Some(Open::Collecting(collecting.clone())), None);
         }
         *phase = Phase::Precommitting(collecting.participants.iter().copied().collect());
@@ -175,42 +178,43 @@ impl Coordinator {
         }
     }
 
-    /// The decision. Whoever it came from, by a NO or by an abort, knows it already.
-    fn decide(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, decision: Decision, knows: Option<NodeId>) {
+    /// Persists and announces the decision. The participant `informed`, whose NO or Abort caused it, is not
+    /// notified.
+    fn decide(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, decision: Decision, informed: Option<NodeId>) {
         let Some(Undecided { collecting, phase }) = self.undecided.remove(&txn) else { return };
         cx.disarm(match phase {
             Phase::Voting => Timer::Votes(txn),
             Phase::Precommitting(_) => Timer::PreAcks(txn),
             Phase::Asking => Timer::Round(txn),
         });
-        let concerned: Participants =
-            collecting.participants.iter().copied().filter(|it| Some(*it) != knows).collect();
+        let recipients: Participants =
+            collecting.participants.iter().copied().filter(|it| Some(*it) != informed).collect();
         let settled = match decision {
             Decision::Commit => {
                 Settled::Committed { answers: collecting.answers(), participants: collecting.participants }
             }
             Decision::Abort => Settled::Aborted,
         };
-        let awaited = self.config.acks && !concerned.is_empty();
-        let open = awaited.then(|| Open::Announcing { decision, participants: concerned.clone() });
+        let awaited = self.config.acks && !recipients.is_empty();
+        let open = awaited.then(|| Open::Announcing { decision, participants: recipients.clone() });
         write(cx, txn, open, Some(settled));
         if awaited {
-            self.unacknowledged.insert(txn, concerned.iter().copied().collect());
+            self.unacknowledged.insert(txn, recipients.iter().copied().collect());
             cx.arm(Timer::Acks(txn), self.config.ack_timeout);
         }
-        for node in concerned.iter() {
-            cx.send(*node, told(txn, decision));
+        for node in recipients.iter() {
+            cx.send(*node, decision_message(txn, decision));
         }
-        tell_client(cx, txn);
+        send_result(cx, txn);
         cx.note(if decision == Decision::Commit { "commit" } else { "abort" }, txn.number());
     }
 
-    /// Tells the decision to everybody who has not acknowledged it.
+    /// Retransmits the decision to all participants that have not acknowledged it.
     fn announce(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(waiting) = self.unacknowledged.get(&txn) else { return };
         let Some(decision) = cx.disk().decision(txn) else { return };
         for node in waiting {
-            cx.send(*node, told(txn, decision));
+            cx.send(*node, decision_message(txn, decision));
         }
         cx.arm(Timer::Acks(txn), self.config.ack_timeout);
     }
@@ -226,8 +230,8 @@ impl Coordinator {
         }
     }
 
-    /// Asks all participants what became of a transaction, again and again.
-    fn ask(&self, cx: &mut Cx<'_, Node>, txn: Txn) {
+    /// Polls all participants for the outcome of a transaction, and arms the timer for the next poll.
+    fn poll(&self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(Undecided { collecting, .. }) = self.undecided.get(&txn) else { return };
         for node in collecting.participants.iter() {
             cx.send(*node, Msg::Poll { txn });
@@ -235,17 +239,18 @@ impl Coordinator {
         cx.arm(Timer::Round(txn), self.config.poll_timeout);
     }
 
-    /// A participant in doubt gets the decision, or none while there is none.
+    /// Replies to an in-doubt participant with the decision, if there is one. A transaction without a record
+    /// is aborted.
     fn on_poll(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, txn: Txn) {
         if self.undecided.contains_key(&txn) {
-            return; // it will be told, or they decide without the coordinator
+            return; // the decision will follow, from here or from the termination protocol
         }
         if !cx.disk().settled.contains_key(&txn) {
             cx.note("no record", txn.number());
             write(cx, txn, None, Some(Settled::Aborted));
         }
         if let Some(decision) = cx.disk().decision(txn) {
-            cx.send(from, told(txn, decision));
+            cx.send(from, decision_message(txn, decision));
         }
     }
 
@@ -254,12 +259,13 @@ impl Coordinator {
     }
 }
 
-fn tell_client(cx: &mut Cx<'_, Node>, txn: Txn) {
+fn send_result(cx: &mut Cx<'_, Node>, txn: Txn) {
     let (decision, answers) = match cx.disk().settled.get(&txn) {
         Some(Settled::Committed { answers, .. }) => (Decision::Commit, answers.clone()),
         Some(Settled::Aborted) | None => (Decision::Abort, Answers::default()),
     };
-    // It forgets nothing that it has begun, so that all its incarnations are alike to clients.
+    // This coordinator has a record of every transaction that it began, so clients need not know its
+    // incarnation.
     let result = two_phase::Msg::Result { txn, decision, answers, epoch: 0 };
     cx.send(txn.client, Msg::Client(result));
 }
@@ -268,7 +274,7 @@ fn write(cx: &mut Cx<'_, Node>, txn: Txn, open: Option<Open>, settled: Option<Se
     cx.write(Write::Record(Box::new(Record { txn, open, settled, values: Values::new() })));
 }
 
-pub(super) fn told(txn: Txn, decision: Decision) -> Msg {
+pub(super) fn decision_message(txn: Txn, decision: Decision) -> Msg {
     match decision {
         Decision::Commit => Msg::DoCommit { txn },
         Decision::Abort => Msg::Abort { txn },

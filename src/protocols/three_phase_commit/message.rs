@@ -1,37 +1,37 @@
-//! What nodes say.
+//! Messages and timers of three-phase commit.
 use distlab_components::commitment::{Answers, Participants, Txn};
 use distlab_data::{Deserialize, Serialize};
 
 use crate::two_phase_commit as two_phase;
 
-/// A message. Who sent it stands on the envelope.
+/// A message. The network supplies the sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// What clients say and hear, as in two-phase commit: work, start, result.
+    /// A message to or from a client, as in two-phase commit: `Work`, `Start` or `Result`.
     Client(two_phase::Msg),
-    /// The coordinator asks for a vote.
+    /// The coordinator requests a vote.
     CanCommit {
         /// The transaction.
         txn: Txn,
-        /// Who takes part.
+        /// All participants of the transaction.
         participants: Participants,
     },
     /// A participant votes.
     Vote {
         /// The transaction.
         txn: Txn,
-        /// Whether it can commit.
+        /// Whether the participant can commit.
         yes: bool,
-        /// What it read.
+        /// The values that the participant read.
         answers: Answers,
     },
-    /// Everybody has voted YES.
+    /// All participants have voted YES.
     PreCommit {
         /// The transaction.
         txn: Txn,
     },
-    /// A participant knows that everybody has voted YES.
+    /// A participant acknowledges the pre-commit.
     PreAck {
         /// The transaction.
         txn: Txn,
@@ -46,31 +46,31 @@ pub enum Msg {
         /// The transaction.
         txn: Txn,
     },
-    /// A participant has committed.
+    /// A participant acknowledges the decision, whether commit or abort.
     HaveCommitted {
         /// The transaction.
         txn: Txn,
     },
-    /// Somebody in doubt asks what the receiver knows.
+    /// An in-doubt node requests the receiver's state for the transaction.
     Poll {
         /// The transaction.
         txn: Txn,
     },
-    /// A participant is in doubt too.
+    /// Reply to `Poll` from a participant that is also in doubt.
     State {
         /// The transaction.
         txn: Txn,
-        /// What it knows.
+        /// The participant's state.
         standing: Standing,
     },
 }
 
-/// What a participant in doubt knows.
+/// The state of an in-doubt participant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Standing {
-    /// That everybody has voted YES.
+    /// Whether the participant has received the pre-commit.
     pub precommitted: bool,
-    /// That it has been down since it voted: others may have decided without it.
+    /// Whether the participant has crashed since it voted, so that others may have decided without it.
     pub recovered: bool,
 }
 
@@ -78,7 +78,7 @@ pub struct Standing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// A client's.
+    /// A timer of a client.
     Client(two_phase::Timer),
     /// The coordinator waits for votes.
     Votes(Txn),
@@ -86,11 +86,11 @@ pub enum Timer {
     PreAcks(Txn),
     /// The coordinator waits for acknowledgements of the decision.
     Acks(Txn),
-    /// A participant waits to be asked for its vote, or for the work to vote about.
+    /// A participant waits for the vote request, or for the operations to vote on.
     Prepare(Txn),
-    /// Somebody in doubt waits to be told more, before asking.
+    /// An in-doubt participant waits for the next message before it polls the others.
     Decision(Txn),
-    /// Somebody in doubt has asked, and waits for what the others say.
+    /// An in-doubt node waits for the replies to its poll or pre-commit.
     Round(Txn),
 }
 

@@ -1,55 +1,58 @@
-//! Three-phase commit: between the votes and the commit everybody learns that all are YES, so that participants need
-//! not wait for a coordinator that is down.
+//! Three-phase commit (3PC). A pre-commit phase tells all participants that the vote was unanimous, so that
+//! they can finish without a crashed coordinator.
 //!
 //! Notes, section 2.6.3; Skeen, *Nonblocking Commit Protocols* (1981); Bernstein, Hadzilacos and Goodman,
 //! *Concurrency Control and Recovery in Database Systems* (1987), section 7.5.
 //!
 //! # Invariants
-//! Those of two-phase commit, on the same records: agreement, stability, validity, applied once, locks. They hold if
-//! nodes do nothing worse than crash and messages are never late (see `Config`). If the network is partitioned,
-//! or only slow, *agreement breaks*: both sides resolve, each for itself (theorem 6.4).
+//! Those of two-phase commit, on the same records: agreement, stability, validity, applied once, and locks.
+//! They hold if crashes are the only faults and messages arrive within the timeouts (see [`Config`]). If the
+//! network is partitioned or slow, *agreement can be violated*, because each side runs the termination
+//! protocol on its own (theorem 6.4).
 //!
 //! They hold because:
-//! - nobody commits while somebody who is up does not know that all voted YES  (`coordinator.rs`, `resolve.rs`)
-//! - so where nobody who is up knows, nobody has committed, and abort is safe  (`resolve.rs`)
-//! - who has been down asks, and decides nothing                               (`resolve.rs`)
+//! - no node commits until every live participant has the pre-commit (`coordinator.rs`, `termination.rs`)
+//! - so if no live participant has it, no node has committed, and it is safe to abort (`termination.rs`)
+//! - a node that has recovered from a crash polls the others and does not decide alone (`termination.rs`)
 //!
-//! And nobody is blocked: a participant that stays up is out of doubt some timeouts after the last crash.
+//! The protocol is non-blocking: a participant that stays up learns the outcome a few timeouts after the last
+//! crash.
 //!
-//! # A transaction at a participant
+//! # States of a participant
 //! ```text
-//!          work, question [proceed]           PreCommit [on_pre_commit]   DoCommit [on_decision]
+//!          Work, CanCommit [proceed]          PreCommit [on_pre_commit]   DoCommit [on_decision]
 //!  start ----------> working --[vote] YES--> in doubt --------> precommitted ----------> committed
 //!                     |    |                  |  |                 |  |
-//!        no question  |    '--[vote] NO--.    |  '-----silence-----'  |
+//!        timeout      |    '--[vote] NO--.    |  '-----timeout-----'  |
 //!        [give_up]    '------------------+----+--Abort----------------'
-//!                                        v           '--> resolves, or lets resolve: `resolve.rs`
+//!                                        v           '--> termination protocol: `termination.rs`
 //!                                     aborted
 //! ```
-//! And at the coordinator:
+//! # States of the coordinator
 //! ```text
-//!         Start           all YES [precommit]          all know [on_pre_ack], or time [on_timer]
+//!         Start           all YES [precommit]          all acks [on_pre_ack], or timeout [on_timer]
 //!  start ------> voting ----------------------> precommitting ----------> committed
 //!   [on_transaction]  |                              |
-//!                     '--one NO, time--> aborted <---'--time, with `abort_on_missing_ack`
-//!  after a crash: asking [on_start], until a participant tells how it ended
+//!                     '--NO, timeout---> aborted <---'--timeout, with `abort_on_missing_ack`
+//!  after a crash: polling [on_start], until a participant reports the outcome
 //! ```
 //!
-//! # Deviations
-//! - The notes abort when an acknowledgement of a pre-commit is missing. All have voted YES then, and participants
-//!   that have the pre-commit may have committed among themselves: the coordinator commits, as Skeen's does. The
-//!   notes' wording is the option `abort_on_missing_ack`.
-//! - The notes draw five messages a participant and speak of three round trips; the sixth message, `HaveCommitted`,
-//!   is the option `acks`.
-//! - What does not block are the participants (the notes' theorem 6.4 gives the coordinator's recovery as the
-//!   reason): a coordinator that comes up again asks them, and decides nothing.
-//! - If all participants have been down, they resolve once all are up: fewer cannot know who was the last.
-//! - Work, votes, locks, answers and clients are those of two-phase commit.
+//! # Deviations from the lecture notes
+//! - The notes abort if a pre-commit is not acknowledged. But all participants have voted YES, and those that
+//!   have the pre-commit may already have committed among themselves. So the coordinator commits, as in
+//!   Skeen's protocol. The option `abort_on_missing_ack` follows the notes.
+//! - The notes draw five messages per participant but speak of three round trips. The option `acks` enables
+//!   the sixth message, `HaveCommitted`.
+//! - The protocol is non-blocking because of the participants, while the notes' theorem 6.4 credits the
+//!   coordinator's recovery. A recovered coordinator polls the participants and does not decide by itself.
+//! - If all participants have crashed, they terminate only once all are up again, because a subset cannot
+//!   tell which one failed last.
+//! - Operations, votes, locks, results and clients are the same as in two-phase commit.
 mod config;
 mod coordinator;
 mod message;
 mod participant;
-mod resolve;
+mod termination;
 
 pub use config::{Config, Mutant};
 pub use coordinator::Coordinator;
@@ -72,11 +75,11 @@ pub enum Node {
     Coordinator(Coordinator),
     /// A database (DB).
     Participant(Participant),
-    /// Somebody who has transactions carried out: the same as in two-phase commit.
+    /// A client, which submits transactions. It is the same as in two-phase commit.
     Client(Client),
 }
 
-/// How a client of two-phase commit sits inside.
+/// Embeds the client of two-phase commit.
 const CLIENT: Part<Node, two_phase::Node> = Part {
     msg: Msg::Client,
     timer: Timer::Client,
@@ -113,7 +116,7 @@ impl Protocol for Node {
             (Self::Coordinator(coordinator), timer) => coordinator.on_timer(cx, timer),
             (Self::Participant(participant), timer) => participant.on_timer(cx, timer),
             (Self::Client(client), Timer::Client(timer)) => cx.lift(&CLIENT, |cx| client.on_timer(cx, timer)),
-            (Self::Client(_), _) => {} // fired by hand out of season
+            (Self::Client(_), _) => {} // fired manually at the wrong kind of node
         }
     }
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
@@ -144,7 +147,7 @@ impl Protocol for Node {
     }
 }
 
-/// The invariants of two-phase commit, looked at here.
+/// Checks the invariants of two-phase commit on this protocol's nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor;
 

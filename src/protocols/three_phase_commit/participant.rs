@@ -1,4 +1,5 @@
-//! A participant: tries the work, votes, and does what was decided. What it does in doubt is `resolve.rs`.
+//! A participant: executes its operations tentatively, votes, and applies the decision. `termination.rs`
+//! handles timeouts while it is in doubt.
 use std::sync::Arc;
 
 use distlab_components::commitment::{
@@ -10,37 +11,37 @@ use distlab_sim::{Cx, NodeId, SortedMap, Status};
 use super::Node;
 use super::config::{Config, Mutant};
 use super::message::{Msg, Timer};
-use super::resolve::{Doubt, Stage};
+use super::termination::{Doubt, Stage};
 use crate::two_phase_commit as two_phase;
 
-/// A participant. All but `config` is volatile: a new one needs nothing else.
+/// A participant. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Participant {
-    /// How it is set up.
+    /// The protocol's settings.
     pub config: Arc<Config>,
-    /// Transactions that it has not voted on.
+    /// The transactions that the participant has not voted on yet.
     #[serde(default)]
     working: SortedMap<Txn, Working>,
-    /// Transactions that it has voted YES to and knows no decision about.
+    /// The in-doubt transactions: voted YES, decision unknown.
     #[serde(default)]
     pub(super) doubts: SortedMap<Txn, Doubt>,
-    /// What is locked by them.
+    /// The locks of the in-doubt transactions.
     #[serde(default)]
     pub locks: Locks,
 }
 
-/// What a participant has of a transaction before it votes: at least one of the two.
+/// The state of a transaction before the vote. At least one of the two fields is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Working {
-    /// What to do.
+    /// The operations, once they have arrived from the client.
     ops: Option<Arc<[Op]>>,
-    /// Who asked for a vote, and who else takes part.
+    /// The coordinator and all participants, once the vote request has arrived.
     asked: Option<(NodeId, Participants)>,
 }
 
 impl Participant {
-    /// A participant before its first start.
+    /// Creates a participant that has not started yet.
     pub fn new(config: Config) -> Self {
         Self {
             config: config.into(),
@@ -50,8 +51,8 @@ impl Participant {
         }
     }
 
-    /// Locks again what it is in doubt about, and asks what became of it. It must not decide alone: the others may
-    /// have decided without it.
+    /// Recovers: reacquires the locks of in-doubt transactions and polls for their outcomes. It must not
+    /// decide alone, because the others may have decided without it.
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         let doubts: Vec<_> = cx.disk().in_doubt().map(|(txn, staged)| (txn, staged.clone())).collect();
         for (txn, staged) in doubts {
@@ -62,7 +63,7 @@ impl Participant {
             self.locks.take(txn, &staged.keys);
             self.doubts.insert(txn, Doubt { recovered: true, stage: Stage::Waiting });
             if self.breaks(Mutant::RecoverAlone) {
-                self.guess(cx, txn);
+                self.decide_alone(cx, txn);
             } else {
                 self.poll(cx, txn);
             }
@@ -86,9 +87,9 @@ impl Participant {
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         match timer {
             Timer::Prepare(txn) if self.working.contains_key(&txn) => self.give_up(cx, txn),
-            Timer::Decision(txn) => self.on_silence(cx, txn),
+            Timer::Decision(txn) => self.on_decision_timeout(cx, txn),
             Timer::Round(txn) => self.on_round_over(cx, txn),
-            _ => {} // fired by hand out of season
+            _ => {} // fired manually in a state that has no such timer
         }
     }
 
@@ -104,7 +105,7 @@ impl Participant {
 
     fn on_work(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, ops: Arc<[Op]>) {
         if cx.disk().open.contains_key(&txn) || cx.disk().settled.contains_key(&txn) {
-            return; // late, or doubled
+            return; // late or duplicate
         }
         let working = self.working.entry(txn).or_default();
         if working.ops.is_none() {
@@ -115,7 +116,7 @@ impl Participant {
 
     fn on_can_commit(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, txn: Txn, participants: Participants) {
         if cx.disk().open.contains_key(&txn) {
-            return; // doubled: it has voted
+            return; // duplicate: the participant has already voted
         }
         if cx.disk().settled.contains_key(&txn) {
             if cx.disk().decision(txn) == Some(Decision::Abort) {
@@ -130,7 +131,8 @@ impl Participant {
         }
     }
 
-    /// Votes once there is both work and a question; until then waits for the other, but not for ever.
+    /// Votes if both the operations and the vote request have arrived. Otherwise arms a timeout for the
+    /// missing one.
     fn proceed(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(working) = self.working.get(&txn) else { return };
         match (&working.ops, &working.asked) {
@@ -144,7 +146,8 @@ impl Participant {
         }
     }
 
-    /// The vote, which nothing will change: YES if the work can be done, its keys are free, and nothing is amiss.
+    /// Casts the irrevocable vote: YES if the operations succeed, no random NO is drawn, and all locks are
+    /// acquired.
     fn vote(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -174,7 +177,7 @@ impl Participant {
         cx.arm(Timer::Decision(txn), self.config.decision_timeout);
     }
 
-    /// Neither has it voted nor will it wait any longer: it aborts alone.
+    /// Aborts unilaterally after a timeout before the vote.
     fn give_up(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(working) = self.working.remove(&txn) else { return };
         cx.note("gave up", txn.number());
@@ -184,7 +187,7 @@ impl Participant {
         }
     }
 
-    /// Somebody has decided.
+    /// Handles a decision from the coordinator or from the termination protocol.
     fn on_decision(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, txn: Txn, decision: Decision) {
         let coordinator = match cx.disk().open.get(&txn) {
             Some(Open::Prepared { coordinator, .. }) => *coordinator,
@@ -202,7 +205,7 @@ impl Participant {
         }
     }
 
-    /// Does what was decided about a transaction that it has not settled.
+    /// Applies the decision to a transaction that has no outcome here yet, and releases its locks.
     pub(super) fn settle(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, decision: Decision) {
         if self.working.remove(&txn).is_some() {
             cx.disarm(Timer::Prepare(txn));

@@ -1,9 +1,9 @@
-//! A client: hands out the work of a transaction and asks the coordinator to commit it.
+//! The client: sends each participant its operations, and asks the coordinator to commit.
 //!
 //! ```text
-//!  idle --[on_call]--> asking --Result [on_result]--> answered
+//!  idle --[on_call]--> in flight --Result [on_result]--> done
 //!                       ^  |
-//!                       '--'--no result: asks again [on_timer]
+//!                       '--'--timeout: resend Start [on_timer]
 //! ```
 use std::sync::Arc;
 
@@ -15,40 +15,41 @@ use super::Node;
 use super::config::ClientConfig;
 use super::message::{Call, Msg, Reply, Timer};
 
-/// A client. All but `config` is volatile: a new one needs nothing else.
+/// A client. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Client {
-    /// How it is set up.
+    /// The client's settings.
     pub config: Arc<ClientConfig>,
-    /// The coordinator's incarnation, as far as it knows.
-    #[serde(default = "first")]
+    /// The latest known incarnation of the coordinator.
+    #[serde(default = "first_epoch")]
     epoch: u32,
-    /// How many transactions it has begun.
+    /// Number of transactions begun in this incarnation.
     #[serde(default)]
     count: u32,
-    /// Those that it does not know the end of.
+    /// The transactions whose outcome is not known yet.
     #[serde(default)]
-    asking: SortedMap<Txn, Asking>,
+    asking: SortedMap<Txn, InFlight>,
 }
 
-/// A transaction under way.
+/// A transaction that waits for its outcome.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Asking {
+#[serde(rename = "Asking")]
+struct InFlight {
     op: OpId,
-    /// The incarnation in which it may begin; does not change when the client learns of a later one.
+    /// The coordinator incarnation in which the transaction may begin. It stays fixed across retries.
     epoch: u32,
     participants: Participants,
 }
 
-const fn first() -> u32 {
+const fn first_epoch() -> u32 {
     1
 }
 
 impl Client {
-    /// A client before its first start.
+    /// Creates a client that has not started yet.
     pub fn new(config: ClientConfig) -> Self {
-        Self { config: config.into(), epoch: first(), count: 0, asking: SortedMap::new() }
+        Self { config: config.into(), epoch: first_epoch(), count: 0, asking: SortedMap::new() }
     }
 
     pub(crate) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
@@ -66,8 +67,8 @@ impl Client {
             cx.send(part.node, Msg::Work { txn, ops: part.ops.clone() });
         }
         let participants = parts.iter().map(|it| it.node).collect();
-        self.asking.insert(txn, Asking { op, epoch: self.epoch, participants });
-        self.ask(cx, txn);
+        self.asking.insert(txn, InFlight { op, epoch: self.epoch, participants });
+        self.send_start(cx, txn);
     }
 
     pub(crate) fn on_message(&mut self, cx: &mut Cx<'_, Node>, msg: Msg) {
@@ -82,7 +83,7 @@ impl Client {
 
     pub(crate) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         if let Timer::Retry(txn) = timer {
-            self.ask(cx, txn);
+            self.send_start(cx, txn);
         }
     }
 
@@ -90,15 +91,15 @@ impl Client {
         vec![("role", "client".into()), ("open", (self.asking.len() as i64).into())]
     }
 
-    /// What a workload's request means to it.
+    /// Converts a workload request into a transaction.
     pub(crate) fn compose(&self, request: &Request) -> Option<Call> {
         let parts = commitment::compose(request, &self.config.participants, self.config.width);
         (!parts.is_empty()).then(|| Call::Transact { parts: parts.into() })
     }
 
-    /// Asks for the commit, or, what is the same, for the result.
-    fn ask(&self, cx: &mut Cx<'_, Node>, txn: Txn) {
-        let Some(Asking { epoch, participants, .. }) = self.asking.get(&txn) else { return };
+    /// Sends `Start`, which requests the commit or, on a retry, the outcome.
+    fn send_start(&self, cx: &mut Cx<'_, Node>, txn: Txn) {
+        let Some(InFlight { epoch, participants, .. }) = self.asking.get(&txn) else { return };
         let start = Msg::Start { txn, epoch: *epoch, participants: participants.clone() };
         cx.send(self.config.coordinator, start);
         if let Some(retry) = self.config.retry {
@@ -107,7 +108,7 @@ impl Client {
     }
 
     fn on_result(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, decision: Decision, answers: Answers) {
-        let Some(asking) = self.asking.remove(&txn) else { return }; // told before
+        let Some(asking) = self.asking.remove(&txn) else { return }; // duplicate result
         if self.config.retry.is_some() {
             cx.disarm(Timer::Retry(txn));
         }
@@ -119,7 +120,7 @@ impl Client {
     }
 }
 
-/// Whether these are the parts of a transaction.
+/// Checks that `parts` has at least one participant and no duplicates.
 fn check(parts: &[Part]) -> Result<(), &'static str> {
     let mut nodes: Vec<_> = parts.iter().map(|it| it.node).collect();
     nodes.sort_unstable();

@@ -1,30 +1,31 @@
-//! What a node is told when it is set up, and the ways to set it up wrong on purpose.
+//! Settings and mutants of two-phase commit.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Span, Time};
 
 const MILLISECOND: Time = 1_000_000;
 
-/// How coordinators and participants are set up; the same for all of them.
+/// Settings shared by all coordinators and participants.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Whether a coordinator keeps no record of a transaction until it commits: without a record it was aborted.
+    /// Presumed abort: the coordinator logs only commits, and treats a transaction without a record as
+    /// aborted.
     pub presumed_abort: bool,
-    /// Whether participants acknowledge decisions, so that the coordinator repeats one until all have it.
+    /// Whether participants acknowledge the decision. If so, the coordinator retransmits it until all have.
     pub acks: bool,
-    /// Whether a participant in doubt asks the other participants too.
+    /// Cooperative termination: an in-doubt participant also asks the other participants for the decision.
     pub cooperative: bool,
-    /// How long a coordinator waits for votes.
+    /// Time for which the coordinator waits for votes.
     pub vote_timeout: Span,
-    /// How long a participant that has work waits to be asked for its vote.
+    /// Time for which a participant that has its operations waits for the vote request.
     pub prepare_timeout: Span,
-    /// How long a participant that has voted YES waits for the decision before it asks; it asks as often.
+    /// Interval at which an in-doubt participant requests the decision.
     pub decision_timeout: Span,
-    /// How long a coordinator waits for acknowledgements before it repeats a decision.
+    /// Time for which the coordinator waits for acknowledgements before it retransmits the decision.
     pub ack_timeout: Span,
-    /// How often, in a million, a participant votes NO though it could commit.
+    /// Probability that a participant votes NO although it could commit, in parts per million.
     pub no_per_million: u32,
-    /// The rule this node breaks: for testing the tests.
+    /// A deliberate bug to enable, for testing the checkers.
     pub mutant: Option<Mutant>,
 }
 
@@ -44,25 +45,25 @@ impl Default for Config {
     }
 }
 
-/// How a client is set up. Only the coordinator must be given.
+/// Settings of a client. Only `coordinator` is required.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClientConfig {
-    /// Who coordinates its transactions.
+    /// The coordinator of the client's transactions.
     pub coordinator: NodeId,
-    /// Where the data of its workloads lies.
+    /// The participants that store the keys of workloads.
     #[serde(default)]
     pub participants: Vec<NodeId>,
-    /// How many participants a transaction of a workload touches.
+    /// Number of participants in each transaction of a workload.
     #[serde(default = "width")]
     pub width: u32,
-    /// How long it waits for the result before it asks for it; none: for ever.
+    /// Timeout after which the client requests the outcome again. With `None` it waits indefinitely.
     #[serde(default = "retry")]
     pub retry: Option<Span>,
 }
 
 impl ClientConfig {
-    /// The usual setting for a client of `coordinator`.
+    /// Returns the default settings for a client of `coordinator`.
     pub fn new(coordinator: NodeId, participants: Vec<NodeId>) -> Self {
         Self { coordinator, participants, width: width(), retry: retry() }
     }
@@ -75,28 +76,28 @@ fn retry() -> Option<Span> {
     Some(Span::exactly(500 * MILLISECOND))
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each is checked with `breaks(..)` next to the rule that it breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// A participant that comes up again has forgotten its votes.
+    /// A participant forgets its votes in a crash.
     ForgetVote,
-    /// A coordinator that comes up again has forgotten its decisions.
+    /// The coordinator forgets its decisions in a crash.
     ForgetDecision,
-    /// A participant's YES leaves before it is on disk.
+    /// A participant sends YES before the vote is durable.
     VoteBeforeSync,
-    /// A coordinator's decision leaves before it is on disk.
+    /// The coordinator sends its decision before it is durable.
     DecideBeforeSync,
-    /// A participant that voted YES aborts when the decision does not come.
+    /// A participant that voted YES aborts on a timeout.
     AbortAfterYes,
-    /// A participant that has aborted alone votes YES when it is asked later.
+    /// A participant that has aborted unilaterally votes YES on a late `Prepare`.
     VoteAfterAbort,
-    /// A coordinator takes missing votes for YES.
+    /// The coordinator counts missing votes as YES.
     CommitWithoutAllVotes,
-    /// A participant in doubt that is asked by another one says that the transaction was aborted.
+    /// An in-doubt participant replies Abort when another participant requests the decision.
     GuessAbort,
-    /// A participant releases its locks when it has voted.
+    /// A participant releases its locks as soon as it has voted.
     UnlockEarly,
-    /// A participant that comes up again does not lock again what it is in doubt about.
+    /// A participant does not reacquire the locks of in-doubt transactions after a crash.
     ForgetLocks,
 }

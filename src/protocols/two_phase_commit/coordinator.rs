@@ -1,4 +1,4 @@
-//! The coordinator: collects votes, decides, and announces.
+//! The coordinator: collects the votes, decides, and announces the decision.
 use std::sync::Arc;
 
 use distlab_components::commitment::{
@@ -11,25 +11,25 @@ use super::Node;
 use super::config::{Config, Mutant};
 use super::message::{Msg, Timer};
 
-/// A coordinator. All but `config` is volatile: a new one needs nothing else.
+/// A coordinator. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Coordinator {
-    /// How it is set up.
+    /// The protocol's settings.
     pub config: Arc<Config>,
-    /// Transactions that it has not decided. Unless it presumes, they are on disk too.
+    /// The undecided transactions. Without presumed abort they are also on disk.
     #[serde(default)]
     collecting: SortedMap<Txn, Collecting>,
-    /// Who has not acknowledged which decision.
+    /// For each decided transaction, the participants that have not acknowledged the decision.
     #[serde(default)]
     unacknowledged: SortedMap<Txn, SortedSet<NodeId>>,
-    /// What it has aborted since it came up, where it keeps no record of that.
+    /// With presumed abort, the transactions aborted in this incarnation, which have no record on disk.
     #[serde(default)]
     aborted: SortedSet<Txn>,
 }
 
 impl Coordinator {
-    /// A coordinator before its first start.
+    /// Creates a coordinator that has not started yet.
     pub fn new(config: Config) -> Self {
         Self {
             config: config.into(),
@@ -39,7 +39,7 @@ impl Coordinator {
         }
     }
 
-    /// Resumes from where it left off: asks for the votes that are missing, announces what was decided.
+    /// Recovers: requests the missing votes, and retransmits unacknowledged decisions.
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         if self.breaks(Mutant::ForgetDecision) {
             let settled: Vec<_> = cx.disk().settled.keys().copied().collect();
@@ -81,7 +81,7 @@ impl Coordinator {
                 self.decide(cx, txn, if guesses { Decision::Commit } else { Decision::Abort }, None);
             }
             Timer::Acks(txn) => self.announce(cx, txn),
-            _ => {} // fired by hand out of season
+            _ => {} // fired manually in a state that has no such timer
         }
     }
 
@@ -94,15 +94,16 @@ impl Coordinator {
         ]
     }
 
-    /// A client wants a commit, or asks again for the result.
+    /// Handles a client's commit request. A retry gets the outcome, if there is one.
     fn on_transaction(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, epoch: u32, participants: Participants) {
         if self.collecting.contains_key(&txn) {
-            return; // the result comes with the decision
+            return; // the result is sent with the decision
         }
-        // Whoever presumes may have aborted, without a record, what began in an earlier incarnation.
+        // With presumed abort, a transaction of an earlier incarnation may have been aborted without a
+        // record.
         let forgotten = self.config.presumed_abort && epoch != cx.disk().incarnation;
         if cx.disk().settled.contains_key(&txn) || self.aborted.contains(&txn) || forgotten {
-            return self.tell_client(cx, txn);
+            return self.send_result(cx, txn);
         }
         let collecting = Collecting::new(participants);
         if !self.config.presumed_abort {
@@ -112,7 +113,7 @@ impl Coordinator {
         self.request_votes(cx, txn);
     }
 
-    /// Asks everybody who has not voted.
+    /// Sends `Prepare` to all participants that have not voted.
     fn request_votes(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(Collecting { participants, votes }) = self.collecting.get(&txn) else { return };
         for node in participants.iter().filter(|it| !votes.contains_key(it)) {
@@ -122,7 +123,7 @@ impl Coordinator {
     }
 
     fn on_vote(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, txn: Txn, yes: bool, answers: Answers) {
-        let Some(collecting) = self.collecting.get_mut(&txn) else { return }; // too late
+        let Some(collecting) = self.collecting.get_mut(&txn) else { return }; // already decided
         if !collecting.participants.contains(&from) {
             return cx.note("vote of a stranger", txn.number());
         }
@@ -130,7 +131,7 @@ impl Coordinator {
             return self.decide(cx, txn, Decision::Abort, Some(from));
         }
         if collecting.votes.insert(from, answers).is_some() {
-            return; // said twice
+            return; // duplicate vote
         }
         if collecting.is_unanimous() {
             self.decide(cx, txn, Decision::Commit, None);
@@ -140,11 +141,11 @@ impl Coordinator {
         }
     }
 
-    /// The decision, which nothing will change. Whoever voted NO knows it already.
+    /// Records and announces the decision. The participant `refused`, which voted NO, is not notified.
     fn decide(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, decision: Decision, refused: Option<NodeId>) {
         let Some(collecting) = self.collecting.remove(&txn) else { return };
         cx.disarm(Timer::Votes(txn));
-        let concerned: Participants =
+        let recipients: Participants =
             collecting.participants.iter().copied().filter(|it| Some(*it) != refused).collect();
         if self.config.presumed_abort && decision == Decision::Abort {
             self.aborted.insert(txn);
@@ -156,26 +157,26 @@ impl Coordinator {
                 },
                 Decision::Abort => Settled::Aborted,
             };
-            let awaited = self.config.acks && !concerned.is_empty();
-            let open = awaited.then(|| Open::Announcing { decision, participants: concerned.clone() });
+            let awaited = self.config.acks && !recipients.is_empty();
+            let open = awaited.then(|| Open::Announcing { decision, participants: recipients.clone() });
             write(cx, txn, open, Some(settled));
             if awaited {
-                self.unacknowledged.insert(txn, concerned.iter().copied().collect());
+                self.unacknowledged.insert(txn, recipients.iter().copied().collect());
                 cx.arm(Timer::Acks(txn), self.config.ack_timeout);
             }
         }
-        for node in concerned.iter() {
+        for node in recipients.iter() {
             if self.breaks(Mutant::DecideBeforeSync) {
-                cx.send_at_once(*node, told(txn, decision));
+                cx.send_at_once(*node, decision_message(txn, decision));
             } else {
-                cx.send(*node, told(txn, decision));
+                cx.send(*node, decision_message(txn, decision));
             }
         }
-        self.tell_client(cx, txn);
+        self.send_result(cx, txn);
         cx.note(if decision == Decision::Commit { "commit" } else { "abort" }, txn.number());
     }
 
-    fn tell_client(&self, cx: &mut Cx<'_, Node>, txn: Txn) {
+    fn send_result(&self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let (decision, answers) = match cx.disk().settled.get(&txn) {
             Some(Settled::Committed { answers, .. }) => (Decision::Commit, answers.clone()),
             Some(Settled::Aborted) | None => (Decision::Abort, Answers::default()),
@@ -184,12 +185,12 @@ impl Coordinator {
         cx.send(txn.client, Msg::Result { txn, decision, answers, epoch });
     }
 
-    /// Tells the decision to everybody who has not acknowledged it.
+    /// Retransmits the decision to all participants that have not acknowledged it.
     fn announce(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(waiting) = self.unacknowledged.get(&txn) else { return };
         let Some(decision) = cx.disk().decision(txn) else { return };
         for node in waiting {
-            cx.send(*node, told(txn, decision));
+            cx.send(*node, decision_message(txn, decision));
         }
         cx.arm(Timer::Acks(txn), self.config.ack_timeout);
     }
@@ -205,19 +206,20 @@ impl Coordinator {
         }
     }
 
-    /// A participant in doubt gets the decision, or none while there is none.
+    /// Replies to an in-doubt participant with the decision, if there is one. A transaction without a record
+    /// is aborted.
     fn on_ask(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, txn: Txn) {
         if self.collecting.contains_key(&txn) {
-            return; // it will be told
+            return; // the decision will follow
         }
         let decision = cx.disk().decision(txn).unwrap_or_else(|| {
             cx.note("no record", txn.number());
             Decision::Abort
         });
         if !self.config.presumed_abort && !cx.disk().settled.contains_key(&txn) {
-            write(cx, txn, None, Some(Settled::Aborted)); // what was said once must hold when it begins later
+            write(cx, txn, None, Some(Settled::Aborted)); // a late `Start` must not reverse this reply
         }
-        cx.send(from, told(txn, decision));
+        cx.send(from, decision_message(txn, decision));
     }
 
     fn breaks(&self, rule: Mutant) -> bool {
@@ -229,7 +231,7 @@ fn write(cx: &mut Cx<'_, Node>, txn: Txn, open: Option<Open>, settled: Option<Se
     cx.write(Write::Record(Box::new(Record { txn, open, settled, values: Values::new() })));
 }
 
-pub(super) fn told(txn: Txn, decision: Decision) -> Msg {
+pub(super) fn decision_message(txn: Txn, decision: Decision) -> Msg {
     match decision {
         Decision::Commit => Msg::Commit { txn },
         Decision::Abort => Msg::Abort { txn },

@@ -1,15 +1,15 @@
-//! What must hold after every step. It is read off the disks of all nodes, also of those that are down, and of the
-//! node that made the step: nothing is remembered between steps.
+//! The safety invariants of atomic commit, checked after every step. The checks keep no state: they read the
+//! disks of all nodes, including crashed ones, and the locks of the node that took the step.
 //!
 //! | invariant | notes; Bernstein, Hadzilacos, Goodman (1987), 7.3 | TLA+ (TCommit, TwoPhase; Lamport) |
 //! |---|---|---|
-//! | Agreement | definition 6.5, atomicity; AC1: all that decide decide the same | `TCConsistent` |
+//! | Agreement | definition 6.5, atomicity; AC1: all nodes that decide reach the same decision | `TCConsistent` |
 //! | DecisionStable | definition 6.7; AC2: a decision is not reversed | `[]` of `rmState` final |
 //! | CommitValid | definition 6.5, all voted YES; AC3 | `TMCommit` needs `tmPrepared = RM` |
 //! | AppliedOnce | a commit installs exactly what was prepared, and only a commit installs anything | |
-//! | LocksHeld | definition 6.6: who is in doubt holds its locks, and nobody else holds any | |
+//! | LocksHeld | definition 6.6: exactly the in-doubt transactions hold locks | |
 //!
-//! A decision that is not durable yet counts: whoever loses it in a crash has told nobody.
+//! A decision counts even before it is durable. If a crash loses it, no other node has seen it.
 
 use distlab_components::commitment::{
     Decision, Key, Ledger, Locks, Open, Participants, Record, Settled, Txn, Write,
@@ -23,9 +23,9 @@ use super::config::ClientConfig;
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["Agreement", "DecisionStable", "CommitValid", "AppliedOnce", "LocksHeld"];
 
-/// Up to this many locks of a participant are all checked after each step. Of more, only those of the transactions that the
-/// step has written a record about.
-const FEW_LOCKS: usize = 16;
+/// A participant with at most this many locks has all of them checked after each step. With more, only the
+/// locks of the transactions that the step wrote a record for are checked.
+const MAX_FULLY_CHECKED_LOCKS: usize = 16;
 
 /// Returns the configuration of a client that is up.
 pub(crate) type Clients<'f, 'a> = &'f dyn Fn(NodeId) -> Option<&'a ClientConfig>;
@@ -50,8 +50,8 @@ impl distlab_sim::Monitor<Node> for Monitor {
     }
 }
 
-/// Looks at one step of any protocol that keeps its records in a [`Ledger`]; `locks` are those of a participant
-/// that is up.
+/// Checks one step of any protocol that keeps its records in a [`Ledger`]. `locks` are those of the node that
+/// took the step, if it is a live participant.
 pub fn check<P: Protocol<Disk = Ledger>>(
     view: &View<'_, P>,
     step: &Step<'_, P>,
@@ -71,14 +71,14 @@ pub(crate) fn check_with_clients<P: Protocol<Disk = Ledger>>(
 ) {
     let Some(node) = (view.get)(step.node) else { return };
     match locks {
-        Some(locks) if locks.iter().len() > FEW_LOCKS && step.kind == StepKind::Handler => {
+        Some(locks) if locks.iter().len() > MAX_FULLY_CHECKED_LOCKS && step.kind == StepKind::Handler => {
             check_written_locks(step, node.disk, locks, report);
         }
         Some(locks) => check_locks(step, node.disk, locks, report),
         None => {}
     }
     if step.kind == StepKind::Edited {
-        // What was there before is not known; what is there now is looked at as a whole.
+        // A manual edit has no undo records, so check every transaction on the disk.
         let ledger = node.disk;
         let txns: SortedSet<Txn> = ledger.open.keys().chain(ledger.settled.keys()).copied().collect();
         for txn in txns {
@@ -131,7 +131,7 @@ fn involved(
     nodes
 }
 
-/// All that have decided have decided the same; who committed was allowed to by everybody.
+/// Checks that all decisions on `txn` agree, and that it committed only if every participant voted YES.
 fn check_decisions<P: Protocol<Disk = Ledger>>(
     view: &View<'_, P>,
     txn: Txn,
@@ -152,7 +152,7 @@ fn check_decisions<P: Protocol<Disk = Ledger>>(
         let detail = format!("{decider:?} has committed {}, {aborted:?} has aborted it", show(txn));
         report.push(broken("Agreement", detail));
     }
-    // Nodes may know of others' part in it by their own records only.
+    // A commit record may not list all participants, so also use the lists in the other nodes' records.
     let mut lists: Vec<&Participants> = vec![participants];
     for (_, node) in nodes() {
         match node.disk.open.get(&txn) {
@@ -162,7 +162,7 @@ fn check_decisions<P: Protocol<Disk = Ledger>>(
         }
     }
     let ready = |ledger: &Ledger| {
-        ledger.staged(txn).is_some() || ledger.decision(txn).is_some() // an abort is a matter of agreement
+        ledger.staged(txn).is_some() || ledger.decision(txn).is_some() // Agreement reports aborts
     };
     lists.dedup();
     let unready = lists
@@ -175,7 +175,7 @@ fn check_decisions<P: Protocol<Disk = Ledger>>(
     }
 }
 
-/// A decision stays what it was.
+/// Checks that a decision has not changed.
 fn check_stable<P: Protocol<Disk = Ledger>>(
     step: &Step<'_, P>,
     ledger: &Ledger,
@@ -195,7 +195,7 @@ fn check_stable<P: Protocol<Disk = Ledger>>(
     }
 }
 
-/// Data changes by the step from a YES vote to a commit, into what was prepared, and by nothing else.
+/// Checks that data changes only when a prepared transaction commits, and only to the prepared values.
 fn check_applied<P: Protocol<Disk = Ledger>>(
     step: &Step<'_, P>,
     ledger: &Ledger,
@@ -213,12 +213,13 @@ fn check_applied<P: Protocol<Disk = Ledger>>(
         _ => !untouched,
     };
     if wrong {
-        let detail = format!("{:?} does not apply {} once, as it was prepared", step.node, show(txn));
+        let detail =
+            format!("{:?} does not apply the prepared writes of {} exactly once", step.node, show(txn));
         report.push(broken("AppliedOnce", detail));
     }
 }
 
-/// What is in doubt is locked, and nothing else is.
+/// Checks that exactly the keys of in-doubt transactions are locked.
 fn check_locks<P: Protocol<Disk = Ledger>>(
     step: &Step<'_, P>,
     ledger: &Ledger,

@@ -1,44 +1,44 @@
-//! What nodes say, and what clients can be asked.
+//! Messages, timers, requests and responses of two-phase commit.
 use std::sync::Arc;
 
 use distlab_components::commitment::{Answers, Decision, Op, Part, Participants, Txn};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Label;
 
-/// A message. Who sent it stands on the envelope.
+/// A message. The network supplies the sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// A client gives a participant its part of a transaction.
+    /// A client sends a participant its operations.
     Work {
         /// The transaction.
         txn: Txn,
         /// The participant's operations.
         ops: Arc<[Op]>,
     },
-    /// A client asks the coordinator to commit a transaction, or how it ended.
+    /// A client asks the coordinator to commit a transaction. A retry requests the outcome.
     Start {
         /// The transaction.
         txn: Txn,
         /// The incarnation of the coordinator in which the transaction may begin.
         epoch: u32,
-        /// Who takes part.
+        /// All participants of the transaction.
         participants: Participants,
     },
-    /// The coordinator asks for a vote.
+    /// The coordinator requests a vote.
     Prepare {
         /// The transaction.
         txn: Txn,
-        /// Who takes part.
+        /// All participants of the transaction.
         participants: Participants,
     },
     /// A participant votes.
     Vote {
         /// The transaction.
         txn: Txn,
-        /// Whether it can commit.
+        /// Whether the participant can commit.
         yes: bool,
-        /// What it read.
+        /// The values that the participant read.
         answers: Answers,
     },
     /// The transaction commits.
@@ -51,23 +51,23 @@ pub enum Msg {
         /// The transaction.
         txn: Txn,
     },
-    /// A participant knows the decision.
+    /// A participant acknowledges the decision.
     Ack {
         /// The transaction.
         txn: Txn,
     },
-    /// A participant in doubt asks for the decision.
+    /// An in-doubt participant requests the decision.
     Ask {
         /// The transaction.
         txn: Txn,
     },
-    /// The coordinator tells the client how its transaction ended.
+    /// The coordinator sends the outcome to the client.
     Result {
         /// The transaction.
         txn: Txn,
-        /// How.
+        /// The outcome.
         decision: Decision,
-        /// What the participants read.
+        /// The values that the participants read.
         answers: Answers,
         /// The coordinator's incarnation.
         epoch: u32,
@@ -82,7 +82,7 @@ pub enum Timer {
     Votes(Txn),
     /// The coordinator waits for acknowledgements.
     Acks(Txn),
-    /// A participant waits to be asked for its vote, or for the work to vote about.
+    /// A participant waits for the vote request, or for the operations to vote on.
     Prepare(Txn),
     /// A participant waits for the decision.
     Decision(Txn),
@@ -90,36 +90,36 @@ pub enum Timer {
     Retry(Txn),
 }
 
-/// What a client can be asked.
+/// An external request to a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// To carry out a transaction.
+    /// Executes a transaction.
     Transact {
-        /// What it does at each participant, none of them twice.
+        /// The operations at each participant. No participant may appear twice.
         parts: Arc<[Part]>,
     },
 }
 
-/// What the asker is told.
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
     /// The transaction took effect.
     Committed {
-        /// Its name.
+        /// The transaction's identifier.
         txn: Txn,
-        /// What it read, in the order of its parts and their operations.
+        /// The values read, in the order of the parts and their operations.
         answers: Answers,
     },
     /// The transaction did not take effect, and never will.
     Aborted {
-        /// Its name.
+        /// The transaction's identifier.
         txn: Txn,
     },
-    /// The question makes no sense here.
+    /// The request is invalid, or the node is not a client.
     Refused {
-        /// Why.
+        /// The reason, as text.
         reason: Label,
     },
 }

@@ -1,57 +1,60 @@
-//! Two-phase commit: a transaction happens at all of its participants or at none.
+//! Two-phase commit (2PC): a transaction takes effect at all of its participants or at none.
 //!
 //! Notes, section 2.6.2; Gray, *Notes on Data Base Operating Systems* (1978); Bernstein, Hadzilacos and Goodman,
 //! *Concurrency Control and Recovery in Database Systems* (1987), chapter 7; presumed abort from Mohan, Lindsay and
 //! Obermarck (1986).
 //!
 //! # Invariants
-//! 1. *Agreement*: no two nodes decide differently, crashed ones included.
+//! 1. *Agreement*: no two nodes decide differently, including crashed nodes.
 //! 2. *Stability*: a decision never changes.
-//! 3. *Validity*: who commits was allowed to by a YES of every participant.
-//! 4. *Applied once*: a participant that commits installs what it prepared, once.
-//! 5. *Locks*: a participant's keys are locked exactly while it is in doubt.
+//! 3. *Validity*: a transaction commits only if every participant voted YES.
+//! 4. *Applied once*: a participant that commits applies exactly the writes that it prepared, once.
+//! 5. *Locks*: a participant holds a transaction's locks exactly while it is in doubt about it.
 //!
 //! They hold because:
-//! - a participant ends a transaction alone only before it votes YES   (1: `participant.rs`)
-//! - a coordinator commits only with all votes                         (3: `coordinator.rs`)
-//! - votes, and what they promise, are on disk before they leave       (2, 3, 4: the order of effects)
-//! - a decision is on disk before it leaves                            (1, 2: the order of effects)
+//! - a participant aborts unilaterally only before it votes YES (1: `participant.rs`)
+//! - the coordinator commits only when it has all votes (3: `coordinator.rs`)
+//! - a vote and its pending writes are durable before the vote is sent (2, 3, 4: the order of effects)
+//! - a decision is durable before it is sent (1, 2: the order of effects)
 //!
-//! # A transaction at a participant
+//! # States of a participant
 //! ```text
-//!          work, question [proceed]              Commit [on_commit]
+//!          Work, Prepare [proceed]               Commit [on_commit]
 //!  start ----------> working --[vote] YES--> in doubt --------------> committed
 //!                     |    |                  |   ^ |
-//!        no question  |    '--[vote] NO--.    |   '-'--nothing heard: asks [ask]
+//!        timeout      |    '--[vote] NO--.    |   '-'--timeout [request_decision]
 //!        [give_up]    '------------------+----'--Abort [on_abort]
 //!                                        v
 //!                                     aborted
 //! ```
-//! And at the coordinator:
+//! # States of the coordinator
 //! ```text
 //!         Start              all YES [on_vote]
 //!  start ------> collecting -------------------> committed ---.
-//!   [on_transaction]  |                                       +--all acknowledged [on_ack]--> forgotten
-//!                     '--one NO [on_vote], time [on_timer]--> aborted
+//!   [on_transaction]  |                                       +--all acknowledged [on_ack]--> finished
+//!                     '--NO [on_vote], timeout [on_timer]---> aborted
 //! ```
 //!
-//! # The timeouts of the notes
-//! | case | action | here |
+//! # Timeouts
+//! | waiting node | action in the lecture notes | implementation |
 //! |---|---|---|
 //! | coordinator, for a vote | abort | `Timer::Votes` |
-//! | participant, for prepare | abort | `Timer::Prepare` |
-//! | participant that voted NO, for the decision | abort | it aborts when it votes |
-//! | participant that voted YES, for the decision | block | `Timer::Decision`: it asks, again and again |
+//! | participant, for Prepare | abort | `Timer::Prepare` |
+//! | participant that voted NO, for the decision | abort | aborts when it votes |
+//! | participant that voted YES, for the decision | block | `Timer::Decision`: requests the decision periodically |
 //!
-//! # Deviations
-//! - A participant that votes NO aborts at once instead of after a timeout, and is not told the decision.
-//! - Where `Prepare` overtakes the work, the participant waits for the work as it would for `Prepare`.
-//! - Locks are taken by the vote, all or none, and a conflict is a NO: nobody waits, so nothing deadlocks.
-//! - Votes carry what the participant read, and the result carries it on to the client: no messages more.
-//! - A coordinator that presumes numbers its incarnations, and a transaction may begin in one of them only: a `Start`
-//!   that was repeated must not bring back what was aborted without a record. The first transaction of a client
-//!   after such a coordinator has crashed is aborted.
-//! - Decisions are kept for ever; what a coordinator forgets once all have acknowledged is whom to tell.
+//! # Deviations from the lecture notes
+//! - A participant that votes NO aborts immediately instead of after a timeout, and is not sent the decision.
+//! - If `Prepare` arrives before the operations, the participant waits for them with the same timeout.
+//! - A participant acquires all locks when it votes, and votes NO on a conflict. No transaction waits for a
+//!   lock, so there are no deadlocks.
+//! - Votes carry the values that were read, and the result passes them on to the client, so reads need no
+//!   extra messages.
+//! - With presumed abort, a transaction may begin only in the coordinator incarnation that the client names.
+//!   Otherwise a retried `Start` could revive a transaction that was aborted without a record. As a result,
+//!   each client's first transaction after a coordinator crash is aborted.
+//! - Decisions are never garbage-collected. Once all participants have acknowledged one, the coordinator only
+//!   stops retransmitting it.
 mod client;
 mod config;
 mod coordinator;
@@ -78,7 +81,7 @@ pub enum Node {
     Coordinator(Coordinator),
     /// A database (DB).
     Participant(Participant),
-    /// Somebody who has transactions carried out.
+    /// A client, which submits transactions.
     Client(Client),
 }
 

@@ -1,4 +1,4 @@
-//! A participant: tries the work, votes, and does what was decided.
+//! A participant: executes its operations tentatively, votes, and applies the decision.
 use std::sync::Arc;
 
 use distlab_components::commitment::{
@@ -9,39 +9,39 @@ use distlab_sim::{Cx, NodeId, SortedMap, Status};
 
 use super::Node;
 use super::config::{Config, Mutant};
-use super::coordinator::told;
+use super::coordinator::decision_message;
 use super::message::{Msg, Timer};
 
-/// A participant. All but `config` is volatile: a new one needs nothing else.
+/// A participant. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Participant {
-    /// How it is set up.
+    /// The protocol's settings.
     pub config: Arc<Config>,
-    /// Transactions that it has not voted on.
+    /// The transactions that the participant has not voted on yet.
     #[serde(default)]
     working: SortedMap<Txn, Working>,
-    /// What is locked by transactions that it has voted YES to.
+    /// The locks of the in-doubt transactions.
     #[serde(default)]
     pub locks: Locks,
 }
 
-/// What a participant has of a transaction before it votes: at least one of the two.
+/// The state of a transaction before the vote. At least one of the two fields is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Working {
-    /// What to do.
+    /// The operations, once they have arrived from the client.
     ops: Option<Arc<[Op]>>,
-    /// Who asked for a vote, and who else takes part.
+    /// The coordinator and all participants, once the vote request has arrived.
     asked: Option<(NodeId, Participants)>,
 }
 
 impl Participant {
-    /// A participant before its first start.
+    /// Creates a participant that has not started yet.
     pub fn new(config: Config) -> Self {
         Self { config: config.into(), working: SortedMap::new(), locks: Locks::default() }
     }
 
-    /// Locks again what it is in doubt about, and asks for the decisions.
+    /// Recovers: reacquires the locks of in-doubt transactions, and requests their decisions.
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         let doubts: Vec<(Txn, Arc<Staged>)> =
             cx.disk().in_doubt().map(|(txn, staged)| (txn, staged.clone())).collect();
@@ -53,7 +53,7 @@ impl Participant {
             if !self.breaks(Mutant::ForgetLocks) {
                 self.locks.take(txn, &staged.keys);
             }
-            self.ask(cx, txn);
+            self.request_decision(cx, txn);
         }
     }
 
@@ -76,9 +76,9 @@ impl Participant {
                     return self.abort(cx, txn);
                 }
                 cx.note("blocked", txn.number());
-                self.ask(cx, txn);
+                self.request_decision(cx, txn);
             }
-            _ => {} // fired by hand out of season
+            _ => {} // fired manually in a state that has no such timer
         }
     }
 
@@ -93,8 +93,8 @@ impl Participant {
     }
 
     fn on_work(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, ops: Arc<[Op]>) {
-        if known(cx, txn) {
-            return; // late, or doubled
+        if has_record(cx, txn) {
+            return; // late or duplicate
         }
         let working = self.working.entry(txn).or_default();
         if working.ops.is_some() {
@@ -110,7 +110,7 @@ impl Participant {
             return cx.send(from, Msg::Vote { txn, yes: true, answers });
         }
         match cx.disk().decision(txn) {
-            Some(Decision::Commit) => return, // the votes are long counted
+            Some(Decision::Commit) => return, // a late duplicate
             Some(Decision::Abort) if !self.breaks(Mutant::VoteAfterAbort) => {
                 return cx.send(from, Msg::Vote { txn, yes: false, answers: Answers::default() });
             }
@@ -127,7 +127,8 @@ impl Participant {
         }
     }
 
-    /// Votes once there is both work and a question; until then waits for the other, but not for ever.
+    /// Votes if both the operations and the vote request have arrived. Otherwise arms a timeout for the
+    /// missing one.
     fn proceed(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(working) = self.working.get(&txn) else { return };
         match (&working.ops, &working.asked) {
@@ -141,7 +142,8 @@ impl Participant {
         }
     }
 
-    /// The vote, which nothing will change: YES if the work can be done, its keys are free, and nothing is amiss.
+    /// Casts the irrevocable vote: YES if the operations succeed, no random NO is drawn, and all locks are
+    /// acquired.
     fn vote(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -173,7 +175,7 @@ impl Participant {
         cx.arm(Timer::Decision(txn), self.config.decision_timeout);
     }
 
-    /// Neither has it voted nor will it wait any longer: it aborts alone.
+    /// Aborts unilaterally after a timeout before the vote.
     fn give_up(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(working) = self.working.remove(&txn) else { return };
         cx.note("gave up", txn.number());
@@ -188,13 +190,13 @@ impl Participant {
             cx.disk().open.get(&txn).cloned()
         else {
             return match cx.disk().decision(txn) {
-                Some(_) => self.acknowledge(cx, from, txn, Decision::Commit), // told before
+                Some(_) => self.acknowledge(cx, from, txn, Decision::Commit), // duplicate decision
                 None => cx.note("commit of a stranger", txn.number()),
             };
         };
         let settled = Settled::Committed { participants, answers: Answers::default() };
         write(cx, txn, None, Some(settled), staged.writes.clone());
-        self.out_of_doubt(cx, txn, &staged, "committed");
+        self.finish(cx, txn, &staged, "committed");
         self.acknowledge(cx, coordinator, txn, Decision::Commit);
     }
 
@@ -216,17 +218,17 @@ impl Participant {
             cx.disarm(Timer::Prepare(txn));
         }
         if let Some(staged) = staged {
-            self.out_of_doubt(cx, txn, &staged, "aborted");
+            self.finish(cx, txn, &staged, "aborted");
         }
     }
 
-    fn out_of_doubt(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, staged: &Staged, how: &'static str) {
+    fn finish(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, staged: &Staged, label: &'static str) {
         self.locks.release(txn, &staged.keys);
         cx.disarm(Timer::Decision(txn));
-        cx.note(how, txn.number());
+        cx.note(label, txn.number());
     }
 
-    /// What is presumed need not be confirmed.
+    /// Acknowledges the decision if `acks` is on. With presumed abort, aborts are not acknowledged.
     fn acknowledge(&self, cx: &mut Cx<'_, Node>, to: NodeId, txn: Txn, decision: Decision) {
         let presumed = self.config.presumed_abort && decision == Decision::Abort;
         if self.config.acks && !presumed {
@@ -234,8 +236,9 @@ impl Participant {
         }
     }
 
-    /// In doubt: asks the coordinator, and if they cooperate the others too, again and again.
-    fn ask(&self, cx: &mut Cx<'_, Node>, txn: Txn) {
+    /// Requests the decision from the coordinator and, with cooperative termination, from the other
+    /// participants. Arms the timer for the next attempt.
+    fn request_decision(&self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(Open::Prepared { coordinator, participants, .. }) = cx.disk().open.get(&txn).cloned() else {
             return;
         };
@@ -249,19 +252,20 @@ impl Participant {
         cx.arm(Timer::Decision(txn), self.config.decision_timeout);
     }
 
-    /// Another participant is in doubt. Who has not voted can still abort, and so end the other's doubt.
+    /// Replies to another participant's request for the decision. If this one has not voted yet, it aborts,
+    /// which ends the sender's doubt.
     fn on_ask(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, txn: Txn) {
         if cx.disk().staged(txn).is_some() {
             if self.breaks(Mutant::GuessAbort) {
                 cx.send(from, Msg::Abort { txn });
             }
-            return; // in doubt too
+            return; // also in doubt
         }
         if cx.disk().decision(txn).is_none() {
             self.abort(cx, txn);
         }
         if let Some(decision) = cx.disk().decision(txn) {
-            cx.send(from, told(txn, decision));
+            cx.send(from, decision_message(txn, decision));
         }
     }
 
@@ -270,8 +274,8 @@ impl Participant {
     }
 }
 
-/// Whether it has voted on a transaction, or knows how it ended.
-fn known(cx: &Cx<'_, Node>, txn: Txn) -> bool {
+/// Returns `true` if the participant has voted on `txn` or knows its outcome.
+fn has_record(cx: &Cx<'_, Node>, txn: Txn) -> bool {
     cx.disk().open.contains_key(&txn) || cx.disk().settled.contains_key(&txn)
 }
 

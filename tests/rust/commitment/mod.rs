@@ -1,3 +1,3 @@
-//! Commitment in two phases and in three.
+//! Two-phase and three-phase commit.
 mod three_phase_commit;
 mod two_phase_commit;

@@ -1,13 +1,13 @@
-//! Clients: exactly once, whoever leads.
-use super::storm::{final_list, judge};
+//! Clients: exactly-once execution across leader changes.
+use super::fault_runs::{check_linearizable, final_list};
 use super::*;
 use distlab::components::store::Answer;
 use distlab::protocols::raft::{Command, Entries, Entry, Msg, ReadMode, Session};
 use distlab::sim::{Access, Fault, Network, Outcome, Protocol, Request};
 
-/// Scenario R1: the leader commits and crashes before it answers; the client asks the next one.
+/// Scenario R1: the leader commits and crashes before it responds, and the client retries at the next leader.
 #[test]
-fn a_command_repeated_at_another_leader_is_carried_out_once() {
+fn a_command_retried_at_a_new_leader_is_executed_once() {
     each_seed(20, |seed| {
         let mut cluster = Cluster::new(3, seed);
         let client = cluster.client(|_| {});
@@ -17,7 +17,7 @@ fn a_command_repeated_at_another_leader_is_carried_out_once() {
         let op = cluster.execute(client, 1);
         let committed = |it: &Cluster| it.server(leader).unwrap().commit >= 2;
         assert!(cluster.run_until(5 * SECOND, committed));
-        cluster.run(60 * MS); // the others learn of it
+        cluster.run(60 * MS); // the followers learn of the commit
         cluster.crash(leader);
         assert!(cluster.run_until(10 * SECOND, |it| it.reply(op).is_some()));
         assert_eq!(final_list_of(&cluster, cluster.leader().unwrap()), 1);
@@ -35,9 +35,9 @@ fn final_list_of(cluster: &Cluster, server: NodeId) -> usize {
     }
 }
 
-/// Scenario R2: the network doubles requests; without sessions (negative) they count twice.
+/// Scenario R2: the network duplicates requests. Without sessions they are executed twice.
 #[test]
-fn doubled_requests_count_once_with_sessions_and_twice_without() {
+fn duplicate_requests_execute_once_with_sessions_and_twice_without() {
     let sum = |sessions: bool| {
         let network = Network { duplicate: 1.0.try_into().unwrap(), ..Network::default() };
         let world = sim::Config { network, ..sim::Config::default() };
@@ -52,7 +52,7 @@ fn doubled_requests_count_once_with_sessions_and_twice_without() {
     assert_eq!((sum(true), sum(false)), (1, 2));
 }
 
-/// Scenario S8: only the way between client and leader is cut, one way or the other.
+/// Scenario S8: only the link between the client and the leader is cut, in either direction.
 #[test]
 fn a_client_cut_off_from_the_leader_is_served_once() {
     each_seed(20, |seed| {
@@ -65,7 +65,7 @@ fn a_client_cut_off_from_the_leader_is_served_once() {
         cluster.apply(Fault::Cut { from, to, oneway: true });
         let op = cluster.execute(client, 1);
         cluster.run(3 * SECOND);
-        assert_eq!(cluster.reply(op), None, "nobody else can serve it");
+        assert_eq!(cluster.reply(op), None, "no other server can serve the client");
         cluster.apply(Fault::Heal);
         cluster.run(SECOND);
         assert!(matches!(cluster.reply(op), Some(Reply::Executed { .. })));
@@ -73,7 +73,7 @@ fn a_client_cut_off_from_the_leader_is_served_once() {
     });
 }
 
-/// Scenario L23: servers with stale hints that point at each other do not send a client in circles.
+/// Scenario L23: stale leader hints that point at each other do not make a client loop.
 #[test]
 fn stale_hints_are_followed_once() {
     let mut cluster = Cluster::new(5, 11);
@@ -98,7 +98,7 @@ fn cut(cluster: &mut Cluster, from: NodeId, to: NodeId) {
     cluster.apply(Fault::Cut { from, to, oneway: false });
 }
 
-/// A client that knows nothing finds the leader in a few tries.
+/// A new client finds the leader within a few attempts.
 #[test]
 fn a_new_client_finds_the_leader() {
     let mut tries = 0;
@@ -115,9 +115,9 @@ fn a_new_client_finds_the_leader() {
     assert!(tries / 40 < 10, "with a hint it takes two round trips at most: {} ms", tries / 40);
 }
 
-/// A client that crashes forgets what it asked, and does not take a new question for an old one.
+/// After a crash, a client's new request is not mistaken for a duplicate of an old one.
 #[test]
-fn a_client_that_restarts_uses_no_name_twice() {
+fn a_restarted_client_reuses_no_sequence_number() {
     let mut cluster = Cluster::new(3, 12);
     let client = cluster.client(|_| {});
     cluster.elect();
@@ -131,9 +131,10 @@ fn a_client_that_restarts_uses_no_name_twice() {
     assert_eq!(final_list(&cluster), [1.into(), 2.into()]);
 }
 
-/// Nor one whose disk is gone: it would be told what was answered to its former self.
+/// The same holds if the client's disk is wiped. Otherwise it would get the cached results of its earlier
+/// incarnation.
 #[test]
-fn a_client_that_is_wiped_uses_no_name_twice() {
+fn a_wiped_client_reuses_no_sequence_number() {
     for register in [false, true] {
         let mut cluster = Cluster::with(3, sim::Config::default(), |_, config| {
             config.session_limit = register.then_some(9);
@@ -151,9 +152,9 @@ fn a_client_that_is_wiped_uses_no_name_twice() {
     }
 }
 
-/// A leader without a majority is asked again and again; its log does not grow by that.
+/// Retries at a leader that cannot reach a majority do not grow its log.
 #[test]
-fn a_command_that_is_repeated_before_it_is_committed_is_in_the_log_once() {
+fn a_command_retried_before_its_commit_is_appended_once() {
     each_seed(20, |seed| {
         let mut cluster = Cluster::new(3, seed);
         let client = cluster.client(|_| {});
@@ -171,23 +172,23 @@ fn a_command_that_is_repeated_before_it_is_committed_is_in_the_log_once() {
         assert!(cluster.run_until(10 * SECOND, |it| ops.iter().all(|op| it.reply(*op).is_some())));
         cluster.converges();
         assert_eq!(final_list(&cluster).len(), 6);
-        judge(cluster.world.history(), &final_list(&cluster)).unwrap();
+        check_linearizable(cluster.world.history(), &final_list(&cluster)).unwrap();
     });
 }
 
-/// Operations beyond the lanes of a client queue, and are all carried out.
+/// Operations that exceed the client's lanes are queued, and all of them are executed.
 #[test]
-fn a_client_queues_what_it_cannot_ask_yet() {
+fn a_client_queues_operations_beyond_its_lanes() {
     let mut cluster = Cluster::new(3, 13);
     let client = cluster.client(|config| config.max_lanes = 2);
     let ops: Vec<OpId> = (0..20).map(|value| cluster.execute(client, value)).collect();
     cluster.run(3 * SECOND);
     assert!(ops.iter().all(|op| cluster.reply(*op).is_some()));
     assert_eq!(final_list(&cluster).len(), 20);
-    judge(cluster.world.history(), &final_list(&cluster)).unwrap();
+    check_linearizable(cluster.world.history(), &final_list(&cluster)).unwrap();
 }
 
-/// Scenario R5: a leader that was cut off answers local reads from the past, and no others.
+/// Scenario R5: a partitioned leader serves stale local reads, but no other reads.
 #[test]
 fn only_local_reads_are_stale() {
     let mut cluster = Cluster::new(5, 14);
@@ -218,9 +219,9 @@ fn only_local_reads_are_stale() {
     assert_eq!((outcome(ops[1]), outcome(ops[2])), (Outcome::Fail, Outcome::Info));
 }
 
-/// What makes no sense is refused, and not dropped.
+/// Invalid requests get a refusal instead of being dropped.
 #[test]
-fn nonsense_is_refused() {
+fn invalid_requests_are_refused() {
     let mut cluster = Cluster::new(1, 15);
     let client = cluster.client(|_| {});
     let lost = cluster.client(|config| config.servers.clear());
@@ -240,9 +241,9 @@ fn nonsense_is_refused() {
     }
 }
 
-/// How requests become operations, and operations a history.
+/// Workload requests convert to operations, and operations to history entries.
 #[test]
-fn workloads_and_histories_speak_of_operations() {
+fn requests_convert_to_operations_and_history_entries() {
     let mut cluster = Cluster::new(1, 16);
     let client = cluster.client(|_| {});
     cluster.elect();
@@ -266,9 +267,9 @@ fn workloads_and_histories_speak_of_operations() {
     assert_eq!(shown, want);
 }
 
-/// Messages that nobody sends do no harm.
+/// Messages that no correct node would send are harmless.
 #[test]
-fn messages_made_up_do_no_harm() {
+fn forged_messages_are_harmless() {
     let mut cluster = Cluster::new(3, 17);
     let client = cluster.client(|_| {});
     let leader = cluster.elect();
@@ -300,10 +301,10 @@ fn messages_made_up_do_no_harm() {
     cluster.converges();
 }
 
-/// Scenario R4: a client with many commands under way at once. They are carried out once each, and answered in whatever
-/// order; servers remember one answer a lane, and discard those before it.
+/// Scenario R4: a client has many commands in flight. Each is executed once, and they complete in any order.
+/// Servers cache only the last result of each lane.
 #[test]
-fn commands_under_way_at_once_are_carried_out_once_each() {
+fn concurrent_commands_are_each_executed_once() {
     each_seed(20, |seed| {
         let mut cluster = Cluster::new(3, seed);
         let client = cluster.client(|config| config.max_lanes = 8);
@@ -316,7 +317,7 @@ fn commands_under_way_at_once_are_carried_out_once_each() {
         let order: Vec<_> =
             ops.iter().map(|op| cluster.world.op(*op).unwrap().answer.as_ref().unwrap().0).collect();
         assert!(!order.is_sorted(), "they do not wait for each other");
-        cluster.calm();
+        cluster.repair_all();
         cluster.converges();
         let mut list = final_list(&cluster);
         list.sort();
@@ -325,8 +326,8 @@ fn commands_under_way_at_once_are_carried_out_once_each() {
     });
 }
 
-/// Scenario R12 (6.5840 OnePartition): what is asked in the minority waits, the majority goes on, and when the network
-/// heals what has waited completes.
+/// Scenario R12 (6.5840 OnePartition): requests in the minority wait while the majority makes progress, and
+/// complete when the partition heals.
 #[test]
 fn operations_in_a_minority_wait_until_the_network_heals() {
     each_seed(20, |seed| {
@@ -348,6 +349,6 @@ fn operations_in_a_minority_wait_until_the_network_heals() {
         assert!(cluster.run_until(5 * SECOND, |it| waiting.iter().all(|op| it.reply(*op).is_some())));
         cluster.converges();
         assert_eq!(final_list(&cluster), [2.into(), 1.into()]);
-        judge(cluster.world.history(), &final_list(&cluster)).unwrap();
+        check_linearizable(cluster.world.history(), &final_list(&cluster)).unwrap();
     });
 }

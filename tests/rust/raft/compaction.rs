@@ -1,11 +1,11 @@
-//! Snapshots in place of the beginning of a log, and how they come to those who lack it.
+//! Log compaction and InstallSnapshot.
 use distlab::components::store::Answer;
 use distlab::protocols::raft::{
     Command, Compaction, Entry, Memory, Msg, Progress, ReadMode, Session, Snapshot,
 };
 use distlab::sim::{DiskModel, Distribution, Weather};
 
-use super::storm::{Storm, compaction};
+use super::fault_runs::{FaultRun, compaction};
 use super::*;
 
 fn cluster(servers: u32, seed: u64, compaction: Compaction) -> Cluster {
@@ -29,10 +29,10 @@ fn propose(cluster: &mut Cluster, server: NodeId, values: std::ops::Range<i64>) 
 }
 
 fn snapshot(cluster: &Cluster, id: NodeId) -> &Snapshot {
-    cluster.disk(id).snapshot.as_deref().expect("it has a snapshot")
+    cluster.disk(id).snapshot.as_deref().expect("the server has a snapshot")
 }
 
-/// Scenario C1, the notes' figure 2.15: of a log of six, five are committed.
+/// Scenario C1, the notes' figure 2.15: five of six entries are committed.
 #[test]
 fn a_snapshot_is_the_state_at_its_last_entry() {
     let mut world = World::new(sim::Config { manual: true, ..sim::Config::default() });
@@ -65,7 +65,7 @@ fn a_snapshot_is_the_state_at_its_last_entry() {
     assert_eq!((disk.log.first_index(), disk.log.last_index(), disk.log.term_at(5)), (6, 6, Some(3)));
 }
 
-/// Scenario C2: who lags behind what its leader has compacted away gets the snapshot, then the rest.
+/// Scenario C2: a follower that needs compacted entries gets the snapshot, and then the remaining entries.
 #[test]
 fn a_follower_that_lags_gets_the_snapshot_and_then_the_rest() {
     for chunk in [1, 10, 1 << 20] {
@@ -83,10 +83,10 @@ fn a_follower_that_lags_gets_the_snapshot_and_then_the_rest() {
     }
 }
 
-/// Scenario C3: pieces get lost, are doubled and overtake each other, receivers crash, leaders change; in the end
-/// the snapshot is there and whole.
+/// Scenario C3: chunks are lost, duplicated and reordered, receivers crash and leaders change. The snapshot
+/// still arrives intact.
 #[test]
-fn pieces_are_lost_doubled_and_late() {
+fn a_snapshot_survives_lost_duplicated_and_late_chunks() {
     each_seed(60, |seed| {
         let mut dice = dice(seed);
         let mut it = cluster(3, seed, Compaction { chunk: 8, ..every(20) });
@@ -116,21 +116,21 @@ fn pieces_are_lost_doubled_and_late() {
                     }
                 }
                 _ => {
-                    // The leader's snapshot becomes another while the first is on its way.
+                    // The leader takes a new snapshot while the first is being transferred.
                     if let Some(leader) = it.leader() {
                         propose(&mut it, leader, 100 * value..100 * value + 25);
                     }
                 }
             }
         }
-        it.calm();
+        it.repair_all();
         it.converges();
     });
 }
 
-/// A piece that is lost costs no more than the time to the next heartbeat, and one question.
+/// A lost chunk costs at most one heartbeat interval and one probe.
 #[test]
-fn a_piece_that_is_lost_is_sent_again_after_one_heartbeat() {
+fn a_lost_chunk_is_retransmitted_after_one_heartbeat() {
     for seed in 0..20 {
         let mut it = Cluster::with(3, sim::Config { seed, ..sim::Config::default() }, |_, config| {
             (config.compaction, config.prevote) = (Compaction { chunk: 8, ..every(20) }, true);
@@ -152,7 +152,7 @@ fn a_piece_that_is_lost_is_sent_again_after_one_heartbeat() {
         assert!(it.run_until(5 * SECOND, |it| arrived(it).is_some_and(|offset| offset >= 16)));
         let before = arrived(&it).unwrap();
         it.apply(Fault::Cut { from: leader, to: behind, oneway: true });
-        it.run(5 * MS); // the pieces that were under way have arrived, and the next is lost
+        it.run(5 * MS); // the chunks in flight have arrived, and the next is lost
         let lost = arrived(&it).unwrap();
         assert!(lost <= before + 16);
         it.apply(Fault::Heal);
@@ -160,7 +160,7 @@ fn a_piece_that_is_lost_is_sent_again_after_one_heartbeat() {
     }
 }
 
-/// Scenario C9: a crash may come between any two writes to a disk.
+/// Scenario C9: a crash can occur between any two disk writes.
 #[test]
 fn a_crash_between_snapshot_and_log_leaves_no_hole() {
     each_seed(100, |seed| {
@@ -185,18 +185,18 @@ fn a_crash_between_snapshot_and_log_leaves_no_hole() {
                 it.recover(node);
             }
         }
-        it.calm();
+        it.repair_all();
         it.converges();
     });
 }
 
-/// Scenarios C10 and C11: snapshots of three servers, taken at different places while commands go on, hold what a
-/// replay of the whole log makes.
+/// Scenarios C10 and C11: three servers take snapshots at different indices under load. Each equals a replay
+/// of the log up to its index.
 #[test]
-fn independent_snapshots_are_what_a_replay_makes() {
+fn independent_snapshots_equal_a_replay_of_the_log() {
     for seed in 0..20 {
         let mut it = Cluster::with(3, sim::Config { seed, ..sim::Config::default() }, |id, config| {
-            // Nobody's log loses anything, so nobody needs another's snapshot.
+            // No entries are discarded, so no server needs InstallSnapshot.
             config.compaction = Compaction { keep: 1_000, ..every([7, 11, u64::MAX][id.0 as usize]) };
         });
         let client = it.client(|_| {});
@@ -220,7 +220,7 @@ fn independent_snapshots_are_what_a_replay_makes() {
     }
 }
 
-/// Scenario C12: what a client was answered goes with the snapshot; so does who belongs to the cluster (M21).
+/// Scenario C12: a snapshot includes the client sessions, and the cluster configuration (M21).
 #[test]
 fn a_retry_after_the_snapshot_is_still_recognized() {
     let mut it = cluster(3, 3, every(5));
@@ -236,17 +236,17 @@ fn a_retry_after_the_snapshot_is_still_recognized() {
     it.apply(Fault::Heal);
     it.converges();
     assert!(it.noted("installed") > 0);
-    // Whoever got the snapshot leads now, and is asked again.
+    // The server that installed the snapshot becomes leader and receives the retry.
     it.world.call(leader, Call::Transfer { to: behind }).unwrap();
     it.run(SECOND);
     assert_eq!(it.leader(), Some(behind));
     it.world.inject(from, behind, retry).unwrap();
     it.run(SECOND);
-    let list = super::storm::final_list(&it);
+    let list = super::fault_runs::final_list(&it);
     assert_eq!(list.iter().filter(|it| **it == 1.into()).count(), 1, "{list:?}");
 }
 
-/// Scenario C15: the log stays small, whatever happens.
+/// Scenario C15: the size of the log stays bounded under faults.
 #[test]
 fn a_log_that_is_compacted_stays_small() {
     for seed in 0..100 {
@@ -274,13 +274,13 @@ fn a_log_that_is_compacted_stays_small() {
                 assert!(bytes < 2_000 || open > 20, "{bytes} bytes, {open} not applied");
             }
         }
-        it.calm();
+        it.repair_all();
         it.converges();
     }
 }
 
-/// Scenario C16 (thesis, section 5.1.2): where the log may grow to four times the last snapshot, a fifth of what is
-/// written is snapshots.
+/// Scenario C16 (thesis, section 5.1.2): if the log may grow to four times the last snapshot, snapshots are a
+/// fifth of all bytes written.
 #[test]
 fn with_a_factor_of_four_a_fifth_of_all_writing_is_snapshots() {
     let mut it = cluster(1, 1, Compaction { factor_percent: Some(400), ..Compaction::default() });
@@ -301,20 +301,26 @@ fn with_a_factor_of_four_a_fifth_of_all_writing_is_snapshots() {
 }
 
 #[test]
-fn storms_over_compacted_logs_break_nothing_and_pass() {
+fn fault_runs_with_compaction_are_safe_and_recover() {
     each_seed(100, |seed| {
         let read_mode = [ReadMode::Log, ReadMode::ReadIndex, ReadMode::Follower][seed as usize % 3];
         let servers = 3 + 2 * (seed as u32 / 2 % 2);
         let session_limit = [None, Some(2), Some(100)][seed as usize / 4 % 3];
-        let storm =
-            Storm { servers, read_mode, extras: true, compaction: true, session_limit, ..Storm::default() };
-        storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
+        let fault_run = FaultRun {
+            servers,
+            read_mode,
+            extras: true,
+            compaction: true,
+            session_limit,
+            ..FaultRun::default()
+        };
+        fault_run.run_seed(seed).unwrap_or_else(|error| panic!("{error}"));
     });
 }
 
-/// A transfer that nobody disturbs takes one message a piece, and each piece once.
+/// Without faults, a transfer sends each chunk once, in one message.
 #[test]
-fn a_calm_transfer_sends_every_byte_once() {
+fn a_fault_free_transfer_sends_every_byte_once() {
     let mut it = cluster(3, 5, Compaction { chunk: 10, ..every(30) });
     let leader = it.elect();
     let behind = it.servers.iter().copied().find(|id| *id != leader).unwrap();
@@ -329,15 +335,16 @@ fn a_calm_transfer_sends_every_byte_once() {
         Role::Leader(leader) if leader.peers.iter().any(|it| matches!(it.progress, Progress::Snapshot(_)))
     )));
     it.converges();
-    let pieces = bytes.div_ceil(10) as u64;
+    let chunks = bytes.div_ceil(10) as u64;
     let sent = it.world.metrics().sent - before;
-    assert!((2 * pieces..2 * pieces + 40).contains(&sent), "{sent} messages for {pieces} pieces");
+    assert!((2 * chunks..2 * chunks + 40).contains(&sent), "{sent} messages for {chunks} chunks");
 }
 
-/// Scenario C16, the thesis' section 5.1.2: with a factor of 4, a fifth of what is written is snapshots, and the disk
-/// never holds more than six times a snapshot: the old one, four times as much log, and the new one.
+/// Scenario C16 (thesis, section 5.1.2): with a factor of 4, snapshots are a fifth of all bytes written. The
+/// disk holds at most six times the size of a snapshot: the old one, a log of four times that size, and the
+/// new one.
 #[test]
-fn a_factor_bounds_what_snapshots_cost() {
+fn a_factor_bounds_the_cost_of_snapshots() {
     let factor = Compaction { factor_percent: Some(400), ..Compaction::default() };
     let mut it = cluster(1, 3, factor);
     let server = it.elect();
@@ -358,7 +365,8 @@ fn a_factor_bounds_what_snapshots_cost() {
         if disk.snapshot_index() == last {
             continue;
         }
-        // It has all keys, so that it grows no more. Before it went, the log held all that has come since the last.
+        // The snapshot has all keys, so it no longer grows. Before the compaction, the log held all entries
+        // since the previous snapshot.
         let new = bytes(&|| postcard::to_stdvec(&**disk.snapshot.as_ref().unwrap()).unwrap());
         let since = (last + 1..=disk.snapshot_index()).count() as f64;
         let entry = bytes(&|| {
@@ -369,12 +377,12 @@ fn a_factor_bounds_what_snapshots_cost() {
             logged += since * entry;
             snapshots += new;
             most = most.max((old + since * entry + new) / new);
-            assert_eq!(log(disk.log.first_index()), 0.0, "the log begins anew");
+            assert_eq!(log(disk.log.first_index()), 0.0, "the log is compacted");
         }
         (last, old) = (disk.snapshot_index(), new);
     }
     let share = snapshots / (snapshots + logged);
     assert!(taken > 5, "{taken} snapshots");
-    assert!((0.17..0.23).contains(&share), "{share} of what is written");
+    assert!((0.17..0.23).contains(&share), "{share} of the bytes written");
     assert!((5.0..6.2).contains(&most), "{most} times a snapshot");
 }

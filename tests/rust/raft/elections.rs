@@ -1,11 +1,12 @@
-//! Who leads, when, and how long it takes.
+//! Leader election: its outcomes and its duration.
 use std::collections::BTreeSet;
 
 use super::*;
 use distlab::protocols::raft::Timer;
 use distlab::sim::{Distribution, Network, Span};
 
-/// Scenario E6: a timeout is drawn anew each time, from the whole range, and rarely the same for two.
+/// Scenario E6: each timeout is drawn independently from the whole range, and two servers rarely draw the
+/// same.
 #[test]
 fn election_timeouts_are_spread_over_their_range() {
     let mut cluster = Cluster::new(5, 1);
@@ -29,9 +30,9 @@ fn election_timeouts_are_spread_over_their_range() {
     assert!(conflicts <= 300, "{conflicts} of 1000 first timeouts are shared");
 }
 
-/// Scenario E12: without check-quorum a leader that reaches nobody stays one, and commits nothing.
+/// Scenario E12: without check-quorum, an isolated leader stays leader and commits nothing.
 #[test]
-fn a_lonely_leader_stays_and_commits_nothing() {
+fn an_isolated_leader_stays_and_commits_nothing() {
     let mut cluster = Cluster::new(5, 3);
     let leader = cluster.elect();
     cluster.run(200 * MS);
@@ -42,12 +43,12 @@ fn a_lonely_leader_stays_and_commits_nothing() {
     let server = cluster.server(leader).unwrap();
     assert!(matches!(server.role, Role::Leader(_)));
     assert_eq!((server.commit, cluster.reply(op)), (commit, None));
-    assert!(cluster.leader().unwrap() != leader, "the others have another, of a later term");
+    assert!(cluster.leader().unwrap() != leader, "the others have a leader of a later term");
 }
 
-/// Scenario E13: with everybody alone, each timeout is a term.
+/// Scenario E13: if all servers are isolated, each timeout starts a new term.
 #[test]
-fn everybody_alone_each_timeout_is_a_term() {
+fn each_timeout_of_an_isolated_server_starts_a_term() {
     let mut cluster = Cluster::new(3, 5);
     cluster.servers.clone().into_iter().for_each(|node| cluster.apply(Fault::Isolate { node }));
     cluster.run(10 * SECOND);
@@ -57,7 +58,8 @@ fn everybody_alone_each_timeout_is_a_term() {
     assert!(terms > 100, "{terms}");
 }
 
-/// Scenario E14: seven servers, three of them cut off, ten times over; the four always find a leader.
+/// Scenario E14: in each of ten rounds, three of seven servers are isolated. The other four always elect a
+/// leader.
 #[test]
 fn a_majority_always_finds_a_leader() {
     each_seed(30, |seed| {
@@ -82,8 +84,8 @@ fn a_majority_always_finds_a_leader() {
     });
 }
 
-/// Scenario E16, the paper's figure 16 at "150-150": equal timeouts on an even network never elect; any
-/// spread does.
+/// Scenario E16, the "150-150" case of the paper's figure 16: with equal timeouts and equal delays, votes
+/// always split. Any randomization elects a leader.
 #[test]
 fn equal_timeouts_never_elect_and_any_spread_does() {
     for (spread, elects) in [(0, false), (5, true)] {
@@ -97,7 +99,7 @@ fn equal_timeouts_never_elect_and_any_spread_does() {
     }
 }
 
-/// Scenario L16, first part: the first election of a calm cluster costs a handful of requests.
+/// Scenario L16, first part: without faults, the first election takes only a few requests.
 #[test]
 fn a_first_election_is_one_round() {
     let world = sim::Config { seed: 2, ..sim::Config::default() };

@@ -1,5 +1,5 @@
-//! Raft, explored: what must hold does in every order of events within a budget, and every rule that is broken on
-//! purpose is found out, by a way that the simulator goes too.
+//! Model checking of Raft. The invariants hold in every interleaving within a budget, and mutants give
+//! counterexamples that replay in the simulator.
 use distlab::check::explore::world::{Budget, Messages, Replay, Setup, Step, Worlds};
 use distlab::check::explore::{Limits, Model, Options, Outcome, Report, explore};
 use distlab::components::store::Op;
@@ -10,7 +10,7 @@ use distlab::sim::{
 
 const MS: Time = 1_000_000;
 
-/// Servers with timeouts so wide that any of their timers may go off first.
+/// Creates servers whose timeout ranges are so wide that their timers can fire in any order.
 fn servers(count: u32, disk: DiskModel, change: impl Fn(&mut Config)) -> World<Node> {
     let mut world = World::new(sim::Config { disk, ..sim::Config::default() });
     let voters: Vec<NodeId> = (0..count).map(NodeId).collect();
@@ -35,13 +35,13 @@ fn timeouts(timeouts: u32) -> Budget {
     Budget { timeouts: Some(timeouts), ..Budget::default() }
 }
 
-fn run(worlds: &Worlds<Node, ()>, most: u64) -> Report<Worlds<Node, ()>> {
-    let limits = Limits { states: Some(most), ..Limits::default() };
+fn run(worlds: &Worlds<Node, ()>, max_states: u64) -> Report<Worlds<Node, ()>> {
+    let limits = Limits { states: Some(max_states), ..Limits::default() };
     explore(worlds, &Options { limits, ..Options::default() }, &mut |_| true)
         .unwrap_or_else(|failed| panic!("{}", failed.error))
 }
 
-/// Everything that can happen is explored, and nothing breaks.
+/// Asserts that the search is exhaustive and finds no violation. Returns the number of states.
 #[track_caller]
 fn holds(world: &World<Node>, setup: Setup<Node>) -> u64 {
     let worlds = Worlds::new(world, setup, ()).unwrap();
@@ -56,23 +56,29 @@ fn holds(world: &World<Node>, setup: Setup<Node>) -> u64 {
     report.distinct
 }
 
-/// One of `invariants` breaks; the way there, gone by the simulator, breaks it too.
+/// Asserts that the search finds a violation, and that its counterexample also fails in the simulator.
 #[track_caller]
-fn breaks(world: &World<Node>, setup: Setup<Node>, most: u64) -> (String, usize) {
+fn breaks(world: &World<Node>, setup: Setup<Node>, max_states: u64) -> (String, usize) {
     let worlds = Worlds::new(world, setup, ()).unwrap();
-    let report = run(&worlds, most);
-    let found =
-        report.counterexamples.first().unwrap_or_else(|| panic!("nothing in {} states", report.distinct));
+    let report = run(&worlds, max_states);
+    let found = report
+        .counterexamples
+        .first()
+        .unwrap_or_else(|| panic!("no violation in {} states", report.distinct));
     let name = worlds.properties()[found.property.unwrap()].name.clone();
     let steps = worlds.steps(&found.states, &found.actions).unwrap();
     let broken = worlds.replay(world, &steps).unwrap();
-    assert_eq!(broken.violation().expect("it breaks in the simulator too").invariant, name);
-    assert_eq!(worlds.shrink(found).unwrap().actions, found.actions, "the shortest way cannot be shrunk");
+    assert_eq!(broken.violation().expect("the counterexample fails in the simulator too").invariant, name);
+    assert_eq!(
+        worlds.shrink(found).unwrap().actions,
+        found.actions,
+        "a shortest counterexample cannot be shrunk"
+    );
     (name, found.actions.len())
 }
 
 #[test]
-fn two_servers_keep_their_promises() {
+fn two_servers_satisfy_the_invariants() {
     let world = servers(2, DiskModel::default(), |_| {});
     let states = holds(&world, Setup { budget: timeouts(3), ..Setup::default() });
     assert!(states > 1_000, "{states}");
@@ -83,20 +89,20 @@ fn two_servers_keep_their_promises() {
 }
 
 #[test]
-fn two_servers_with_slow_disks_keep_their_promises_whatever_a_crash_takes() {
+fn two_servers_satisfy_the_invariants_when_crashes_lose_unsynced_writes() {
     let world = servers(2, slow(), |_| {});
     holds(&world, Setup { budget: Budget { crashes: Some(1), ..timeouts(2) }, ..Setup::default() });
 }
 
 #[test]
-fn three_servers_keep_their_promises() {
+fn three_servers_satisfy_the_invariants() {
     let world = servers(3, DiskModel::default(), |_| {});
     let budget = Budget { crashes: Some(1), recoveries: Some(1), drops: Some(1), ..timeouts(1) };
     let calls = vec![(NodeId(0), vec![put(1)])];
     holds(&world, Setup { budget, calls, ..Setup::default() });
 }
 
-/// Every state has a hash of its own content: two ways to the same logs meet.
+/// A state's hash depends only on its content, so two paths to the same logs reach the same state.
 #[test]
 fn the_order_in_which_logs_were_seen_makes_no_difference() {
     let world = servers(3, DiskModel::default(), |_| {});
@@ -105,7 +111,7 @@ fn the_order_in_which_logs_were_seen_makes_no_difference() {
 }
 
 #[test]
-fn broken_rules_of_elections_are_found() {
+fn election_mutants_are_found() {
     let world = |mutant| servers(3, DiskModel::default(), |it| it.mutant = Some(mutant));
     let setup = |count| Setup { budget: timeouts(count), ..Setup::default() };
     assert_eq!(breaks(&world(Mutant::VoteTwice), setup(2), 10_000).0, "VoteOnce");
@@ -113,7 +119,7 @@ fn broken_rules_of_elections_are_found() {
     assert_eq!(breaks(&world(Mutant::NoLogCheck), setup(3), 200_000).0, "LeaderCompleteness");
 }
 
-/// Raft promises nothing where somebody lies: one server that says yes for no to one candidate is enough.
+/// Raft does not tolerate Byzantine faults: one server that turns a rejection into a vote causes two leaders.
 #[test]
 fn one_double_voter_makes_two_leaders() {
     let world = servers(3, DiskModel::default(), |_| {});
@@ -128,7 +134,7 @@ fn one_double_voter_makes_two_leaders() {
 }
 
 #[test]
-fn broken_rules_of_replication_are_found() {
+fn replication_mutants_are_found() {
     let world = |mutant| servers(3, DiskModel::default(), |it| it.mutant = Some(mutant));
     let setup = |count| Setup { budget: timeouts(count), ..Setup::default() };
     assert_eq!(breaks(&world(Mutant::CommitBeyondMatch), setup(3), 500_000).0, "StateMachineSafety");
@@ -139,14 +145,14 @@ fn broken_rules_of_replication_are_found() {
 }
 
 #[test]
-fn what_leaves_before_it_is_on_disk_is_found_out_by_a_crash() {
+fn sending_before_the_sync_is_exposed_by_a_crash() {
     let world = |mutant| servers(3, slow(), |it| it.mutant = Some(mutant));
     let setup = |count| Setup { budget: Budget { crashes: Some(1), ..timeouts(count) }, ..Setup::default() };
     assert_eq!(breaks(&world(Mutant::VoteBeforeSync), setup(2), 100_000).0, "Monotonic");
     assert_eq!(breaks(&world(Mutant::AckBeforeSync), setup(1), 100_000).0, "CommittedOnQuorum");
 }
 
-/// Lets what waits at `node`, and is called `what`, happen, as often as it waits.
+/// Delivers, or drops if `lost`, every pending event with the label `what` at `node`.
 fn all(world: &mut World<Node>, node: u32, what: &str, lost: bool) {
     let is_it = |kind: &PendingKind<'_, Node>| match kind {
         PendingKind::Message(_, msg) => sim::label(*msg) == what,
@@ -160,14 +166,14 @@ fn all(world: &mut World<Node>, node: u32, what: &str, lost: bool) {
         .filter(|it| it.node == Some(NodeId(node)) && is_it(&it.kind))
         .map(|it| it.id)
         .collect();
-    assert!(!ids.is_empty(), "no {what} waits at node {node}");
+    assert!(!ids.is_empty(), "no {what} is pending at node {node}");
     for id in ids {
         if lost { world.discard(id).unwrap() } else { world.deliver(id).unwrap() }
     }
 }
 
-/// The first half of figure 8 of the paper, with three servers: a leader of term 1 appends an entry, another one of
-/// term 2 another, and nothing of either has arrived anywhere.
+/// Sets up the first half of the paper's figure 8 with three servers. The leaders of terms 1 and 2 have each
+/// appended an entry and have not replicated it.
 fn figure_8(mutant: Option<Mutant>) -> World<Node> {
     let mut world = servers(3, DiskModel::default(), |it| {
         (it.noop, it.mutant) = (false, mutant);
@@ -200,7 +206,7 @@ fn an_entry_of_an_earlier_term_is_not_committed_by_counting() {
     holds(&figure_8(None), setup());
 }
 
-/// Random ways through the explorer's states, gone by the simulator: both know the same after every step.
+/// Replays random paths of the model checker in the simulator, and compares the states after every step.
 #[test]
 fn the_explorer_and_the_simulator_agree_on_raft() {
     for seed in 0..60 {

@@ -1,4 +1,4 @@
-//! Pre-votes, quorums that leaders check, leaders that followers mind, and offices that are handed over.
+//! Pre-vote, check-quorum, leader stickiness and leadership transfer.
 use super::*;
 use distlab::protocols::raft::Timer;
 
@@ -16,13 +16,13 @@ fn leads(cluster: &Cluster, id: NodeId) -> bool {
     cluster.server(id).is_some_and(|it| matches!(it.role, Role::Leader(_)))
 }
 
-fn ask(cluster: &mut Cluster, server: NodeId, call: Call) -> OpId {
+fn call_on(cluster: &mut Cluster, server: NodeId, call: Call) -> OpId {
     cluster.world.call(server, call).unwrap()
 }
 
-/// Scenario T1: who comes back from solitude deposes the leader, unless it asks first.
+/// Scenario T1: a server that rejoins after isolation deposes the leader, unless pre-vote is on.
 #[test]
-fn who_comes_back_disturbs_nobody_if_it_asks_first() {
+fn pre_vote_keeps_a_rejoining_server_from_deposing_the_leader() {
     for (prevote, seed) in (0..10).flat_map(|seed| [(true, seed), (false, seed)]) {
         let mut it = cluster(3, seed, |config| config.prevote = prevote);
         let leader = it.elect();
@@ -39,15 +39,15 @@ fn who_comes_back_disturbs_nobody_if_it_asks_first() {
             assert_eq!(it.noted("candidate"), candidates);
         } else {
             assert!(risen >= term + 20, "{risen}");
-            assert!(it.disk(it.leader().unwrap()).term > risen, "it had to step down");
+            assert!(it.disk(it.leader().unwrap()).term > risen, "the leader had to step down");
         }
         it.converges();
     }
 }
 
-/// Scenario E13 with pre-votes: everybody alone, and no term passes.
+/// Scenario E13 with pre-vote: isolated servers do not increment their terms.
 #[test]
-fn everybody_alone_and_no_term_passes() {
+fn pre_vote_keeps_the_terms_of_isolated_servers() {
     let mut it = cluster(3, 5, |config| config.prevote = true);
     let leader = it.elect();
     let term = it.disk(leader).term;
@@ -59,14 +59,14 @@ fn everybody_alone_and_no_term_passes() {
     it.converges();
 }
 
-/// Scenario E12: a leader that checks its quorum steps down within an election timeout.
+/// Scenario E12: with check-quorum, an isolated leader steps down within an election timeout.
 #[test]
-fn a_lonely_leader_steps_down_if_it_looks() {
+fn check_quorum_makes_an_isolated_leader_step_down() {
     for seed in 0..10 {
         let mut it = cluster(5, seed, |config| config.check_quorum = true);
         let leader = it.elect();
         it.run(SECOND);
-        assert!(leads(&it, leader), "with a quorum it stays");
+        assert!(leads(&it, leader), "a leader with a quorum stays");
         followers(&it, leader)[2..].to_vec().into_iter().for_each(|node| it.apply(Fault::Isolate { node }));
         it.run(SECOND);
         assert!(leads(&it, leader), "three of five are enough");
@@ -79,32 +79,33 @@ fn a_lonely_leader_steps_down_if_it_looks() {
     }
 }
 
-/// Scenario M12: a server that does not hear the leader keeps running for leader; nobody minds.
+/// Scenario M12: a server that receives no heartbeats keeps starting elections. With leader stickiness the
+/// others ignore it.
 #[test]
-fn who_does_not_hear_the_leader_deposes_it_only_where_nobody_minds_it() {
-    for minded in [true, false] {
-        let mut it = cluster(3, 2, |config| config.leader_liveness = minded);
+fn leader_stickiness_ignores_a_server_without_heartbeats() {
+    for sticky in [true, false] {
+        let mut it = cluster(3, 2, |config| config.leader_liveness = sticky);
         let leader = it.elect();
         it.run(SECOND);
         let (deaf, term) = (followers(&it, leader)[0], it.disk(leader).term);
         it.apply(Fault::Cut { from: leader, to: deaf, oneway: true });
         it.run(25 * TIMEOUT);
-        assert!(it.disk(deaf).term >= if minded { term + 20 } else { term + 1 });
-        assert_eq!(leads(&it, leader) && it.disk(leader).term == term, minded);
-        if minded {
+        assert!(it.disk(deaf).term >= if sticky { term + 20 } else { term + 1 });
+        assert_eq!(leads(&it, leader) && it.disk(leader).term == term, sticky);
+        if sticky {
             assert!(it.noted("candidate disregarded") >= 40, "by the leader and by the follower");
             it.crash(leader);
             assert!(
                 it.run_until(5 * SECOND, |it| it.leader().is_some_and(|id| id != leader)),
-                "it is free now"
+                "the server no longer ignores candidates"
             );
         }
     }
 }
 
-/// Scenario T5: pre-votes of a server that cannot win do not keep the others from electing.
+/// Scenario T5: pre-votes of a server that cannot win do not keep the others from electing a leader.
 #[test]
-fn pre_votes_do_not_reset_anybodys_patience() {
+fn pre_votes_do_not_reset_election_timers() {
     for seed in 0..10 {
         let mut it = cluster(3, seed, |config| config.prevote = true);
         let leader = it.elect();
@@ -125,10 +126,10 @@ fn pre_votes_do_not_reset_anybodys_patience() {
     }
 }
 
-/// Scenario T8: the successor leads the next term in less than an election timeout, caught up if need be, by
-/// entries or by a snapshot.
+/// Scenario T8: the target becomes leader of the next term within an election timeout. If necessary it first
+/// catches up, from entries or a snapshot.
 #[test]
-fn an_office_is_handed_over_to_whoever_has_the_whole_log() {
+fn leadership_is_transferred_once_the_target_has_the_whole_log() {
     for (seed, lagging, compacted) in
         (0..10).flat_map(|seed| [(seed, false, false), (seed, true, false), (seed, true, true)])
     {
@@ -150,7 +151,7 @@ fn an_office_is_handed_over_to_whoever_has_the_whole_log() {
         let (behind, index) = (it.disk(to).log.last_index(), it.disk(leader).log.last_index());
         assert_eq!(behind < index, lagging);
         assert_eq!(it.disk(leader).log.first_index() > behind + 1, compacted);
-        let op = ask(&mut it, leader, Call::Transfer { to });
+        let op = call_on(&mut it, leader, Call::Transfer { to });
         it.run(150 * MS);
         assert_eq!((it.leader(), it.disk(to).term), (Some(to), term + 1), "seed {seed}, lagging {lagging}");
         assert!(
@@ -162,17 +163,17 @@ fn an_office_is_handed_over_to_whoever_has_the_whole_log() {
     }
 }
 
-/// Scenario T9: while it lasts proposals are refused; after an election timeout everything is as before.
+/// Scenario T9: proposals are refused during a transfer, and accepted again after it has timed out.
 #[test]
-fn an_office_that_nobody_takes_over_is_kept() {
+fn a_transfer_that_times_out_keeps_the_leader() {
     let mut it = cluster(3, 4, |_| {});
     let leader = it.elect();
     let dead = followers(&it, leader)[0];
     it.crash(dead);
     it.run(SECOND);
     let client = it.client(|_| {});
-    let op = ask(&mut it, leader, Call::Transfer { to: dead });
-    let (refused, again) = (it.propose(leader, 1), ask(&mut it, leader, Call::Transfer { to: dead }));
+    let op = call_on(&mut it, leader, Call::Transfer { to: dead });
+    let (refused, again) = (it.propose(leader, 1), call_on(&mut it, leader, Call::Transfer { to: dead }));
     let executed = it.execute(client, 2);
     it.run(100 * MS);
     let reason = |it: &Cluster, op| match it.reply(op) {
@@ -187,12 +188,12 @@ fn an_office_that_nobody_takes_over_is_kept() {
     let op = it.propose(leader, 3);
     it.run(SECOND);
     assert!(matches!(it.reply(op), Some(Reply::Done { .. })));
-    assert!(matches!(it.reply(executed), Some(Reply::Executed { .. })), "clients ask again");
+    assert!(matches!(it.reply(executed), Some(Reply::Executed { .. })), "clients retry");
     assert_eq!(it.leader(), Some(leader));
 }
 
 #[test]
-fn an_office_that_cannot_be_handed_over_says_why() {
+fn an_invalid_transfer_is_refused_with_a_reason() {
     let mut it = cluster(3, 4, |_| {});
     let leader = it.elect();
     it.run(SECOND);
@@ -204,7 +205,7 @@ fn an_office_that_cannot_be_handed_over_says_why() {
         (follower, to(follower)),
         (leader, Call::ForgetLeader),
     ];
-    let ops: Vec<OpId> = asked.map(|(server, call)| ask(&mut it, server, call)).to_vec();
+    let ops: Vec<OpId> = asked.map(|(server, call)| call_on(&mut it, server, call)).to_vec();
     it.run(200 * MS);
     let replies: Vec<Reply> = ops.iter().map(|op| it.reply(*op).unwrap().clone()).collect();
     let refused = |reason: &'static str| Reply::Refused { reason: reason.into() };
@@ -219,9 +220,9 @@ fn an_office_that_cannot_be_handed_over_says_why() {
     );
 }
 
-/// Scenario T11: who was told to run is not disregarded, though everybody hears the leader.
+/// Scenario T11: leader stickiness does not apply to the target of a transfer.
 #[test]
-fn whom_the_leader_wants_is_voted_for_at_once() {
+fn the_target_of_a_transfer_gets_votes_despite_leader_stickiness() {
     for seed in 0..10 {
         let mut it = cluster(5, seed, |config| {
             (config.prevote, config.check_quorum, config.leader_liveness) = (true, true, true);
@@ -230,7 +231,7 @@ fn whom_the_leader_wants_is_voted_for_at_once() {
         it.run(SECOND);
         let (to, term) = (followers(&it, leader)[1], it.disk(leader).term);
         let disregarded = it.noted("candidate disregarded");
-        ask(&mut it, leader, Call::Transfer { to });
+        call_on(&mut it, leader, Call::Transfer { to });
         it.run(100 * MS);
         assert_eq!((it.leader(), it.disk(to).term), (Some(to), term + 1), "seed {seed}");
         assert_eq!(it.noted("candidate disregarded"), disregarded);

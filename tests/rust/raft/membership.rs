@@ -1,14 +1,14 @@
-//! Who belongs to the cluster, and how that changes under way.
+//! Cluster membership changes.
 use distlab::components::membership::Membership;
-use distlab::protocols::raft::{Command, ConfEffective, Entry, Msg, Mutant, Timer, Way};
+use distlab::protocols::raft::{Command, ConfEffective, Entry, Msg, Mutant, Timer, Transition};
 use distlab::sim::{Distribution, Network};
 
-use super::storm::{compaction, final_list, judge};
+use super::fault_runs::{check_linearizable, compaction, final_list};
 use super::*;
 
 const TIMEOUT: Time = 300 * MS;
 
-/// `servers` servers of which the first `voters` are the cluster.
+/// Creates `servers` servers, of which the first `voters` form the initial configuration.
 fn cluster(servers: u32, voters: u32, seed: u64, change: impl Fn(&mut Config)) -> Cluster {
     Cluster::with(servers, sim::Config { seed, ..sim::Config::default() }, |_, config| {
         config.voters.truncate(voters as usize);
@@ -20,7 +20,13 @@ fn ids(numbers: impl IntoIterator<Item = u32>) -> Vec<NodeId> {
     numbers.into_iter().map(NodeId).collect()
 }
 
-fn change(cluster: &mut Cluster, server: NodeId, voters: &[NodeId], learners: &[NodeId], way: Way) -> OpId {
+fn change(
+    cluster: &mut Cluster,
+    server: NodeId,
+    voters: &[NodeId],
+    learners: &[NodeId],
+    way: Transition,
+) -> OpId {
     let (voters, learners) = (voters.to_vec(), learners.to_vec());
     cluster.world.call(server, Call::ChangeMembership { voters, learners, way }).unwrap()
 }
@@ -36,7 +42,7 @@ fn done(cluster: &Cluster, op: OpId) -> bool {
     matches!(cluster.reply(op), Some(Reply::Done { .. }))
 }
 
-/// Whether these are all the voters there are, and they agree.
+/// Returns `true` if the configuration consists of exactly these voters, and their logs agree.
 fn settled(cluster: &Cluster, voters: &[NodeId]) -> bool {
     let Some(leader) = cluster.leader().filter(|it| voters.contains(it)) else { return false };
     let log = &cluster.disk(leader).log;
@@ -56,7 +62,7 @@ fn settles(cluster: &mut Cluster, voters: &[NodeId]) {
     assert!(cluster.run_until(20 * SECOND, so), "{voters:?} do not settle: {}", cluster.describe());
 }
 
-/// Scenario M18: all five are replaced by five others at once, under load; nothing acknowledged is lost.
+/// Scenario M18: all five servers are replaced at once under load, and no acknowledged command is lost.
 #[test]
 fn all_servers_are_replaced_under_load() {
     for seed in 0..10 {
@@ -69,7 +75,7 @@ fn all_servers_are_replaced_under_load() {
         for value in 0..400 {
             it.execute(client, value);
             if value == 200 {
-                op = Some(change(&mut it, leader, &new, &[], Way::Auto));
+                op = Some(change(&mut it, leader, &new, &[], Transition::Auto));
             }
             it.run(5 * MS);
         }
@@ -80,32 +86,34 @@ fn all_servers_are_replaced_under_load() {
         it.servers = new.clone();
         assert!(it.world.history().ops().iter().all(|op| op.answer.is_some()));
         assert_eq!(final_list(&it).len(), 400);
-        judge(it.world.history(), &final_list(&it)).unwrap();
+        check_linearizable(it.world.history(), &final_list(&it)).unwrap();
     }
 }
 
-/// Scenario M6: a leader that is not in the new configuration leads until that is committed, without counting.
+/// Scenario M6: a leader that is not in the new configuration leads until it is committed, without counting
+/// itself.
 #[test]
-fn a_leader_that_leaves_sees_it_through() {
+fn a_removed_leader_leads_until_its_removal_is_committed() {
     each_seed(20, |seed| {
         let mut it = cluster(3, 3, seed, |_| {});
         let leader = it.elect();
         it.run(SECOND);
         let rest: Vec<NodeId> = it.servers.iter().copied().filter(|id| *id != leader).collect();
-        let op = change(&mut it, leader, &rest, &[], [Way::Auto, Way::Simple][seed as usize % 2]);
+        let op =
+            change(&mut it, leader, &rest, &[], [Transition::Auto, Transition::Simple][seed as usize % 2]);
         it.run(100 * MS);
         assert!(done(&it, op) && it.noted("left the cluster") == 1, "{:?}", it.reply(op));
         assert!(!matches!(it.server(leader).unwrap().role, Role::Leader(_)));
         settles(&mut it, &rest);
         it.run(5 * SECOND);
-        assert_eq!(it.server(leader).unwrap().role, Role::Follower, "it never runs again");
+        assert_eq!(it.server(leader).unwrap().role, Role::Follower, "the removed leader starts no election");
     });
 }
 
-/// Scenario M12: removed servers that never heard of it keep running for leader; a cluster that minds its leader
-/// does not care.
+/// Scenario M12: servers that missed their removal keep starting elections. With leader stickiness the
+/// cluster ignores them.
 #[test]
-fn removed_servers_disturb_nobody_who_minds_the_leader() {
+fn leader_stickiness_ignores_removed_servers() {
     each_seed(10, |seed| {
         let mut it = cluster(5, 5, seed, |config| config.leader_liveness = seed % 2 == 0);
         let leader = it.elect();
@@ -113,7 +121,7 @@ fn removed_servers_disturb_nobody_who_minds_the_leader() {
         let rest: Vec<NodeId> = (0..3).map(|i| NodeId((leader.0 + i) % 5)).collect();
         let gone: Vec<NodeId> = it.servers.iter().copied().filter(|id| !rest.contains(id)).collect();
         gone.iter().for_each(|node| it.apply(Fault::Isolate { node: *node }));
-        let op = change(&mut it, leader, &rest, &[], Way::Auto);
+        let op = change(&mut it, leader, &rest, &[], Transition::Auto);
         it.run(SECOND);
         assert!(done(&it, op));
         it.apply(Fault::Heal);
@@ -123,27 +131,27 @@ fn removed_servers_disturb_nobody_who_minds_the_leader() {
             assert_eq!((it.leader(), it.disk(leader).term), (Some(leader), term));
             assert!(gone.iter().all(|id| it.disk(*id).term >= term + 20));
         } else {
-            assert!(it.disk(leader).term > term, "without the rule they depose it");
+            assert!(it.disk(leader).term > term, "without leader stickiness they depose the leader");
         }
     });
 }
 
-/// Scenarios M14 and M20: one change at a time; whoever comes second is told so.
+/// Scenarios M14 and M20: a second change is refused while the first is in progress.
 #[test]
-fn a_change_while_another_is_under_way_is_refused() {
+fn a_change_is_refused_while_another_is_in_progress() {
     each_seed(20, |seed| {
         let mut it = cluster(6, 3, seed, |_| {});
         let leader = it.elect();
         it.run(SECOND);
         let (one, two) = (ids([0, 1, 2, 3]), ids([3, 4, 5]));
-        let first = change(&mut it, leader, &one, &[], Way::Auto);
-        let second = change(&mut it, leader, &two, &[], Way::Auto);
+        let first = change(&mut it, leader, &one, &[], Transition::Auto);
+        let second = change(&mut it, leader, &two, &[], Transition::Auto);
         it.run(SECOND);
         assert!(done(&it, first));
         assert_eq!(reason(&it, second), "a change of the configuration is under way");
         settles(&mut it, &one);
         let leader = it.elect();
-        let again = change(&mut it, leader, &two, &[], Way::Auto);
+        let again = change(&mut it, leader, &two, &[], Transition::Auto);
         it.run(SECOND);
         assert!(done(&it, again));
         settles(&mut it, &two);
@@ -151,7 +159,7 @@ fn a_change_while_another_is_under_way_is_refused() {
 }
 
 #[test]
-fn what_cannot_be_asked_for_says_why() {
+fn an_invalid_change_is_refused_with_a_reason() {
     let mut it = cluster(6, 3, 1, |_| {});
     let leader = it.elect();
     it.run(SECOND);
@@ -159,39 +167,44 @@ fn what_cannot_be_asked_for_says_why() {
     let all = ids([0, 1, 2]);
     let leave = it.world.call(leader, Call::LeaveJoint).unwrap();
     let cases = [
-        (change(&mut it, leader, &[], &[], Way::Auto), "removed all voters"),
+        (change(&mut it, leader, &[], &[], Transition::Auto), "removed all voters"),
         (
-            change(&mut it, leader, &ids([0, 1, 2, 3, 4]), &[], Way::Simple),
+            change(&mut it, leader, &ids([0, 1, 2, 3, 4]), &[], Transition::Simple),
             "more than one voter changed without entering joint config",
         ),
-        (change(&mut it, leader, &all, &[NodeId(2)], Way::Auto), "nobody can be voter and learner at once"),
+        (
+            change(&mut it, leader, &all, &[NodeId(2)], Transition::Auto),
+            "nobody can be voter and learner at once",
+        ),
         (leave, "can't leave a non-joint config"),
     ];
-    let elsewhere = change(&mut it, follower, &all, &[], Way::Auto);
+    let elsewhere = change(&mut it, follower, &all, &[], Transition::Auto);
     it.run(SECOND);
     for (op, want) in cases {
         assert_eq!(reason(&it, op), want);
     }
     assert_eq!(it.reply(elsewhere), Some(&Reply::NotLeader { hint: Some(leader) }));
-    let joint = change(&mut it, leader, &ids([0, 1, 2, 3]), &[], Way::Joint);
+    let joint = change(&mut it, leader, &ids([0, 1, 2, 3]), &[], Transition::Joint);
     it.run(SECOND);
     assert!(done(&it, joint));
-    let (again, simple) =
-        (change(&mut it, leader, &all, &[], Way::Auto), change(&mut it, leader, &all, &[], Way::Simple));
+    let (again, simple) = (
+        change(&mut it, leader, &all, &[], Transition::Auto),
+        change(&mut it, leader, &all, &[], Transition::Simple),
+    );
     it.run(SECOND);
     assert_eq!(reason(&it, again), "config is already joint");
     assert_eq!(reason(&it, simple), "can't apply simple config change in joint config");
 }
 
-/// Scenario M5: whoever leads after the joint configuration is committed brings the change to its end.
+/// Scenario M5: a leader that is elected after the joint configuration was committed completes the change.
 #[test]
-fn a_new_leader_finishes_what_another_began() {
+fn a_new_leader_completes_a_joint_change() {
     each_seed(40, |seed| {
         let mut it = cluster(6, 3, seed, |_| {});
         let leader = it.elect();
         it.run(SECOND);
         let new = ids([3, 4, 5]);
-        change(&mut it, leader, &new, &[], Way::Auto);
+        change(&mut it, leader, &new, &[], Transition::Auto);
         let joint = |it: &Cluster| it.noted("joint configuration") > 0;
         assert!(it.run_until(SECOND, joint));
         for _ in 0..seed % 4 {
@@ -209,7 +222,7 @@ fn a_new_leader_finishes_what_another_began() {
     });
 }
 
-/// A configuration that is truncated never was.
+/// A configuration whose entry is truncated is rolled back.
 #[test]
 fn an_uncommitted_configuration_is_rolled_back() {
     each_seed(20, |seed| {
@@ -217,10 +230,10 @@ fn an_uncommitted_configuration_is_rolled_back() {
         let leader = it.elect();
         it.run(SECOND);
         it.apply(Fault::Isolate { node: leader });
-        change(&mut it, leader, &ids([3, 4]), &[], Way::Auto);
+        change(&mut it, leader, &ids([3, 4]), &[], Transition::Auto);
         it.run(2 * SECOND);
         assert!(it.server(leader).unwrap().membership().is_joint());
-        let other = it.leader().filter(|it| *it != leader).expect("the others have elected");
+        let other = it.leader().filter(|it| *it != leader).expect("the others have elected a leader");
         it.propose(other, 1);
         it.run(100 * MS);
         it.apply(Fault::Heal);
@@ -230,9 +243,9 @@ fn an_uncommitted_configuration_is_rolled_back() {
     });
 }
 
-/// Scenario M8: a newcomer far behind gets a vote when it has caught up; one that cannot is not let in.
+/// Scenario M8: a new server becomes a voter once it has caught up, and is not added if it cannot.
 #[test]
-fn newcomers_catch_up_before_they_count() {
+fn new_servers_catch_up_before_they_vote() {
     for seed in 0..3 {
         let mut it = cluster(4, 3, seed, |config| (config.max_entries, config.max_inflight) = (10, 2));
         let client = it.client(|_| {});
@@ -243,26 +256,29 @@ fn newcomers_catch_up_before_they_count() {
         it.run(5 * SECOND);
         let all = ids(0..4);
         it.apply(Fault::Isolate { node: NodeId(3) });
-        let dead = change(&mut it, leader, &all, &[], Way::Simple);
+        let dead = change(&mut it, leader, &all, &[], Transition::Simple);
         it.run(1_400 * MS);
         assert_eq!(it.reply(dead), None);
         it.run(200 * MS);
         assert_eq!(reason(&it, dead), "the new servers did not catch up in time");
         assert_eq!(it.server(leader).unwrap().membership(), Membership::of(ids(0..3)));
         it.apply(Fault::Heal);
-        let op = change(&mut it, leader, &all, &[], Way::Simple);
+        let op = change(&mut it, leader, &all, &[], Transition::Simple);
         let caught_up = |it: &Cluster| it.noted("caught up") > 0;
         assert!(it.run_until(2 * SECOND, caught_up), "{:?}", it.reply(op));
-        assert!(it.disk(NodeId(3)).log.last_index() >= 600, "it has nearly everything when it gets its vote");
+        assert!(
+            it.disk(NodeId(3)).log.last_index() >= 600,
+            "the new server has nearly the whole log when it becomes a voter"
+        );
         it.run(SECOND);
         assert!(done(&it, op));
         settles(&mut it, &all);
     }
 }
 
-/// Scenario M9: let in at once with an empty log, and one of the old ones fails: nothing commits for long.
+/// Scenario M9: if a voter is added with an empty log and an old voter fails, commits stall for a long time.
 #[test]
-fn a_vote_without_a_log_holds_everybody_up() {
+fn a_voter_with_an_empty_log_stalls_commits() {
     let stall = |catch_up_rounds: u32| {
         let latency = Distribution::Constant(5 * MS);
         let world = sim::Config {
@@ -281,7 +297,7 @@ fn a_vote_without_a_log_holds_everybody_up() {
             it.run(15 * MS);
         }
         it.run(SECOND);
-        let asked = change(&mut it, leader, &ids(0..4), &[], Way::Simple);
+        let asked = change(&mut it, leader, &ids(0..4), &[], Transition::Simple);
         let enters = |it: &Cluster| it.noted("configuration") > 0;
         assert!(it.run_until(5 * SECOND, enters), "{:?} {}", it.reply(asked), it.describe());
         it.crash(NodeId((leader.0 + 1) % 3));
@@ -294,9 +310,10 @@ fn a_vote_without_a_log_holds_everybody_up() {
     assert!(at_once > SECOND && after < TIMEOUT, "{at_once} ns, {after} ns");
 }
 
-/// Scenario M10: a learner receives everything, counts for nothing, and never runs; it votes if asked.
+/// Scenario M10: a learner receives the log, counts toward no quorum and starts no election. It votes if it
+/// is asked to.
 #[test]
-fn a_learner_listens() {
+fn a_learner_receives_the_log_but_does_not_count() {
     let mut it = cluster(3, 3, 6, |config| (config.voters, config.learners) = (ids([0, 1]), ids([2])));
     let leader = it.elect();
     assert!(leader != NodeId(2));
@@ -321,9 +338,9 @@ fn a_learner_listens() {
     assert_eq!(it.disk(NodeId(2)).voted_for, Some(NodeId(1 - leader.0)));
 }
 
-/// Scenario M11: what a server of another configuration sends is dealt with like anything else.
+/// Scenario M11: messages from a server outside the configuration are handled like any others.
 #[test]
-fn strangers_are_answered() {
+fn non_members_get_replies() {
     let mut it = cluster(4, 3, 8, |_| {});
     it.elect();
     it.run(SECOND);
@@ -343,15 +360,15 @@ fn strangers_are_answered() {
     assert_eq!(it.disk(voter).log.last_term(), term);
 }
 
-/// Scenario M17: the leader is replaced and, while the configuration is joint, hands over to its successor.
+/// Scenario M17: the leader is being replaced, and transfers leadership during the joint configuration.
 #[test]
-fn an_office_is_handed_over_while_two_majorities_decide() {
+fn leadership_is_transferred_in_a_joint_configuration() {
     each_seed(10, |seed| {
         let mut it = cluster(4, 3, seed, |_| {});
         let leader = it.elect();
         it.run(SECOND);
         let new: Vec<NodeId> = it.servers.iter().copied().filter(|id| *id != leader).collect();
-        let joint = change(&mut it, leader, &new, &[], Way::Joint);
+        let joint = change(&mut it, leader, &new, &[], Transition::Joint);
         it.run(100 * MS);
         assert!(done(&it, joint));
         it.world.call(leader, Call::Transfer { to: NodeId(3) }).unwrap();
@@ -368,18 +385,19 @@ fn an_office_is_handed_over_while_two_majorities_decide() {
     });
 }
 
-/// What goes wrong while the configuration changes all the time, and what that is like.
+/// The parameters of a random fault run with continuous membership changes.
 #[derive(Clone, Copy)]
-pub struct Change {
+pub struct MembershipRun {
     pub mutant: Option<Mutant>,
     pub conf_effective: ConfEffective,
-    /// Whether logs are compacted all the time.
+    /// Whether logs are compacted frequently.
     pub compaction: bool,
 }
 
-impl Change {
-    /// Changes under crashes, partitions and loss; then calm, and the question whether anything broke.
-    pub fn play(self, seed: u64) -> Result<(), String> {
+impl MembershipRun {
+    /// Changes the membership under crashes, partitions and message loss. Then repairs all faults and checks
+    /// the result.
+    pub fn run_seed(self, seed: u64) -> Result<(), String> {
         let mut dice = dice(seed);
         let slow = if dice.below(2) == 0 { 0 } else { 3 * MS };
         let disk = sim::DiskModel {
@@ -401,7 +419,7 @@ impl Change {
         });
         let clients = [it.client(|_| {}), it.client(|_| {})];
         for value in 0..80 {
-            self.strike(&mut it, &mut dice).map_err(|error| error.to_string())?;
+            self.inject_fault(&mut it, &mut dice).map_err(|error| error.to_string())?;
             if dice.below(2) == 0 {
                 it.execute(clients[dice.below(2) as usize], value);
             }
@@ -409,11 +427,11 @@ impl Change {
             let until = it.world.now() + pause;
             it.world.run_until(until).map_err(|error| error.to_string())?;
         }
-        it.calm();
+        it.repair_all();
         self.settle(&mut it)
     }
 
-    fn strike(self, it: &mut Cluster, dice: &mut Rng) -> Result<(), sim::Error> {
+    fn inject_fault(self, it: &mut Cluster, dice: &mut Rng) -> Result<(), sim::Error> {
         let victim = match it.leader() {
             Some(leader) if dice.below(2) == 0 => leader,
             _ => NodeId(dice.below(6) as u32),
@@ -437,7 +455,7 @@ impl Change {
                 for leader in it.servers.clone() {
                     let leads = it.server(leader).is_some_and(|it| matches!(it.role, Role::Leader(_)));
                     if leads {
-                        self.ask(it, dice, leader)?;
+                        self.request_change(it, dice, leader)?;
                     }
                 }
             }
@@ -445,7 +463,7 @@ impl Change {
         Ok(())
     }
 
-    fn ask(self, it: &mut Cluster, dice: &mut Rng, leader: NodeId) -> Result<(), sim::Error> {
+    fn request_change(self, it: &mut Cluster, dice: &mut Rng, leader: NodeId) -> Result<(), sim::Error> {
         let bits = 1 + dice.below(63);
         let pick = |bits: u64| (0..6).filter(|id| bits >> id & 1 == 1).map(NodeId).collect::<Vec<_>>();
         let learners = pick(dice.below(64) & !bits);
@@ -459,11 +477,13 @@ impl Change {
                     Ok(at) => drop(voters.remove(at)),
                     Err(at) => voters.insert(at, one),
                 }
-                it.world
-                    .call(leader, Call::ChangeMembership { voters, learners: Vec::new(), way: Way::Simple })?
+                it.world.call(
+                    leader,
+                    Call::ChangeMembership { voters, learners: Vec::new(), way: Transition::Simple },
+                )?
             }
             lot => {
-                let way = if lot == 5 { Way::Joint } else { Way::Auto };
+                let way = if lot == 5 { Transition::Joint } else { Transition::Auto };
                 it.world.call(leader, Call::ChangeMembership { voters: pick(bits), learners, way })?
             }
         };
@@ -483,30 +503,31 @@ impl Change {
             let Some(leader) = it.leader().filter(|_| !open) else { continue };
             let server = it.server(leader).unwrap();
             let last = it.disk(leader).log.last_index();
-            let deciding = server.deciding();
+            let deciding = server.voters();
             if server.applied == last
                 && deciding.iter().all(|id| it.server(id).is_some_and(|it| it.applied == last))
             {
                 it.servers = vec![leader];
-                return judge(it.world.history(), &final_list(it));
+                return check_linearizable(it.world.history(), &final_list(it));
             }
         }
         Err(format!("no agreement: {}", it.describe()))
     }
 }
 
-pub const USUAL: Change = Change { mutant: None, conf_effective: ConfEffective::Append, compaction: false };
+pub const USUAL: MembershipRun =
+    MembershipRun { mutant: None, conf_effective: ConfEffective::Append, compaction: false };
 
-/// A client that knows none of the new servers finds them: those who have left send it on.
+/// A client that knows none of the new servers finds them through the hints of removed servers.
 #[test]
-fn a_client_finds_servers_that_came_after_it() {
+fn a_client_finds_servers_that_were_added_later() {
     for seed in 0..10 {
         let mut it = cluster(6, 3, seed, |_| {});
         let client = it.client(|config| config.servers.truncate(3));
         let leader = it.elect();
         it.execute(client, 1);
         it.run(SECOND);
-        let op = change(&mut it, leader, &ids(3..6), &[], Way::Auto);
+        let op = change(&mut it, leader, &ids(3..6), &[], Transition::Auto);
         it.run(SECOND);
         assert!(done(&it, op));
         let op = it.execute(client, 2);
@@ -514,11 +535,12 @@ fn a_client_finds_servers_that_came_after_it() {
     }
 }
 
-/// A leader that adopts a configuration may commit by it, in the same step, what the one before could not.
+/// A leader may commit with a new configuration in the step that appends it. The invariant checker must
+/// accept that.
 #[test]
 fn changes_under_load_are_no_false_alarm() {
     for seed in 0..100 {
-        let way = [Way::Auto, Way::Simple][seed as usize % 2];
+        let way = [Transition::Auto, Transition::Simple][seed as usize % 2];
         let mut it = cluster(6, 5, seed, |config| config.catch_up_rounds = [0, 3][seed as usize / 2 % 2]);
         let clients: Vec<_> = (0..4).map(|_| it.client(|_| {})).collect();
         it.elect();
@@ -538,17 +560,18 @@ fn changes_under_load_are_no_false_alarm() {
     }
 }
 
-/// Scenario S13 for membership: any set to any set, by every way, under faults.
+/// Scenario S13 for membership: changes between arbitrary sets, with every kind of transition, under faults.
 #[test]
 fn changes_under_faults_lose_nothing() {
-    each_seed(150, |seed| USUAL.play(seed).unwrap_or_else(|error| panic!("{error}")));
+    each_seed(150, |seed| USUAL.run_seed(seed).unwrap_or_else(|error| panic!("{error}")));
 }
 
-/// A configuration that holds only when it is applied, on servers that forget what was committed: found out.
+/// Using a configuration only once it is applied is unsafe if servers lose their commit index. The fault runs
+/// must find that.
 #[test]
-fn a_configuration_that_holds_when_it_is_applied_is_not_safe_here() {
-    let apply = Change { conf_effective: ConfEffective::Apply, ..USUAL };
-    let found = (0..2_000).find_map(|seed| apply.play(seed).err().map(|why| (seed, why)));
+fn a_configuration_that_takes_effect_when_applied_is_unsafe() {
+    let apply = MembershipRun { conf_effective: ConfEffective::Apply, ..USUAL };
+    let found = (0..2_000).find_map(|seed| apply.run_seed(seed).err().map(|why| (seed, why)));
     println!("{found:?}");
     assert!(found.is_some_and(|(_, why)| why.contains("violated")));
 }

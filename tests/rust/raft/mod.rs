@@ -1,8 +1,9 @@
-//! Raft: scripts whose whole course is the expectation, and properties over many seeds.
+//! Raft: golden scripts, and properties over many seeds.
 mod clients;
 mod compaction;
 mod elections;
 mod explore;
+mod fault_runs;
 mod liveness;
 mod membership;
 mod mutants;
@@ -12,7 +13,6 @@ mod reads;
 mod replication;
 mod safety;
 mod script;
-mod storm;
 
 use distlab::components::store::Op;
 use distlab::protocols::raft::{Call, Client, ClientConfig, Config, Disk, Node, Reply, Role, Server};
@@ -23,7 +23,7 @@ use crate::shared::{dice, each_seed};
 pub const MS: Time = 1_000_000;
 pub const SECOND: Time = 1_000 * MS;
 
-/// A world with Raft in it: servers first, clients after them.
+/// A Raft cluster. The servers have the lowest node ids, followed by the clients.
 #[derive(Clone)]
 pub struct Cluster {
     pub world: World<Node>,
@@ -32,12 +32,12 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// `servers` servers on a calm network, with all invariants watched.
+    /// Creates `servers` servers on a fault-free network, with all invariants checked.
     pub fn new(servers: u32, seed: u64) -> Self {
         Self::with(servers, sim::Config { seed, ..sim::Config::default() }, |_, _| {})
     }
 
-    /// As [`new`](Self::new), in another world and with servers set up otherwise.
+    /// Like [`new`](Self::new), with custom settings for the world and the servers.
     pub fn with(servers: u32, world: sim::Config, change: impl Fn(NodeId, &mut Config)) -> Self {
         let mut world = World::new(world);
         let servers: Vec<NodeId> = (0..servers).map(NodeId).collect();
@@ -59,7 +59,7 @@ impl Cluster {
         id
     }
 
-    /// Lets so much time pass.
+    /// Runs for `time`, and panics on an invariant violation.
     pub fn run(&mut self, time: Time) {
         let until = self.world.now() + time;
         self.world.run_until(until).unwrap_or_else(|error| {
@@ -68,23 +68,23 @@ impl Cluster {
         });
     }
 
-    /// Lets time pass until `done`, for so long at most. Whether it was.
-    pub fn run_until(&mut self, most: Time, done: impl Fn(&Self) -> bool) -> bool {
-        let until = self.world.now() + most;
+    /// Runs until `done` holds, but at most for `limit`. Returns whether `done` holds.
+    pub fn run_until(&mut self, limit: Time, done: impl Fn(&Self) -> bool) -> bool {
+        let until = self.world.now() + limit;
         while !done(self) && self.world.now() < until {
             self.run(MS);
         }
         done(self)
     }
 
-    /// The leader of the latest term that has one.
+    /// Returns the leader with the highest term.
     pub fn leader(&self) -> Option<NodeId> {
         let leads = |id: &&NodeId| self.server(**id).is_some_and(|it| matches!(it.role, Role::Leader(_)));
         self.servers.iter().filter(leads).max_by_key(|id| self.disk(**id).term).copied()
     }
 
     pub fn elect(&mut self) -> NodeId {
-        assert!(self.run_until(20 * SECOND, |it| it.leader().is_some()), "nobody is elected");
+        assert!(self.run_until(20 * SECOND, |it| it.leader().is_some()), "no leader was elected");
         self.leader().unwrap()
     }
 
@@ -111,12 +111,12 @@ impl Cluster {
         self.apply(Fault::Recover { node });
     }
 
-    /// Asks a server to put `value` at the end of the list `log`.
+    /// Proposes at `server` to append `value` to the list `log`.
     pub fn propose(&mut self, server: NodeId, value: i64) -> OpId {
         self.world.call(server, Call::Propose { op: push(value) }).unwrap()
     }
 
-    /// Asks a client to do so.
+    /// Makes `client` append `value` to the list `log`.
     pub fn execute(&mut self, client: NodeId, value: i64) -> OpId {
         self.world.call(client, Call::Execute { op: push(value) }).unwrap()
     }
@@ -129,8 +129,8 @@ impl Cluster {
         self.world.metrics().notes.get(what).copied().unwrap_or(0)
     }
 
-    /// Every fault ends.
-    pub fn calm(&mut self) {
+    /// Repairs all faults.
+    pub fn repair_all(&mut self) {
         self.apply(Fault::Heal);
         self.apply(Fault::Weather { from: None, to: None, weather: Default::default() });
         for node in self.servers.clone() {
@@ -141,7 +141,7 @@ impl Cluster {
         }
     }
 
-    /// Whether there is a leader, everybody has its log, and has applied all of it.
+    /// Returns `true` if there is a leader, and all servers have its log and have applied all of it.
     pub fn agreed(&self) -> bool {
         let Some(leader) = self.leader() else { return false };
         let last = |id: NodeId| (self.disk(id).log.last_term(), self.disk(id).log.last_index());
@@ -151,7 +151,7 @@ impl Cluster {
         self.servers.iter().all(same)
     }
 
-    /// With all faults over: the servers come to agree, and so do their state machines.
+    /// Asserts that the servers' logs and state machines converge. All faults must have been repaired.
     pub fn converges(&mut self) {
         assert!(self.run_until(20 * SECOND, Self::agreed), "no agreement: {}", self.describe());
         let first = &self.server(self.servers[0]).unwrap().replica;
@@ -168,7 +168,7 @@ impl Cluster {
     }
 }
 
-/// Puts `value` at the end of the list `log`.
+/// Returns the operation that appends `value` to the list `log`.
 pub fn push(value: i64) -> Op {
     Op::Append { key: "log".into(), value: value.into() }
 }

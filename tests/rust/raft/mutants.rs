@@ -1,75 +1,85 @@
-//! Servers that break one rule each: the test of the tests.
-use super::membership::{Change, USUAL};
+//! Checks that the fault runs catch each mutant.
+use super::fault_runs::FaultRun;
+use super::membership::{MembershipRun, USUAL};
 use super::safety::Figure8;
-use super::storm::Storm;
 use super::*;
 use distlab::protocols::raft::{Mutant, ReadMode};
 
-/// Where a mutant is looked for, with so many seeds at most.
-enum Hunt {
-    Storm(Storm, u64),
+/// The kind of run that should expose a mutant, with the maximum number of seeds.
+enum Scenario {
+    FaultRun(FaultRun, u64),
     Figure8(Figure8, u64),
-    Change(u64),
+    Membership(u64),
     Compacted(u64),
 }
 
-/// Scenario S14: every rule that is broken is noticed.
+/// Scenario S14: every mutant is caught.
 #[test]
 fn every_mutant_is_caught() {
-    let usual = Storm::default();
-    let three = Storm { servers: 3, ..usual };
-    let reads = Storm { read_mode: ReadMode::ReadIndex, ..three };
+    let usual = FaultRun::default();
+    let three = FaultRun { servers: 3, ..usual };
+    let reads = FaultRun { read_mode: ReadMode::ReadIndex, ..three };
     let figure_8 = Figure8 { rounds: 100, unreliable: true, eager: false, mutant: None };
     let mutants = [
-        (Mutant::VoteTwice, Hunt::Storm(usual, 10)),
-        (Mutant::NoLogCheck, Hunt::Storm(usual, 10)),
-        (Mutant::VoteBeforeSync, Hunt::Storm(three, 200)),
-        (Mutant::MinorityQuorum, Hunt::Storm(usual, 10)),
-        (Mutant::CommitOldTerm, Hunt::Figure8(figure_8, 100)),
-        (Mutant::CountBeforeSync, Hunt::Storm(three, 100)),
-        (Mutant::AckBeforeSync, Hunt::Storm(three, 100)),
-        (Mutant::CommitBeyondMatch, Hunt::Storm(usual, 50)),
-        (Mutant::NoTruncate, Hunt::Storm(usual, 10)),
-        (Mutant::TruncateAlways, Hunt::Storm(usual, 10)),
-        (Mutant::NoConsistencyCheck, Hunt::Storm(usual, 10)),
-        (Mutant::NoDedup, Hunt::Storm(usual, 10)),
-        (Mutant::ReadWithoutRound, Hunt::Storm(reads, 10)),
-        (Mutant::PreVoteCounts, Hunt::Storm(usual, 400)),
-        (Mutant::PreVoteBinds, Hunt::Storm(usual, 10)),
-        (Mutant::DirectSwitch, Hunt::Change(100)),
-        (Mutant::NewMajorityOnly, Hunt::Change(100)),
-        (Mutant::SecondChange, Hunt::Change(100)),
-        (Mutant::NoRollback, Hunt::Change(100)),
-        (Mutant::LearnersCount, Hunt::Change(100)),
-        (Mutant::FollowerReadAtOnce, Hunt::Storm(Storm { read_mode: ReadMode::Follower, ..three }, 20)),
+        (Mutant::VoteTwice, Scenario::FaultRun(usual, 10)),
+        (Mutant::NoLogCheck, Scenario::FaultRun(usual, 10)),
+        (Mutant::VoteBeforeSync, Scenario::FaultRun(three, 200)),
+        (Mutant::MinorityQuorum, Scenario::FaultRun(usual, 10)),
+        (Mutant::CommitOldTerm, Scenario::Figure8(figure_8, 100)),
+        (Mutant::CountBeforeSync, Scenario::FaultRun(three, 100)),
+        (Mutant::AckBeforeSync, Scenario::FaultRun(three, 100)),
+        (Mutant::CommitBeyondMatch, Scenario::FaultRun(usual, 50)),
+        (Mutant::NoTruncate, Scenario::FaultRun(usual, 10)),
+        (Mutant::TruncateAlways, Scenario::FaultRun(usual, 10)),
+        (Mutant::NoConsistencyCheck, Scenario::FaultRun(usual, 10)),
+        (Mutant::NoDedup, Scenario::FaultRun(usual, 10)),
+        (Mutant::ReadWithoutRound, Scenario::FaultRun(reads, 10)),
+        (Mutant::PreVoteCounts, Scenario::FaultRun(usual, 400)),
+        (Mutant::PreVoteBinds, Scenario::FaultRun(usual, 10)),
+        (Mutant::DirectSwitch, Scenario::Membership(100)),
+        (Mutant::NewMajorityOnly, Scenario::Membership(100)),
+        (Mutant::SecondChange, Scenario::Membership(100)),
+        (Mutant::NoRollback, Scenario::Membership(100)),
+        (Mutant::LearnersCount, Scenario::Membership(100)),
+        (
+            Mutant::FollowerReadAtOnce,
+            Scenario::FaultRun(FaultRun { read_mode: ReadMode::Follower, ..three }, 20),
+        ),
     ];
-    let compacted = Storm { compaction: true, ..usual };
+    let compacted = FaultRun { compaction: true, ..usual };
     let of_compaction = [
-        (Mutant::SnapshotWithoutSessions, Hunt::Storm(compacted, 50)),
-        (Mutant::SnapshotWithoutMembers, Hunt::Compacted(50)),
-        (Mutant::CompactBeforeSnapshot, Hunt::Storm(compacted, 100)),
-        (Mutant::InstallOlder, Hunt::Storm(compacted, 400)),
-        (Mutant::KeepConflictingLog, Hunt::Storm(compacted, 400)),
-        (Mutant::VoteWithHole, Hunt::Storm(Storm { corrupt: true, ..three }, 200)),
-        (Mutant::SessionReadAtOnce, Hunt::Storm(Storm { read_mode: ReadMode::Session, ..usual }, 20)),
-        (Mutant::ExpiredIsNew, Hunt::Storm(Storm { session_limit: Some(2), ..usual }, 100)),
-        (Mutant::ChunksInAnyOrder, Hunt::Storm(compacted, 1_000)),
+        (Mutant::SnapshotWithoutSessions, Scenario::FaultRun(compacted, 50)),
+        (Mutant::SnapshotWithoutMembers, Scenario::Compacted(50)),
+        (Mutant::CompactBeforeSnapshot, Scenario::FaultRun(compacted, 100)),
+        (Mutant::InstallOlder, Scenario::FaultRun(compacted, 400)),
+        (Mutant::KeepConflictingLog, Scenario::FaultRun(compacted, 400)),
+        (Mutant::VoteWithHole, Scenario::FaultRun(FaultRun { corrupt: true, ..three }, 200)),
+        (
+            Mutant::SessionReadAtOnce,
+            Scenario::FaultRun(FaultRun { read_mode: ReadMode::Session, ..usual }, 20),
+        ),
+        (Mutant::ExpiredIsNew, Scenario::FaultRun(FaultRun { session_limit: Some(2), ..usual }, 100)),
+        (Mutant::ChunksInAnyOrder, Scenario::FaultRun(compacted, 1_000)),
     ];
     let mut missed = Vec::new();
     for (mutant, hunt) in mutants.into_iter().chain(of_compaction) {
         let mutant = Some(mutant);
-        let caught =
-            match hunt {
-                Hunt::Storm(storm, most) => (0..most)
-                    .find_map(|seed| Storm { mutant, ..storm }.play(seed).err().map(|why| (seed, why))),
-                Hunt::Change(most) => (0..most)
-                    .find_map(|seed| Change { mutant, ..USUAL }.play(seed).err().map(|why| (seed, why))),
-                Hunt::Compacted(most) => (0..most).find_map(|seed| {
-                    Change { mutant, compaction: true, ..USUAL }.play(seed).err().map(|why| (seed, why))
-                }),
-                Hunt::Figure8(storm, most) => (0..most)
-                    .find_map(|seed| Figure8 { mutant, ..storm }.play(seed).err().map(|why| (seed, why))),
-            };
+        let caught = match hunt {
+            Scenario::FaultRun(fault_run, most) => (0..most).find_map(|seed| {
+                FaultRun { mutant, ..fault_run }.run_seed(seed).err().map(|why| (seed, why))
+            }),
+            Scenario::Membership(most) => (0..most).find_map(|seed| {
+                MembershipRun { mutant, ..USUAL }.run_seed(seed).err().map(|why| (seed, why))
+            }),
+            Scenario::Compacted(most) => (0..most).find_map(|seed| {
+                MembershipRun { mutant, compaction: true, ..USUAL }
+                    .run_seed(seed)
+                    .err()
+                    .map(|why| (seed, why))
+            }),
+            Scenario::Figure8(fault_run, most) => (0..most)
+                .find_map(|seed| Figure8 { mutant, ..fault_run }.run_seed(seed).err().map(|why| (seed, why))),
+        };
         match caught {
             Some((seed, why)) => {
                 println!("{mutant:?}: seed {seed}: {}", why.lines().next().unwrap_or_default())
@@ -80,19 +90,19 @@ fn every_mutant_is_caught() {
     assert!(missed.is_empty(), "not caught: {missed:?}");
 }
 
-/// The other side of it: the same storms, and no rule broken.
+/// The same fault runs report nothing without a mutant.
 #[test]
-fn servers_that_keep_the_rules_are_not_accused() {
-    let usual = Storm::default();
-    let storms = [
-        Storm { noop: false, max_entries: 1, ..usual },
-        Storm { servers: 3, read_mode: ReadMode::ReadIndex, ..usual },
-        Storm { servers: 4, ..usual },
-        Storm { servers: 1, ..usual },
+fn correct_servers_pass_the_same_fault_runs() {
+    let usual = FaultRun::default();
+    let fault_runs = [
+        FaultRun { noop: false, max_entries: 1, ..usual },
+        FaultRun { servers: 3, read_mode: ReadMode::ReadIndex, ..usual },
+        FaultRun { servers: 4, ..usual },
+        FaultRun { servers: 1, ..usual },
     ];
     each_seed(40, |seed| {
-        for storm in storms {
-            storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
+        for fault_run in fault_runs {
+            fault_run.run_seed(seed).unwrap_or_else(|error| panic!("{error}"));
         }
     });
 }

@@ -1,4 +1,4 @@
-//! Raft under a workload and a nemesis that stays within what Raft promises to survive.
+//! Raft under a workload and a nemesis that stays within Raft's fault model.
 use distlab::protocols::raft::ReadMode;
 use distlab::sim::workload::{Arrivals, Keys, Workload, Ycsb};
 use distlab::sim::{
@@ -13,7 +13,7 @@ fn p(p: f64) -> Probability {
     p.try_into().unwrap()
 }
 
-/// Every danger that keeps what is durable, one of each about every two seconds.
+/// Returns all hazards that preserve durable state. Each occurs about every two seconds.
 fn hazards() -> Vec<Hazard> {
     let hazard = |strike, scope| Hazard {
         strike,
@@ -48,8 +48,8 @@ fn hazards() -> Vec<Hazard> {
     ]
 }
 
-/// A cluster under load, and under `hazards` for twenty seconds.
-fn under(hazards: Vec<Hazard>, seed: u64) -> Cluster {
+/// Runs a cluster under load and `hazards` for twenty seconds.
+fn run_under(hazards: Vec<Hazard>, seed: u64) -> Cluster {
     let disk = DiskModel {
         sync: Distribution::Uniform { min: 0, max: 2 * MS },
         fsync: true,
@@ -71,24 +71,25 @@ fn under(hazards: Vec<Hazard>, seed: u64) -> Cluster {
     cluster
 }
 
-/// With every invariant watched; then everything is repaired, and the servers must come to agree, and every
-/// client must have its answers.
+/// All invariants are checked during the faults. After the repair, the servers must converge and every
+/// request must complete.
 #[test]
-fn raft_survives_what_it_should_and_heals() {
+fn raft_survives_its_fault_model_and_recovers() {
     each_seed(20, |seed| {
-        let mut cluster = under(hazards(), seed);
+        let mut cluster = run_under(hazards(), seed);
         cluster.run(CHAOS);
         assert!(cluster.world.cuts().is_empty(), "a cut was not repaired");
         cluster.converges();
         let answered = |it: &Cluster| it.world.history().ops().iter().all(|op| op.outcome() == Outcome::Ok);
-        assert!(cluster.run_until(20 * SECOND, answered), "a client has no answer");
+        assert!(cluster.run_until(20 * SECOND, answered), "a request did not complete");
         assert!(cluster.world.history().ops().len() > 800);
     });
 }
 
-/// Disks that lie go beyond what Raft survives: if no invariant is ever seen to break, nothing was tested.
+/// Losing synced writes is outside Raft's fault model. If that never violated an invariant, the nemesis would
+/// test nothing.
 #[test]
-fn raft_does_not_survive_disks_that_lie() {
+fn raft_does_not_survive_the_loss_of_synced_writes() {
     let often = |strike| Hazard {
         strike,
         scope: Scope::Each,
@@ -97,6 +98,6 @@ fn raft_does_not_survive_disks_that_lie() {
         role: None,
     };
     let beyond = vec![often(Strike::DiskLie { probability: p(1.0) }), often(Strike::Crash { torn: p(0.5) })];
-    let broken = (0..10).filter(|&seed| under(beyond.clone(), seed).world.run_until(CHAOS).is_err());
+    let broken = (0..10).filter(|&seed| run_under(beyond.clone(), seed).world.run_until(CHAOS).is_err());
     assert!(broken.count() >= 5);
 }

@@ -1,5 +1,5 @@
-//! What the disk keeps, and what comes of a disk that does not.
-use super::storm::{Storm, final_list};
+//! Persistence: slow disks, restarts, and disks that lose data.
+use super::fault_runs::{FaultRun, final_list};
 use super::*;
 use distlab::sim::{DiskModel, Distribution};
 
@@ -8,7 +8,7 @@ fn on_slow_disks(servers: u32, seed: u64, sync: Time) -> Cluster {
     Cluster::with(servers, sim::Config { seed, disk, ..sim::Config::default() }, |_, _| {})
 }
 
-/// Scenarios P4 and P5: the leader does not wait for its own disk, nor for the slowest of three.
+/// Scenarios P4 and P5: a commit waits neither for the leader's own disk nor for the slowest of three.
 #[test]
 fn a_commit_waits_for_the_fastest_majority() {
     let mut cluster = on_slow_disks(3, 3, MS);
@@ -19,7 +19,7 @@ fn a_commit_waits_for_the_fastest_majority() {
     cluster.run(20 * MS);
     assert!(matches!(cluster.reply(op), Some(Reply::Done { .. })), "{:?}", cluster.reply(op));
     assert!(!cluster.world.node(leader).is_durable());
-    // The leader loses what it had not written, and nothing is lost.
+    // The leader loses its unsynced entry, but the cluster does not.
     cluster.crash(leader);
     assert!(cluster.disk(leader).log.last_index() < 2 || cluster.disk(leader).log.entry(2).is_none());
     cluster.recover(leader);
@@ -27,7 +27,7 @@ fn a_commit_waits_for_the_fastest_majority() {
     assert_eq!(final_list(&cluster), [1.into()]);
 }
 
-/// Scenario P6 (6.5840 Persist1 to 3): whoever crashes in whatever order, the list goes on in order.
+/// Scenario P6 (6.5840 Persist1 to 3): the list stays in order through any sequence of crashes.
 #[test]
 fn agreement_goes_on_through_restarts() {
     each_seed(20, |seed| {
@@ -47,18 +47,18 @@ fn agreement_goes_on_through_restarts() {
     });
 }
 
-/// Scenarios P1 to P3, negative: the same storms on servers that do not wait for their disks.
+/// Scenarios P1 to P3, negative: the same fault runs break servers that skip fsync.
 #[test]
-fn storms_break_servers_that_skip_fsync() {
-    let storm = Storm { fsync: false, servers: 3, ..Storm::default() };
-    let broken = (0..50).filter(|seed| storm.play(*seed).is_err()).count();
+fn fault_runs_break_servers_that_skip_fsync() {
+    let fault_run = FaultRun { fsync: false, servers: 3, ..FaultRun::default() };
+    let broken = (0..50).filter(|seed| fault_run.run_seed(*seed).is_err()).count();
     assert!(broken >= 5, "only {broken} of 50");
 }
 
-/// Beyond what Raft promises to survive, but seen in practice: a server comes back with a blank disk. The
-/// leader notices, and fills it again.
+/// A server restarts with a blank disk. This is outside Raft's fault model, but happens in practice. The
+/// leader detects it and sends the whole log again.
 #[test]
-fn a_wiped_follower_is_filled_again() {
+fn a_wiped_follower_gets_the_whole_log_again() {
     each_seed(20, |seed| {
         let mut cluster = Cluster::new(5, seed);
         let leader = cluster.elect();
@@ -75,19 +75,20 @@ fn a_wiped_follower_is_filled_again() {
     });
 }
 
-/// Scenario P8: a crash, and the last record on the disk cannot be read any more. Whoever finds that out neither leads
-/// nor votes for a log that may lack what it has lost, so a committed entry survives on the others.
+/// Scenario P8: a crash corrupts the last entry on a disk. That server neither starts an election nor votes
+/// for a log that may lack the entry, so a committed entry survives on the other servers.
 #[test]
-fn a_record_that_cannot_be_read_is_not_taken_for_one_that_never_was() {
+fn a_corrupted_entry_still_counts_in_elections() {
     each_seed(100, |seed| {
-        let storm = Storm { corrupt: true, compaction: seed % 2 == 0, extras: true, ..Storm::default() };
-        storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
+        let fault_run =
+            FaultRun { corrupt: true, compaction: seed % 2 == 0, extras: true, ..FaultRun::default() };
+        fault_run.run_seed(seed).unwrap_or_else(|error| panic!("{error}"));
     });
 }
 
-/// The same, slowly: x is on n0 and n1, n1 loses it, n0 is away. n2 lacks it, and is not elected.
+/// The same, step by step: n0 and n1 have x, n1 loses it, and n0 is down. n2 lacks x and is not elected.
 #[test]
-fn one_damaged_disk_does_not_lose_what_a_majority_had() {
+fn one_corrupted_disk_does_not_lose_a_committed_entry() {
     let mut it = Cluster::new(3, 1);
     let leader = it.elect();
     let others: Vec<NodeId> = it.servers.iter().copied().filter(|id| *id != leader).collect();

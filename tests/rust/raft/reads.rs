@@ -1,16 +1,16 @@
-//! Reads without the log: by a leader with a lease, and by followers.
+//! Reads that bypass the log: lease reads, follower reads and session reads.
 use distlab::components::store::Answer;
 use distlab::protocols::raft::{Mutant, ReadMode};
 use distlab::sim::Value;
 
-use super::storm::Storm;
+use super::fault_runs::FaultRun;
 use super::*;
 
 fn read(cluster: &mut Cluster, server: NodeId, mode: ReadMode) -> OpId {
     cluster.world.call(server, Call::Read { op: Op::Get { key: "log".into() }, mode }).unwrap()
 }
 
-/// How many items a read has seen, once it is answered.
+/// Returns the number of items that a completed read returned.
 fn seen(cluster: &Cluster, op: OpId) -> Option<usize> {
     match cluster.reply(op)? {
         Reply::Done { answer: Answer::Value(Value::List(items)), .. } => Some(items.len()),
@@ -25,10 +25,10 @@ fn leased(seed: u64) -> Cluster {
     })
 }
 
-/// Scenario R5: a leader cut off from the others answers while its lease lasts, and the others have no leader as
-/// long; then it answers no more. What it reads locally is stale.
+/// Scenario R5: a partitioned leader serves lease reads until its lease expires, and no other leader is
+/// elected before that. Its local reads become stale.
 #[test]
-fn a_lease_ends_before_another_leads() {
+fn a_lease_expires_before_a_new_leader_is_elected() {
     each_seed(20, |seed| {
         let mut it = leased(seed);
         let leader = it.elect();
@@ -55,14 +55,14 @@ fn a_lease_ends_before_another_leads() {
         let ops =
             [ReadMode::Lease, ReadMode::ReadIndex, ReadMode::Local].map(|mode| read(&mut it, leader, mode));
         it.run(SECOND);
-        assert_eq!(ops.map(|op| seen(&it, op)), [None, None, Some(1)], "stale only where that was asked for");
+        assert_eq!(ops.map(|op| seen(&it, op)), [None, None, Some(1)], "only local reads are stale");
     });
 }
 
-/// The leader's clock runs at half the speed: a lease that allows for that ends in time, one that does not lets
-/// it read what another leader's clients have long overwritten.
+/// The leader's clock runs at half speed. A lease that accounts for the drift expires in time. One that does
+/// not allows reads of values that a new leader has overwritten.
 #[test]
-fn a_lease_without_a_bound_for_drift_reads_what_is_stale() {
+fn a_lease_that_ignores_clock_drift_allows_stale_reads() {
     let stale = |mutant: Option<Mutant>, seed: u64| {
         let mut it = Cluster::with(3, sim::Config { seed, ..sim::Config::default() }, |_, config| {
             (config.leader_liveness, config.lease_drift_ppm, config.mutant) = (true, Some(500_000), mutant);
@@ -84,16 +84,17 @@ fn a_lease_without_a_bound_for_drift_reads_what_is_stale() {
                 return true;
             }
         }
-        assert!(written.is_some_and(|op| it.reply(op).is_some()), "the others went on");
+        assert!(written.is_some_and(|op| it.reply(op).is_some()), "the others made progress");
         false
     };
     assert!((0..20).all(|seed| !stale(None, seed)));
     assert!((0..20).any(|seed| stale(Some(Mutant::LeaseWithoutBound), seed)));
 }
 
-/// Whom it has asked to take over may do so at any time, though everybody hears the leader.
+/// The target of a transfer can be elected at any time despite leader stickiness, so the old leader must give
+/// up its lease.
 #[test]
-fn a_leader_that_hands_over_has_no_lease_left() {
+fn a_leadership_transfer_ends_the_lease() {
     let mut it = leased(4);
     let leader = it.elect();
     it.run(SECOND);
@@ -107,12 +108,12 @@ fn a_leader_that_hands_over_has_no_lease_left() {
     it.run(20 * MS);
     let op = read(&mut it, leader, ReadMode::Lease);
     it.run(0);
-    assert_eq!(it.reply(op), None, "it asks a majority");
+    assert_eq!(it.reply(op), None, "the read needs a quorum round");
     it.run(SECOND);
     assert!(it.reply(op).is_some());
 }
 
-/// Scenario R6: a new leader does not know what was committed before its own term's first commit.
+/// Scenario R6: a new leader does not know the commit index until it has committed an entry of its term.
 #[test]
 fn reads_at_a_new_leader_wait_for_its_first_commit() {
     for mode in [ReadMode::ReadIndex, ReadMode::Lease, ReadMode::Follower] {
@@ -128,22 +129,22 @@ fn reads_at_a_new_leader_wait_for_its_first_commit() {
     }
 }
 
-/// Scenario R7: a follower that is behind answers when it has come as far as the leader was.
+/// Scenario R7: a lagging follower serves a read once it has applied the leader's read index.
 #[test]
-fn a_follower_answers_when_it_has_come_far_enough() {
+fn a_follower_read_waits_for_the_read_index() {
     each_seed(20, |seed| {
         let mut it = Cluster::new(3, seed);
         let leader = it.elect();
         it.run(SECOND);
         let follower = NodeId((leader.0 + 1) % 3);
         it.propose(leader, 1);
-        it.run(20 * MS); // committed, and the follower does not know yet
+        it.run(20 * MS); // committed, but the follower has not learned it
         let behind = it.server(follower).unwrap().applied < it.server(leader).unwrap().applied;
         let (local, op) =
             (read(&mut it, follower, ReadMode::Local), read(&mut it, follower, ReadMode::Follower));
         it.run(SECOND);
         assert_eq!((seen(&it, local), seen(&it, op)), (Some(usize::from(!behind)), Some(1)));
-        // Without a leader nobody knows; nobody is left waiting.
+        // Without a leader there is no read index, and the read must not hang.
         it.crash(leader);
         let op = read(&mut it, follower, ReadMode::Follower);
         it.run(SECOND);
@@ -151,26 +152,26 @@ fn a_follower_answers_when_it_has_come_far_enough() {
     });
 }
 
-/// Scenarios S13 and R11 for leases and for followers: whatever goes wrong, what is read is linearizable.
+/// Scenarios S13 and R11: lease reads and follower reads are linearizable under random faults.
 #[test]
-fn reads_in_storms_are_linearizable() {
+fn reads_are_linearizable_under_random_faults() {
     each_seed(100, |seed| {
         let read_mode = [ReadMode::Lease, ReadMode::Follower][seed as usize % 2];
-        let storm = Storm { servers: 3, read_mode, extras: true, ..Storm::default() };
-        storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
+        let fault_run = FaultRun { servers: 3, read_mode, extras: true, ..FaultRun::default() };
+        fault_run.run_seed(seed).unwrap_or_else(|error| panic!("{error}"));
     });
 }
 
-/// Scenario R10: a client that carries what it has seen reads anywhere, and never sees less than before.
+/// Scenario R10: session reads at any server are monotonic.
 #[test]
-fn a_session_reads_anywhere_and_never_sees_less() {
+fn session_reads_are_monotonic() {
     each_seed(100, |seed| {
-        let storm = Storm {
+        let fault_run = FaultRun {
             read_mode: ReadMode::Session,
             extras: true,
             compaction: seed % 2 == 0,
-            ..Storm::default()
+            ..FaultRun::default()
         };
-        storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
+        fault_run.run_seed(seed).unwrap_or_else(|error| panic!("{error}"));
     });
 }

@@ -1,17 +1,18 @@
-//! What replication costs, and how quickly logs that differ come together.
+//! The cost of log replication, and the speed at which divergent logs are repaired.
 use super::*;
 use distlab::protocols::raft::{ClientConfig, Command};
 use distlab::sim::{Network, Row, RowKind, TraceLevel};
 
-/// How many rows of this kind with this label the trace has.
+/// Counts the rows of the trace that have this kind and label.
 fn count(cluster: &Cluster, kind: RowKind, label: &str) -> usize {
     let trace = cluster.world.trace();
     trace.rows().filter(|row: &&Row| row.kind == kind && trace.labels()[row.label as usize] == label).count()
 }
 
-/// Scenario L12 (6.5840 Backup3B): long logs of cut-off leaders are put right with a few refusals.
+/// Scenario L12 (6.5840 Backup3B): the long divergent logs of partitioned leaders are repaired after few
+/// rejections.
 #[test]
-fn long_wrong_logs_are_put_right_in_a_few_steps() {
+fn long_divergent_logs_are_repaired_in_a_few_steps() {
     each_seed(10, |seed| {
         let mut cluster = Cluster::new(5, seed);
         let first = cluster.elect();
@@ -26,7 +27,7 @@ fn long_wrong_logs_are_put_right_in_a_few_steps() {
             cluster.run(500 * MS);
         };
         for _ in 0..2 {
-            // A leader with one companion gets nothing committed.
+            // A leader with only one follower cannot commit.
             cluster.apply(Fault::Heal);
             let leader = cluster.elect();
             cluster.run(SECOND);
@@ -50,7 +51,7 @@ fn long_wrong_logs_are_put_right_in_a_few_steps() {
     });
 }
 
-/// Scenario L14: proposals at once get indices of their own in one term.
+/// Scenario L14: concurrent proposals get distinct indices in one term.
 #[test]
 fn concurrent_proposals_all_commit() {
     let mut cluster = Cluster::new(3, 4);
@@ -64,9 +65,9 @@ fn concurrent_proposals_all_commit() {
     assert_eq!(ops.iter().map(done).collect::<Vec<_>>(), (2..7).map(|index| (index, 1)).collect::<Vec<_>>());
 }
 
-/// Some proposals in one call are one entry each, and one message to every follower.
+/// A batch of proposals makes one entry each, and one message per follower.
 #[test]
-fn a_batch_is_one_message_to_each() {
+fn a_batch_is_one_message_per_follower() {
     let world = sim::Config { seed: 4, trace: TraceLevel::Full, ..sim::Config::default() };
     let mut cluster = Cluster::with(3, world, |_, _| {});
     let leader = cluster.elect();
@@ -85,7 +86,7 @@ fn a_batch_is_one_message_to_each() {
 
 /// Scenario L15: every command crosses the network once for each follower.
 #[test]
-fn every_command_is_sent_once_to_each() {
+fn every_command_is_sent_once_per_follower() {
     let network = Network { count_bytes: true, fifo: true, ..Network::default() };
     let world = sim::Config { seed: 6, network, ..sim::Config::default() };
     let mut cluster = Cluster::with(3, world, |_, _| {});
@@ -102,9 +103,9 @@ fn every_command_is_sent_once_to_each() {
     assert!((100_000..=3 * 50_000 + 50_000).contains(&bytes), "{bytes}");
 }
 
-/// Scenario L16: ten entries, and a second of silence.
+/// Scenario L16: counts the messages for ten entries, and for one idle second.
 #[test]
-fn requests_are_few() {
+fn message_counts_are_low() {
     let world = sim::Config { seed: 8, trace: TraceLevel::Full, ..sim::Config::default() };
     let mut cluster = Cluster::with(3, world, |_, config| config.heartbeat = 100 * MS);
     let leader = cluster.elect();
@@ -121,7 +122,7 @@ fn requests_are_few() {
     assert!(requests(&cluster) <= 42, "ten entries: {}", requests(&cluster));
     cluster.world.clear_trace();
     cluster.run(SECOND);
-    assert!(requests(&cluster) <= 60, "a second of silence: {}", requests(&cluster));
+    assert!(requests(&cluster) <= 60, "one idle second: {}", requests(&cluster));
 }
 
 /// Scenario R13: an operation takes a round trip, and does not wait for a heartbeat.
@@ -141,9 +142,9 @@ fn an_operation_does_not_wait_for_a_heartbeat() {
     assert!(each < 6 * MS, "{each} ns");
 }
 
-/// A server whose state is moved back and forth through a format is the same server.
+/// Nodes and disks are unchanged by a serialization round trip.
 #[test]
-fn nodes_and_disks_are_data() {
+fn nodes_and_disks_round_trip_through_serialization() {
     let mut cluster = Cluster::new(3, 9);
     let client = cluster.client(|_| {});
     cluster.elect();

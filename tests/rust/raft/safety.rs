@@ -1,49 +1,51 @@
-//! Safety whatever happens, and liveness when it is over.
-use super::storm::{Storm, final_list};
+//! Safety under arbitrary faults, and liveness after their repair.
+use super::fault_runs::{FaultRun, final_list};
 use super::*;
 use distlab::protocols::raft::{Mutant, ReadMode};
 use distlab::sim::{Distribution, Network, Weather};
 
-/// Scenarios S4, S10 and S13: crashes, torn writes, pauses, partitions, loss, duplication, delay, clocks at
-/// half to double speed, slow disks; all invariants after every event; then calm.
+/// Scenarios S4, S10 and S13: crashes, torn writes, pauses, partitions, message loss, duplication and delay,
+/// clocks at half to double speed, and slow disks. All invariants are checked after every event, and the
+/// cluster must recover.
 #[test]
-fn storms_break_nothing_and_pass() {
+fn fault_runs_are_safe_and_recover() {
     each_seed(100, |seed| {
         let read_mode = [ReadMode::Log, ReadMode::ReadIndex][seed as usize % 2];
-        let storm = Storm { servers: 3 + 2 * (seed as u32 / 2 % 2), read_mode, ..Storm::default() };
-        storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
+        let fault_run = FaultRun { servers: 3 + 2 * (seed as u32 / 2 % 2), read_mode, ..FaultRun::default() };
+        fault_run.run_seed(seed).unwrap_or_else(|error| panic!("{error}"));
     });
 }
 
-/// The same with pre-votes, quorums that are checked and leaders that are minded, in every combination, and
-/// with offices that are handed over and leaders that are forgotten.
+/// The same with every combination of pre-vote, check-quorum and leader stickiness, and with calls of
+/// `Transfer` and `ForgetLeader`.
 #[test]
-fn storms_over_everything_beyond_the_paper_break_nothing_and_pass() {
+fn fault_runs_with_all_extensions_are_safe_and_recover() {
     each_seed(100, |seed| {
         let read_mode = [ReadMode::Log, ReadMode::ReadIndex][seed as usize % 2];
         let servers = 3 + 2 * (seed as u32 / 2 % 2);
-        let storm = Storm { servers, read_mode, extras: true, ..Storm::default() };
-        storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
+        let fault_run = FaultRun { servers, read_mode, extras: true, ..FaultRun::default() };
+        fault_run.run_seed(seed).unwrap_or_else(|error| panic!("{error}"));
     });
 }
 
-/// Scenarios S2 and S3, as course 6.5840 tests figure 8: proposals everywhere, leaders that crash (or are cut
-/// off) soon after, and come back when too few are left; on a network that may lose and delay.
+/// Scenarios S2 and S3, after the figure 8 tests of MIT 6.5840. Commands are proposed at all servers. Leaders
+/// crash or are isolated soon afterwards, and return when too few servers are left.
 #[derive(Clone, Copy)]
 pub struct Figure8 {
     pub rounds: u32,
-    /// Whether the network loses and delays, and leaders are cut off and do not crash.
+    /// Whether the network loses and delays messages, and leaders are isolated instead of crashed.
     pub unreliable: bool,
-    /// Whether something is proposed all the time, or only now and then: then old entries are alone more often.
+    /// Whether commands are proposed in every round. With fewer proposals, a leader more often has only
+    /// entries of earlier terms.
     pub eager: bool,
     pub mutant: Option<Mutant>,
 }
 
 impl Figure8 {
-    pub fn play(self, seed: u64) -> Result<Cluster, String> {
+    pub fn run_seed(self, seed: u64) -> Result<Cluster, String> {
         let world = sim::Config { seed, ..sim::Config::default() };
         let mut cluster = Cluster::with(5, world, |_, config| {
-            // As in the figure: what is committed hangs on old entries alone.
+            // As in the figure, entries of earlier terms are replicated without one of the current term.
             (config.noop, config.max_entries, config.mutant) = (false, 1, self.mutant);
         });
         if self.unreliable {
@@ -61,11 +63,11 @@ impl Figure8 {
             let longest = self.longest_pause(&mut dice);
             let until = cluster.world.now() + dice.below(longest) * MS;
             cluster.world.run_until(until).map_err(|error| error.to_string())?;
-            self.strike(&mut cluster, &mut dice, &mut down)?;
+            self.inject_fault(&mut cluster, &mut dice, &mut down)?;
         }
-        cluster.calm();
+        cluster.repair_all();
         for _ in 0..20 {
-            // Without a no-op only a new command commits the old ones.
+            // Without a no-op, only a new command commits the old ones.
             if let Some(leader) = cluster.leader() {
                 cluster.propose(leader, -1);
             }
@@ -87,8 +89,13 @@ impl Figure8 {
         }
     }
 
-    /// The leader goes; if too few are left, one that went before comes back.
-    fn strike(self, cluster: &mut Cluster, dice: &mut Rng, down: &mut Vec<NodeId>) -> Result<(), String> {
+    /// Crashes or isolates the leader. If too few servers are left, restores an earlier victim.
+    fn inject_fault(
+        self,
+        cluster: &mut Cluster,
+        dice: &mut Rng,
+        down: &mut Vec<NodeId>,
+    ) -> Result<(), String> {
         if let Some(node) = cluster.leader().filter(|_| !self.unreliable || dice.below(2) == 0) {
             let fault = if self.unreliable { Fault::Isolate { node } } else { Fault::crash(node) };
             cluster.world.apply(&fault).map_err(|error| error.to_string())?;
@@ -110,13 +117,13 @@ impl Figure8 {
 #[test]
 fn figure_8_in_every_variation_loses_nothing() {
     each_seed(16, |seed| {
-        let storm =
+        let fault_run =
             Figure8 { rounds: 250, unreliable: seed % 2 == 1, eager: seed / 2 % 2 == 0, mutant: None };
-        storm.play(seed).unwrap_or_else(|error| panic!("{error}")).converges();
+        fault_run.run_seed(seed).unwrap_or_else(|error| panic!("{error}")).converges();
     });
 }
 
-/// Scenario S5: what reaches no majority is not committed, and its index may be used again.
+/// Scenario S5: an entry that reaches no majority is not committed, and its index can be reused.
 #[test]
 fn a_minority_commits_nothing() {
     each_seed(20, |seed| {
@@ -138,7 +145,7 @@ fn a_minority_commits_nothing() {
     });
 }
 
-/// Scenario S6: every message arrives twice, and the outcome is that of a network on which none does.
+/// Scenario S6: duplicating every message does not change the outcome.
 #[test]
 fn messages_that_arrive_twice_change_nothing() {
     each_seed(20, |seed| {
@@ -160,10 +167,10 @@ fn messages_that_arrive_twice_change_nothing() {
     });
 }
 
-/// Scenario S9: after all have crashed, nothing counts as committed before the new term's first commit; then
-/// everything is as it was.
+/// Scenario S9: after all servers have crashed, the commit index is 0 until the new term's first commit. Then
+/// the whole state is restored.
 #[test]
-fn all_crash_and_all_come_back() {
+fn the_state_survives_a_crash_of_all_servers() {
     each_seed(20, |seed| {
         let mut cluster = Cluster::new(5, seed);
         let client = cluster.client(|_| {});
@@ -174,7 +181,7 @@ fn all_crash_and_all_come_back() {
         let before = final_list(&cluster);
         assert_eq!(before.len(), 50);
         cluster.servers.clone().into_iter().for_each(|node| cluster.crash(node));
-        cluster.run(100 * MS); // whatever was on its way arrives nowhere
+        cluster.run(100 * MS); // messages in flight are dropped
         cluster.servers.clone().into_iter().for_each(|node| cluster.recover(node));
         cluster.run(MS);
         assert!(cluster.servers.iter().all(|id| cluster.server(*id).unwrap().commit == 0));
@@ -183,8 +190,8 @@ fn all_crash_and_all_come_back() {
     });
 }
 
-/// Scenario S11, theorem 3.3: the closer the broadcast time comes to the election timeout, the less time
-/// there is a leader; never are there two in a term.
+/// Scenario S11, theorem 3.3: availability falls as the broadcast time approaches the election timeout, but a
+/// term never has two leaders.
 #[test]
 fn availability_falls_as_broadcast_time_nears_election_timeout() {
     let availability = |round_trip: Time| {
@@ -197,7 +204,7 @@ fn availability_falls_as_broadcast_time_nears_election_timeout() {
             for _ in 0..600 {
                 cluster.run(100 * MS);
                 total += 1;
-                // A leader that the majority follows.
+                // Count only a leader that a majority follows.
                 let follows = |leader: NodeId| {
                     let of = |id: &&NodeId| cluster.server(**id).unwrap().leader == Some(leader);
                     cluster.servers.iter().filter(of).count() > 2

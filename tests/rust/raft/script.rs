@@ -1,27 +1,28 @@
-//! A small language for runs moved by hand; what every command shows is the expectation.
+//! Runs the golden scripts of Raft in manual mode. The expected output of each command is stored below it in
+//! the script.
 //!
-//! | command | |
+//! | command | effect |
 //! |---|---|
-//! | `cluster n=3 noop=false …` | begins anew; options are those of the configuration, and `sync`, `fsync` |
-//! | `set n0 log=1,1,2 term=2 vote=n1 commit=1` | gives a server a past |
-//! | `set n0 snapshot=5:3 log=3,4` | a past of which the first five entries are a snapshot |
-//! | `campaign n0`, `heartbeat n0` | lets a timer go off |
-//! | `change n0 voters=n1,n2 learners=n3 way=joint`, `leave n0` | asks for another configuration |
-//! | `expire n0 silence` | lets another timer go off |
-//! | `transfer n0 n1`, `forget n1` | asks a leader to hand over, a follower to forget it |
-//! | `snapshot n0`, `compact n0 3` | asks a server to take a snapshot, to forget entries |
-//! | `propose n0 x=5`, `read n0 x mode=read_index` | asks a server |
-//! | `status`, `log n0`, `progress n0`, `members`, `ops` | shows |
-//! | `watch A B`, `unwatch` | which invariants to look at |
+//! | `cluster n=3 noop=false …` | creates a cluster; the options are those of `Config`, plus `sync` and `fsync` |
+//! | `set n0 log=1,1,2 term=2 vote=n1 commit=1` | sets a server's state |
+//! | `set n0 snapshot=5:3 log=3,4` | the same, with a snapshot of the first five entries |
+//! | `campaign n0`, `heartbeat n0` | fires the election or heartbeat timer |
+//! | `change n0 voters=n1,n2 learners=n3 way=joint`, `leave n0` | requests a membership change |
+//! | `expire n0 silence` | fires another timer |
+//! | `transfer n0 n1`, `forget n1` | transfers leadership; makes a follower forget its leader |
+//! | `snapshot n0`, `compact n0 3` | takes a snapshot; discards entries |
+//! | `propose n0 x=5`, `read n0 x mode=read_index` | sends a request to a server |
+//! | `status`, `log n0`, `progress n0`, `members`, `ops` | prints state |
+//! | `watch A B`, `unwatch` | selects the invariants to check |
 //!
-//! Besides there is what all scripts have ([`by_hand`](crate::shared::by_hand)).
+//! The commands of [`by_hand`](crate::shared::by_hand) are also available.
 use std::fmt::Write as _;
 
 use distlab::components::membership::Membership;
 use distlab::components::store::Op;
 use distlab::protocols::raft::{
     Call, Command, Config, Disk, Entry, Msg, Node, Progress, ReadMode, Reply, Role, Server, Snapshot, Timer,
-    Way,
+    Transition,
 };
 use distlab::sim::{
     self, DiskModel, Distribution, Error, Invariants, NodeId, OpId, PendingKind, Value, World,
@@ -31,24 +32,24 @@ use crate::shared::by_hand::{Hands, Shown};
 use crate::shared::golden::{self, Words};
 
 #[test]
-fn golden_scripts_show_what_they_showed() {
-    golden::check("raft", Stage::default, |stage, line| stage.run(&Words::of(line)));
+fn golden_scripts_match_their_expected_output() {
+    golden::check("raft", Runner::default, |stage, line| stage.run(&Words::of(line)));
 }
 
-/// What a script has set up so far.
+/// The state of a running script.
 #[derive(Default)]
-struct Stage {
+struct Runner {
     hands: Hands<Node>,
     ops: Vec<(String, OpId)>,
 }
 
-impl Stage {
+impl Runner {
     fn run(&mut self, words: &Words<'_>) -> String {
-        let done = self.carry_out(words);
+        let done = self.execute(words);
         self.hands.shown(done)
     }
 
-    fn carry_out(&mut self, words: &Words<'_>) -> Result<(), Error> {
+    fn execute(&mut self, words: &Words<'_>) -> Result<(), Error> {
         match words.plain[0] {
             "cluster" => self.cluster(words),
             "set" => self.set(words),
@@ -57,25 +58,29 @@ impl Stage {
             "propose" => self.propose(words),
             "transfer" => {
                 let to = self.node(words, 2);
-                self.ask(self.node(words, 1), format!("transfer to n{}", to.0), Call::Transfer { to })
+                self.call_server(self.node(words, 1), format!("transfer to n{}", to.0), Call::Transfer { to })
             }
-            "snapshot" => self.ask(self.node(words, 1), "snapshot".into(), Call::Snapshot),
+            "snapshot" => self.call_server(self.node(words, 1), "snapshot".into(), Call::Snapshot),
             "compact" => {
                 let index = words.plain[2].parse().unwrap();
-                self.ask(self.node(words, 1), format!("compact up to {index}"), Call::Compact { index })
+                self.call_server(
+                    self.node(words, 1),
+                    format!("compact up to {index}"),
+                    Call::Compact { index },
+                )
             }
-            "forget" => self.ask(self.node(words, 1), "forget".into(), Call::ForgetLeader),
+            "forget" => self.call_server(self.node(words, 1), "forget".into(), Call::ForgetLeader),
             "expire" => self.fire(words, &serde_json::from_value(words.plain[2].into()).unwrap()),
             "change" => {
                 let way = words
                     .named
                     .get("way")
-                    .map_or(Way::Auto, |it| serde_json::from_value((*it).into()).unwrap());
+                    .map_or(Transition::Auto, |it| serde_json::from_value((*it).into()).unwrap());
                 let [voters, learners] = ["voters", "learners"].map(|it| self.hands.nodes(words, it));
                 let change = Call::ChangeMembership { voters, learners, way };
-                self.ask(self.node(words, 1), "change".into(), change)
+                self.call_server(self.node(words, 1), "change".into(), change)
             }
-            "leave" => self.ask(self.node(words, 1), "leave".into(), Call::LeaveJoint),
+            "leave" => self.call_server(self.node(words, 1), "leave".into(), Call::LeaveJoint),
             "read" => self.read(words),
             "watch" => {
                 let names = words.plain[1..].iter().map(|it| it.to_string()).collect();
@@ -105,7 +110,7 @@ impl Stage {
     fn seen(&self) -> &World<Node> {
         self.hands.seen()
     }
-    /// The node that a word names.
+    /// Returns the node named by the word at position `at`.
     fn node(&self, words: &Words<'_>, at: usize) -> NodeId {
         self.hands.node(words.plain[at])
     }
@@ -166,10 +171,10 @@ impl Stage {
         let (key, value) = words.named.iter().next().expect("propose n0 x=5");
         let value: Value = serde_json::from_str(value).unwrap();
         let op = Op::Put { key: (*key).into(), value };
-        self.ask(self.node(words, 1), format!("{key}={}", words.named[key]), Call::Propose { op })
+        self.call_server(self.node(words, 1), format!("{key}={}", words.named[key]), Call::Propose { op })
     }
 
-    /// One of a server's timers goes off.
+    /// Fires a timer of the server that the command names.
     fn fire(&mut self, words: &Words<'_>, timer: &Timer) -> Result<(), Error> {
         let node = self.node(words, 1);
         self.world().fire(node, timer)
@@ -178,10 +183,10 @@ impl Stage {
     fn read(&mut self, words: &Words<'_>) -> Result<(), Error> {
         let mode: ReadMode = serde_json::from_value(words.named["mode"].into()).unwrap();
         let op = Op::Get { key: words.plain[2].into() };
-        self.ask(self.node(words, 1), format!("read {}", words.plain[2]), Call::Read { op, mode })
+        self.call_server(self.node(words, 1), format!("read {}", words.plain[2]), Call::Read { op, mode })
     }
 
-    fn ask(&mut self, server: NodeId, what: String, call: Call) -> Result<(), Error> {
+    fn call_server(&mut self, server: NodeId, what: String, call: Call) -> Result<(), Error> {
         let world = self.world();
         let op = world.call(server, call)?;
         let is_call = |kind: &PendingKind<'_, Node>| matches!(kind, PendingKind::Call(_));

@@ -1,9 +1,9 @@
-//! Replication: what the notes' figures show, in exact numbers, and storms over many seeds.
-mod explored;
-mod lost;
+//! Replication: the figures of the lecture notes with exact timings, and random fault runs over many seeds.
+mod failover;
+mod fault_runs;
+mod model_checking;
 mod mutants;
 mod script;
-mod storm;
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use distlab::sim::{self, Distribution, Fault, Invariants, Network, NodeId, OpId,
 
 pub const MS: Time = 1_000_000;
 
-/// How a cluster is set up.
+/// Returns the default settings of a test cluster.
 pub fn config(scheme: Scheme, servers: u32) -> Config {
     Config {
         scheme,
@@ -38,7 +38,7 @@ pub fn config(scheme: Scheme, servers: u32) -> Config {
     }
 }
 
-/// A world in which every message takes 1 ms.
+/// Returns the settings of a world in which every message takes 1 ms.
 pub fn calm(seed: u64) -> sim::Config {
     let network = Network { latency: Distribution::Constant(MS), ..Network::default() };
     sim::Config { seed, network, ..sim::Config::default() }
@@ -86,7 +86,7 @@ impl Cluster {
         Self { world, servers, service, clients }
     }
 
-    /// Lets everything happen up to a time, in milliseconds.
+    /// Runs until the time `ms`, in milliseconds.
     pub fn until(&mut self, ms: f64) -> &mut Self {
         self.world.run_until((ms * MS as f64) as Time).unwrap_or_else(|error| panic!("{error}"));
         self
@@ -111,7 +111,7 @@ impl Cluster {
         self.world.call(self.service.unwrap(), call).unwrap();
     }
 
-    /// When an operation was answered, in milliseconds, and by whom.
+    /// Returns the time in milliseconds at which an operation completed, and the server that responded.
     pub fn answered(&self, op: OpId) -> Option<(f64, u32)> {
         match self.world.op(op).unwrap().answer.as_ref()? {
             (at, Reply::Executed { server, .. }) => Some((*at as f64 / MS as f64, server.0)),
@@ -119,7 +119,7 @@ impl Cluster {
         }
     }
 
-    /// The configuration that the service has decided last.
+    /// Returns the service's latest configuration.
     pub fn configuration(&self) -> &Configuration {
         match self.world.node(self.service.unwrap()).disk() {
             Disk::Service(disk) => &disk.register.decided,
@@ -138,12 +138,12 @@ impl Cluster {
         }
     }
 
-    /// What a server's copy of the state says to a read.
+    /// Executes a read directly on a server's replica.
     pub fn value(&self, server: NodeId, op: &Op) -> Answer {
         self.server(server).unwrap().replica.machine.query(op)
     }
 
-    /// Whether all servers serve, and are alike.
+    /// Returns `true` if all servers are serving and have equal replicas.
     pub fn agreed(&self) -> bool {
         let Configuration { epoch, serving, .. } = self.configuration();
         let replica = |it: &Member| {
@@ -168,7 +168,7 @@ impl Cluster {
     }
 }
 
-/// Puts `value` at the end of the list `log`.
+/// Returns the operation that appends `value` to the list `log`.
 pub fn push(value: i64) -> Op {
     Op::Append { key: "log".into(), value: value.into() }
 }
@@ -177,7 +177,7 @@ pub fn get() -> Op {
     Op::Get { key: "log".into() }
 }
 
-/// The list that all operations were about, as a server has it.
+/// Returns a server's copy of the list that all operations access.
 pub fn list(cluster: &Cluster, server: NodeId) -> Vec<Value> {
     match cluster.value(server, &get()) {
         Answer::Value(Value::List(items)) => items.to_vec(),

@@ -1,18 +1,20 @@
-//! Servers and services that break one rule each: the test of the tests.
-use super::storm::Storm;
+//! Checks that each mutant of the servers and of the configuration service is caught.
+use super::fault_runs::FaultRun;
 use super::*;
 use distlab::protocols::replicas::Mutant;
 
 #[test]
-fn storms_find_who_breaks_a_rule() {
-    let usual = Storm::default();
-    let chain = Storm { scheme: Scheme::Chain, servers: 4, ..usual };
-    let confirm = Storm { authority: Authority::Confirm, suspicions: true, ..usual };
-    let server = |mutant, storm: Storm| (format!("{mutant:?}"), Storm { mutant: Some(mutant), ..storm });
-    let service =
-        |mutant, storm: Storm| (format!("{mutant:?}"), Storm { service_mutant: Some(mutant), ..storm });
-    let option = |name: &str, storm: Storm| (name.to_owned(), storm);
-    let storms = [
+fn fault_runs_catch_the_mutants() {
+    let usual = FaultRun::default();
+    let chain = FaultRun { scheme: Scheme::Chain, servers: 4, ..usual };
+    let confirm = FaultRun { authority: Authority::Confirm, suspicions: true, ..usual };
+    let server =
+        |mutant, fault_run: FaultRun| (format!("{mutant:?}"), FaultRun { mutant: Some(mutant), ..fault_run });
+    let service = |mutant, fault_run: FaultRun| {
+        (format!("{mutant:?}"), FaultRun { service_mutant: Some(mutant), ..fault_run })
+    };
+    let option = |name: &str, fault_run: FaultRun| (name.to_owned(), fault_run);
+    let fault_runs = [
         server(Mutant::NoDedup, usual),
         server(Mutant::NoFencing, confirm),
         server(Mutant::JoinAtOnce, usual),
@@ -22,12 +24,12 @@ fn storms_find_who_breaks_a_rule() {
         server(Mutant::AckBeforeSync, usual),
         service(configuration::Mutant::FirstLeads, usual),
         service(configuration::Mutant::OutsiderReturns, usual),
-        option("early acknowledgements", Storm { acks: Acks::Early, ..usual }),
-        option("reads at any server without asking", Storm { readers: Readers::Weak, ..chain }),
+        option("early acknowledgements", FaultRun { acks: Acks::Early, ..usual }),
+        option("weak reads at any server", FaultRun { readers: Readers::Weak, ..chain }),
     ];
     let mut missed = Vec::new();
-    for (name, storm) in storms {
-        match (0..400).find_map(|seed| storm.play(seed).err().map(|why| (seed, why))) {
+    for (name, fault_run) in fault_runs {
+        match (0..400).find_map(|seed| fault_run.run_seed(seed).err().map(|why| (seed, why))) {
             Some((seed, why)) => println!("{name}: seed {seed}: {}", why.lines().next().unwrap_or_default()),
             None => missed.push(name),
         }
@@ -35,18 +37,18 @@ fn storms_find_who_breaks_a_rule() {
     assert!(missed.is_empty(), "not caught: {missed:?}");
 }
 
-/// Node 0 is taken for dead and lives, and neither it nor the first client hears of that. The second one writes; then the first
-/// reads at the old primary: whether it misses what the other was answered.
+/// Node 0 is falsely suspected, and neither it nor the first client learns of the failover. The second client
+/// writes, and then the first reads at the old primary. Returns `true` if the read misses the write.
 fn reads_stale(config: Config, service_mutant: Option<configuration::Mutant>, crash_the_new: bool) -> bool {
     let mut cluster = Cluster::new(calm(0), config, service_mutant, 2);
-    let [service, deaf] = [cluster.service.unwrap(), cluster.clients[0]];
+    let [service, stale_client] = [cluster.service.unwrap(), cluster.clients[0]];
     let cut = |cluster: &mut Cluster, to| {
         cluster.world.apply(&Fault::Cut { from: service, to, oneway: true }).unwrap();
     };
     cluster.ask(0, push(1));
     cluster.until(100.0);
     cut(&mut cluster, NodeId(0));
-    cut(&mut cluster, deaf);
+    cut(&mut cluster, stale_client);
     cluster.suspect(0);
     cluster.until(110.0);
     let write = cluster.ask(1, push(2));
@@ -60,18 +62,18 @@ fn reads_stale(config: Config, service_mutant: Option<configuration::Mutant>, cr
     cluster.until(130.0);
     match &cluster.world.op(read).unwrap().answer {
         Some((_, Reply::Executed { answer: Answer::Value(Value::List(seen)), .. })) => seen.len() < 2,
-        _ => false, // nobody has told it anything
+        _ => false, // the read got no response
     }
 }
 
 #[test]
-fn a_deposed_primary_answers_no_reads_unless_a_rule_is_broken() {
+fn a_deposed_primary_serves_stale_reads_only_with_unsafe_settings() {
     let pair = |authority| Config {
         authority,
         lease: (authority == Authority::Lease).then_some(40 * MS),
         ..config(Scheme::PrimaryBackup, 2)
     };
-    assert!(reads_stale(pair(Authority::Trust), None, false), "it trusts that nobody has deposed it");
+    assert!(reads_stale(pair(Authority::Trust), None, false), "the old primary serves reads without a check");
     assert!(!reads_stale(pair(Authority::Lease), None, false));
     assert!(reads_stale(pair(Authority::Lease), Some(configuration::Mutant::LeaseIgnored), false));
     for crash in [false, true] {
@@ -81,9 +83,9 @@ fn a_deposed_primary_answers_no_reads_unless_a_rule_is_broken() {
     assert!(reads_stale(forgetful, None, true), "the new primary has forgotten that there is a later epoch");
 }
 
-/// All are down, and the first that returns has a blank disk.
+/// All servers crash, and the first to restart has a blank disk.
 #[test]
-fn a_blank_disk_is_no_state_to_go_on_from() {
+fn the_service_does_not_resume_from_a_blank_disk() {
     for mutant in [None, Some(configuration::Mutant::BlankReturns)] {
         let mut cluster = Cluster::new(calm(0), config(Scheme::PrimaryBackup, 2), mutant, 1);
         cluster.ask(0, push(1));

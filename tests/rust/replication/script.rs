@@ -1,17 +1,18 @@
-//! A small language for servers of which some are lost; what every command shows is the expectation.
+//! Runs the golden scripts of the replication schemes. The expected output of each command is stored below it
+//! in the script.
 //!
-//! Every message takes 1 ms, and times count from the cluster's beginning.
+//! Every message takes 1 ms, and times are relative to the start of the cluster.
 //!
-//! | command | |
+//! | command | effect |
 //! |---|---|
-//! | `primary_backup n=3 acks=early …`, `chain …`, `active …` | begins anew; options are those of the configuration, and `clients`, `sync` (in ms), `rule` (that the service breaks) |
-//! | `ask c0 append x=5`, `ask c0 get x`, `ask c0 compare x=5 to=6` | a client has it carried out |
-//! | `run 18.5` | lets everything happen up to a time |
-//! | `cut cfg n0`, `mend cfg n0` | of messages from one to the other |
-//! | `suspect n0`, `test n1 1` | tells the service, asks it by test-and-set |
-//! | `ops`, `servers`, `config` | shows |
+//! | `primary_backup n=3 acks=early …`, `chain …`, `active …` | creates a cluster; the options are those of `Config`, plus `clients`, `sync` (in ms) and `rule` (a mutant of the service) |
+//! | `ask c0 append x=5`, `ask c0 get x`, `ask c0 compare x=5 to=6` | starts an operation at a client |
+//! | `run 18.5` | runs until that time |
+//! | `cut cfg n0`, `mend cfg n0` | cuts or repairs the link in one direction |
+//! | `suspect n0`, `test n1 1` | makes the service suspect a server; sends a test-and-set |
+//! | `ops`, `servers`, `config` | prints state |
 //!
-//! Besides there is what all scripts have ([`by_hand`](crate::shared::by_hand)).
+//! The commands of [`by_hand`](crate::shared::by_hand) are also available.
 use std::fmt::Write as _;
 
 use super::*;
@@ -21,16 +22,16 @@ use distlab::protocols::replicas::{Command, Effect, Msg};
 use distlab::sim::{DiskModel, Error, PendingKind, Protocol as _, label};
 
 #[test]
-fn golden_scripts_show_what_they_showed() {
-    golden::check("replication", Stage::default, |stage, line| stage.run(&Words::of(line)));
+fn golden_scripts_match_their_expected_output() {
+    golden::check("replication", Runner::default, |stage, line| stage.run(&Words::of(line)));
 }
 
-/// When a script's time begins: until then everybody comes up.
+/// The simulated time at which a script's clock starts. All nodes have started by then.
 const BEGIN: Time = 10 * MS;
 
-/// What a script has set up so far.
+/// The state of a running script.
 #[derive(Default)]
-struct Stage {
+struct Runner {
     hands: Hands<Node>,
     ops: Vec<(String, OpId)>,
 }
@@ -42,7 +43,7 @@ impl Shown for Node {
                 format!("{}{}", show(command), if *retry { " again" } else { "" })
             }
             Msg::Query { command } => show(command),
-            Msg::Answer { answer, .. } => told(answer),
+            Msg::Answer { answer, .. } => show_answer(answer),
             Msg::Forward { index, command, .. } => format!("{index}: {}", show(command)),
             Msg::Ack { length, settled, .. } => format!("has {length}, all have {settled}"),
             Msg::State { snapshot, .. } => format!("after {}", snapshot.index),
@@ -79,12 +80,12 @@ fn members(config: &Configuration) -> String {
 
 fn show(command: &Command) -> String {
     match &command.effect {
-        Effect::Op(op) => asked(op),
+        Effect::Op(op) => show_op(op),
         Effect::State { machine, .. } => format!("{machine:?}"),
     }
 }
 
-fn asked(op: &Op) -> String {
+fn show_op(op: &Op) -> String {
     match op {
         Op::Get { key } => format!("get {key}"),
         Op::Append { key, value } => format!("append {key}={value}"),
@@ -94,7 +95,7 @@ fn asked(op: &Op) -> String {
     }
 }
 
-fn told(answer: &Answer) -> String {
+fn show_answer(answer: &Answer) -> String {
     match answer {
         Answer::Done => "done".into(),
         Answer::Value(value) => format!("{value}"),
@@ -105,19 +106,19 @@ fn told(answer: &Answer) -> String {
     }
 }
 
-impl Stage {
+impl Runner {
     fn run(&mut self, words: &Words<'_>) -> String {
-        let done = self.carry_out(words);
+        let done = self.execute(words);
         self.hands.shown(done)
     }
 
-    fn carry_out(&mut self, words: &Words<'_>) -> Result<(), Error> {
+    fn execute(&mut self, words: &Words<'_>) -> Result<(), Error> {
         match words.plain[0] {
             "primary_backup" => self.cluster(Scheme::PrimaryBackup, words),
             "chain" => self.cluster(Scheme::Chain, words),
             "active" => self.cluster(Scheme::Active, words),
             "ask" => self.ask(words),
-            "run" => self.go_on(words.plain[1].parse().unwrap()),
+            "run" => self.run_until_ms(words.plain[1].parse().unwrap()),
             "cut" | "mend" => {
                 let (from, to) = (self.hands.node(words.plain[1]), self.hands.node(words.plain[2]));
                 let cut = Fault::Cut { from, to, oneway: true };
@@ -192,7 +193,7 @@ impl Stage {
 
     fn call(&mut self, words: &Words<'_>, node: NodeId, call: Call) -> Result<(), Error> {
         let what = match &call {
-            Call::Execute { op, .. } => format!("{} {}", words.plain[1], asked(op)),
+            Call::Execute { op, .. } => format!("{} {}", words.plain[1], show_op(op)),
             _ => words.plain.join(" "),
         };
         let world = self.hands.world();
@@ -202,8 +203,8 @@ impl Stage {
         world.deliver(id)
     }
 
-    /// Lets everything happen in its order, and shows what is said and when.
-    fn go_on(&mut self, until: f64) -> Result<(), Error> {
+    /// Runs until the time `until`, and prints each message with its time.
+    fn run_until_ms(&mut self, until: f64) -> Result<(), Error> {
         let deadline = BEGIN + (until * MS as f64) as Time;
         loop {
             let pending = self.hands.seen().pending();
@@ -231,7 +232,7 @@ impl Stage {
             let answer = match self.hands.seen().op(*op).unwrap().answer.as_ref() {
                 None => "pending".into(),
                 Some((at, Reply::Executed { answer, server })) => {
-                    format!("{} at {} by n{}", told(answer), ms(*at), server.0)
+                    format!("{} at {} by n{}", show_answer(answer), ms(*at), server.0)
                 }
                 Some((at, Reply::Tested { won, value })) => {
                     format!("{} at {}, is {value}", if *won { "won" } else { "lost" }, ms(*at))
@@ -260,7 +261,7 @@ impl Stage {
     }
 }
 
-/// A time of a script.
+/// Converts a simulated time to a script's milliseconds.
 fn ms(at: Time) -> f64 {
     (at - BEGIN) as f64 / MS as f64
 }

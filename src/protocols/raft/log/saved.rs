@@ -1,5 +1,5 @@
-//! Logs as they are written down: to people entry by entry; in files, where most of them are copies of each other, the
-//! terms in runs and then the commands.
+//! Serialization of logs. Human-readable formats list the entries. Binary formats store run-length encoded
+//! terms and then the commands, which are shared because most logs in a file are copies of each other.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize, shared};
@@ -9,7 +9,7 @@ use serde::ser::SerializeStruct;
 
 use super::{Command, Entry};
 
-/// What is read: one form or the other.
+/// A deserialized log in either format.
 #[derive(Deserialize)]
 pub struct Log {
     first: u64,
@@ -34,45 +34,45 @@ impl TryFrom<Log> for super::Log {
         let entries = match entries {
             Some(entries) => entries.into(),
             None if terms.is_empty() && commands.is_empty() => return Err("missing field `entries`"),
-            None => joined(&terms, commands)?,
+            None => decode_entries(&terms, commands)?,
         };
         Ok(Self { first, before, entries })
     }
 }
 
-/// Entries out of runs of terms, and commands.
-fn joined(terms: &[(u64, u64)], commands: Vec<Shared>) -> Result<Chunked<Entry>, &'static str> {
+/// Rebuilds entries from run-length encoded terms and their commands.
+fn decode_entries(terms: &[(u64, u64)], commands: Vec<Shared>) -> Result<Chunked<Entry>, &'static str> {
     let (mut entries, mut runs) = (Chunked::default(), terms.iter().copied());
     let (mut term, mut left) = (0, 0);
     for Shared(command) in commands {
         while left == 0 {
-            (term, left) = runs.next().ok_or("a log with more commands than terms")?;
+            (term, left) = runs.next().ok_or("the log has more commands than terms")?;
         }
         left -= 1;
         entries.push(Entry { term, command });
     }
-    if left == 0 && runs.next().is_none() { Ok(entries) } else { Err("a log with more terms than commands") }
+    if left == 0 && runs.next().is_none() { Ok(entries) } else { Err("the log has more terms than commands") }
 }
 
 impl Serialize for super::Log {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let for_people = serializer.is_human_readable();
-        let mut log = serializer.serialize_struct("Log", if for_people { 3 } else { 5 })?;
+        let human_readable = serializer.is_human_readable();
+        let mut log = serializer.serialize_struct("Log", if human_readable { 3 } else { 5 })?;
         log.serialize_field("first", &self.first)?;
         log.serialize_field("before", &self.before)?;
-        if for_people {
+        if human_readable {
             log.serialize_field("entries", &self.entries)?;
             return log.end();
         }
         log.serialize_field("entries", &Some(&self.entries).filter(|it| it.is_empty()))?;
-        log.serialize_field("terms", &runs(&self.entries))?;
+        log.serialize_field("terms", &encode_terms(&self.entries))?;
         log.serialize_field("commands", &Commands(&self.entries))?;
         log.end()
     }
 }
 
-/// Each term, and of how many entries one after the other it is.
-fn runs(entries: &Chunked<Entry>) -> Vec<(u64, u64)> {
+/// Returns the run-length encoding of the terms, as `(term, count)` pairs.
+fn encode_terms(entries: &Chunked<Entry>) -> Vec<(u64, u64)> {
     let mut runs: Vec<(u64, u64)> = Vec::new();
     let last = entries.iter().fold((0, 0), |(term, count), entry| {
         if count > 0 && entry.term != term {
@@ -114,7 +114,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_log_is_read_as_it_was(first in 1u64..9, mut terms in prop::collection::vec(1u64..4, 0..600)) {
+        fn a_log_round_trips_in_every_format(first in 1u64..9, mut terms in prop::collection::vec(1u64..4, 0..600)) {
             terms.sort_unstable();
             let log = log(first, &terms);
             let saved = distlab_data::write(&(&log, &log.clone())).unwrap();
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_together_is_refused() {
+    fn a_malformed_log_is_rejected() {
         for (text, why) in [
             (r#"{"first":1}"#, "entries"),
             (r#"{"first":1,"terms":[[1,2]],"commands":["noop"]}"#, "more terms"),

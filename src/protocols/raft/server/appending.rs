@@ -1,19 +1,19 @@
-//! Replication, the follower's side: a log that becomes the leader's, and never loses what it promised.
+//! The follower's side of log replication: the AppendEntries handler.
 use super::*;
 use crate::raft::log::{Entries, Log};
 
-/// What new entries mean for a log that has their predecessor.
+/// The relation between new entries and a log that contains their predecessor.
 #[derive(Debug, PartialEq, Eq)]
-enum Fit {
-    /// It has them all already, and perhaps more: then the message was late.
+enum Overlap {
+    /// The log already has all the entries, and possibly more: the message is a duplicate or was delayed.
     Known,
-    /// It continues with them, from this one on.
+    /// The log ends before the entry at this position in the message.
     Continue(usize),
-    /// Its own entry in the place of this one conflicts, and goes, with all that follow.
+    /// The entry at this position conflicts with the log, which must be truncated there.
     Conflict(usize),
 }
 
-impl Fit {
+impl Overlap {
     fn of(log: &Log, first: u64, entries: &[Entry]) -> Self {
         for (i, entry) in entries.iter().enumerate() {
             match log.term_at(first + i as u64) {
@@ -33,7 +33,7 @@ impl Server {
             return;
         };
         let (current, index) = (cx.disk().term, prev_log_index);
-        let refusal = |(hint_index, hint_term)| Msg::AppendEntriesReply {
+        let rejection = |(hint_index, hint_term)| Msg::AppendEntriesReply {
             term: current,
             success: false,
             index,
@@ -42,16 +42,16 @@ impl Server {
             round,
         };
         if term < current {
-            return cx.send(from, refusal((0, 0)));
+            return cx.send(from, rejection((0, 0)));
         }
         if self.is_leader() {
             return cx.note("two leaders in one term", term);
         }
-        self.follow(cx);
-        self.heed(cx, from);
+        self.become_follower(cx);
+        self.on_leader_contact(cx, from);
 
         let log = &cx.disk().log;
-        // What is compacted away was committed, so it is what the leader has there.
+        // Compacted entries were committed, so they match the leader's and can be skipped.
         let compacted = (log.first_index() - 1).saturating_sub(prev_log_index);
         let (prev_log_index, prev_log_term, entries) = match usize::try_from(compacted) {
             Ok(0) => (prev_log_index, prev_log_term, entries),
@@ -62,12 +62,12 @@ impl Server {
             }
         };
         if log.term_at(prev_log_index) != Some(prev_log_term) && !self.skips_check(log, prev_log_index) {
-            let hint_index = log.last_within(prev_log_index, prev_log_term);
+            let hint_index = log.find_conflict_by_term(prev_log_index, prev_log_term);
             let hint_term = log.term_at(hint_index).unwrap_or(0);
-            return cx.send(from, refusal((hint_index, hint_term)));
+            return cx.send(from, rejection((hint_index, hint_term)));
         }
         let last_new = prev_log_index + entries.len() as u64;
-        if !self.store(cx, prev_log_index + 1, entries) {
+        if !self.append_from_leader(cx, prev_log_index + 1, entries) {
             return;
         }
         let (hint_index, hint_term) = (0, 0);
@@ -79,10 +79,11 @@ impl Server {
             cx.send(from, reply)
         }
 
-        // Only what this message has proved to be the leader's: the rest of the log may be anything.
-        let proved =
+        // Commit only entries that this message has shown to match the leader's. Later ones may still
+        // conflict.
+        let matched =
             if self.breaks(Mutant::CommitBeyondMatch) { cx.disk().log.last_index() } else { last_new };
-        let commit = leader_commit.min(proved);
+        let commit = leader_commit.min(matched);
         if commit > self.commit {
             self.commit = commit;
             cx.remark("commit", commit);
@@ -90,37 +91,38 @@ impl Server {
         }
     }
 
-    /// Makes the log continue with `entries` from `first` on. An entry that is there already stays, and so
-    /// does everything after it: the message may be late. False where that is impossible.
-    fn store(&mut self, cx: &mut Cx<'_, Node>, first: u64, entries: Entries) -> bool {
+    /// Stores `entries` from index `first` on, truncating the log only at a conflict, because the message may
+    /// be a delayed one. Returns `false` if the entries conflict with a committed entry.
+    fn append_from_leader(&mut self, cx: &mut Cx<'_, Node>, first: u64, entries: Entries) -> bool {
         let log = &cx.disk().log;
-        let from = match Fit::of(log, first, &entries) {
-            Fit::Known if self.breaks(Mutant::TruncateAlways) => 0,
-            Fit::Known => return true,
-            Fit::Continue(i) => i,
-            Fit::Conflict(_) if self.breaks(Mutant::NoTruncate) => match log.last_index() + 1 - first {
+        let from = match Overlap::of(log, first, &entries) {
+            Overlap::Known if self.breaks(Mutant::TruncateAlways) => 0,
+            Overlap::Known => return true,
+            Overlap::Continue(i) => i,
+            Overlap::Conflict(_) if self.breaks(Mutant::NoTruncate) => match log.last_index() + 1 - first {
                 beyond if beyond < entries.len() as u64 => beyond as usize,
                 _ => return true,
             },
-            Fit::Conflict(i) if first + i as u64 <= self.commit => {
+            Overlap::Conflict(i) if first + i as u64 <= self.commit => {
                 cx.note("conflict with a committed entry", first + i as u64);
                 return false;
             }
-            Fit::Conflict(i) => i,
+            Overlap::Conflict(i) => i,
         };
         let entries = if from == 0 { entries } else { entries[from..].iter().cloned().collect() };
         let from = first + from as u64;
         if from <= log.last_index() {
             cx.note("truncated", from);
-            self.give_up_from(cx, from);
+            self.fail_pending_from(cx, from);
             self.roll_back(cx, from);
         }
         cx.write(Write::Splice { from, entries: entries.clone() });
-        self.adopt(cx, from, &entries);
+        self.record_configurations(cx, from, &entries);
         true
     }
 
-    /// For the mutant that does: entries must still not leave a hole.
+    /// Returns `true` if the mutant `NoConsistencyCheck` accepts entries after `prev`. Even the mutant must
+    /// not leave a gap.
     fn skips_check(&self, log: &Log, prev: u64) -> bool {
         self.breaks(Mutant::NoConsistencyCheck) && prev <= log.last_index()
     }

@@ -1,17 +1,17 @@
-//! Elections: how a server comes to lead a term, and why no other does.
+//! Leader election: starting an election, granting votes and counting them.
 use super::*;
 use crate::raft::log::Command;
 use crate::raft::quorum::{Tally, majority, reached_by};
 
 impl Server {
-    /// Begins a new term and asks everybody for their vote, itself too.
-    pub(super) fn campaign(&mut self, cx: &mut Cx<'_, Node>, why: Why) {
-        if !self.may_run(cx.id) {
+    /// Increments the term, votes for itself and requests the votes of all other voters.
+    pub(super) fn campaign(&mut self, cx: &mut Cx<'_, Node>, reason: CampaignReason) {
+        if !self.may_campaign(cx.id) {
             return;
         }
-        if !self.is_whole(cx.disk()) {
+        if !self.log_is_intact(cx.disk()) {
             cx.note("an entry is unreadable", cx.disk().unreadable.1);
-            return self.await_leader(cx);
+            return self.reset_election_timer(cx);
         }
         let Some(term) = cx.disk().term.checked_add(1) else { return cx.note("no term is left", u64::MAX) };
         cx.write(Write::Hard { term, voted_for: Some(cx.id) });
@@ -22,21 +22,21 @@ impl Server {
         if !self.breaks(Mutant::PreVoteCounts) {
             self.votes.clear();
         }
-        self.votes.resize(self.deciding().iter().count(), None);
-        self.await_leader(cx);
+        self.votes.resize(self.voters().iter().count(), None);
+        self.reset_election_timer(cx);
 
         let (me, log) = (cx.id, &cx.disk().log);
         let (last_log_index, last_log_term) = (log.last_index(), log.last_term());
-        for voter in self.deciding().iter().filter(|voter| *voter != me) {
+        for voter in self.voters().iter().filter(|voter| *voter != me) {
             cx.send(
                 voter,
-                match why {
-                    Why::Silence => Msg::RequestVote { term, last_log_index, last_log_term },
-                    Why::Leader => Msg::RequestVoteNow { term, last_log_index, last_log_term },
+                match reason {
+                    CampaignReason::Timeout => Msg::RequestVote { term, last_log_index, last_log_term },
+                    CampaignReason::Transfer => Msg::RequestVoteNow { term, last_log_index, last_log_term },
                 },
             );
         }
-        // Its own vote is a vote like any other: it counts when it is on disk.
+        // Like any other vote, the candidate's own counts only once it is durable.
         if cx.durable() {
             self.count_vote(cx, me, true);
         } else {
@@ -44,7 +44,8 @@ impl Server {
         }
     }
 
-    /// One vote a term, for the first who asks and whose log is no worse than one's own.
+    /// Handles RequestVote. Grants one vote per term, to the first candidate whose log is at least as up to
+    /// date as this server's.
     pub(super) fn on_request_vote(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -57,18 +58,20 @@ impl Server {
         if term < current {
             return cx.send(from, Msg::RequestVoteReply { term: current, vote_granted: false });
         }
-        let free = disk.voted_for.is_none_or(|voted_for| voted_for == from) || self.breaks(Mutant::VoteTwice);
-        let up_to_date = candidate_last >= self.vouched(disk) || self.breaks(Mutant::NoLogCheck);
-        // A leader or candidate has voted for itself, so only a follower can get here with a free vote.
-        let vote_granted = free && up_to_date;
+        let can_vote =
+            disk.voted_for.is_none_or(|voted_for| voted_for == from) || self.breaks(Mutant::VoteTwice);
+        let up_to_date = candidate_last >= self.last_acknowledged(disk) || self.breaks(Mutant::NoLogCheck);
+        // A leader or candidate has voted for itself, so only a follower or pre-candidate can still have its
+        // vote.
+        let vote_granted = can_vote && up_to_date;
         if vote_granted {
             if disk.voted_for != Some(from) {
                 cx.write(Write::Hard { term, voted_for: Some(from) });
             }
             if self.role == Role::PreCandidate {
-                self.follow(cx); // another was quicker
+                self.become_follower(cx); // another server started the election first
             }
-            self.await_leader(cx);
+            self.reset_election_timer(cx);
         }
         let reply = Msg::RequestVoteReply { term, vote_granted };
         if self.breaks(Mutant::VoteBeforeSync) { cx.send_at_once(from, reply) } else { cx.send(from, reply) }
@@ -76,40 +79,41 @@ impl Server {
 
     pub(super) fn on_vote(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, term: u64, granted: bool) {
         if self.role != Role::Candidate || term != cx.disk().term {
-            return; // of an election that is over
+            return; // the election is over
         }
-        if self.deciding().contains(from) {
+        if self.voters().contains(from) {
             self.count_vote(cx, from, granted);
         }
     }
 
     fn count_vote(&mut self, cx: &mut Cx<'_, Node>, voter: NodeId, granted: bool) {
         match self.tally_with(voter, granted) {
-            Tally::Won => self.lead(cx),
-            Tally::Lost => self.follow(cx),
+            Tally::Won => self.become_leader(cx),
+            Tally::Lost => self.become_follower(cx),
             Tally::Open => {}
         }
     }
 
-    /// Notes what a voter has answered, and how the election stands then.
+    /// Records a voter's reply and returns the state of the election.
     pub(super) fn tally_with(&mut self, voter: NodeId, granted: bool) -> Tally {
-        let at = self.deciding().iter().position(|it| it == voter);
+        let at = self.voters().iter().position(|it| it == voter);
         if let Some(vote) = at.and_then(|at| self.votes.get_mut(at)) {
-            vote.get_or_insert(granted); // the first answer counts
+            vote.get_or_insert(granted); // only the first reply counts
         }
-        let voters = self.deciding();
+        let voters = self.voters();
         let vote = |id: NodeId| {
             let at = voters.iter().position(|it| it == id)?;
             self.votes.get(at).copied().flatten()
         };
-        voters.vote_result_by(|voters| self.quorum_of(voters), vote)
+        voters.vote_result_by(|voters| self.quorum_size(voters), vote)
     }
 
-    /// Wins the election.
-    fn lead(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Becomes the leader of the current term.
+    fn become_leader(&mut self, cx: &mut Cx<'_, Node>) {
         let (term, last) = (cx.disk().term, cx.disk().log.last_index());
-        let mut peers: Vec<Peer> = self.audience().into_iter().map(|id| Peer::new(id, last)).collect();
-        // Its RequestVote left only when its whole log was durable.
+        let mut peers: Vec<Peer> =
+            self.replication_targets().into_iter().map(|id| Peer::new(id, last)).collect();
+        // The whole log was durable before RequestVote was sent.
         peers.iter_mut().filter(|peer| peer.id == cx.id).for_each(|own| own.match_index = last);
         let (reads, lease, heard_of) = (Reads::default(), Lease::default(), Vec::new());
         let (round, handed, change) = (0, false, None);
@@ -124,13 +128,13 @@ impl Server {
         if self.config.noop {
             self.append(cx, vec![Entry { term, command: Command::Noop.into() }]);
         } else {
-            self.beat(cx);
+            self.broadcast_heartbeat(cx);
         }
     }
 
-    /// Up to where a candidate's log must go to have this server's vote: what it cannot read any more may have been
-    /// committed with its help, so it counts like the rest.
-    pub(super) fn vouched(&self, disk: &Disk) -> (u64, u64) {
+    /// Returns the term and index that a candidate's log must reach to get this server's vote. An entry lost
+    /// to corruption counts, because this server's acknowledgement may have committed it.
+    pub(super) fn last_acknowledged(&self, disk: &Disk) -> (u64, u64) {
         if self.breaks(Mutant::VoteWithHole) {
             (disk.log.last_term(), disk.log.last_index())
         } else {
@@ -138,35 +142,35 @@ impl Server {
         }
     }
 
-    /// Whether it could vote for itself.
-    pub(super) fn is_whole(&self, disk: &Disk) -> bool {
-        self.vouched(disk) == (disk.log.last_term(), disk.log.last_index())
+    /// Returns `true` if the log is not missing a corrupted entry, so that the server can vote for itself.
+    pub(super) fn log_is_intact(&self, disk: &Disk) -> bool {
+        self.last_acknowledged(disk) == (disk.log.last_term(), disk.log.last_index())
     }
 
-    /// How many of so many voters decide.
-    pub(super) fn quorum_of(&self, voters: usize) -> usize {
+    /// Returns the size of a quorum among `voters` voters.
+    pub(super) fn quorum_size(&self, voters: usize) -> usize {
         if self.breaks(Mutant::MinorityQuorum) { (voters / 2).max(1) } else { majority(voters) }
     }
 
-    /// Of a number that every peer has, the greatest that as many as decide have reached.
-    pub(super) fn decided(&self, leader: &Leader, of: impl Fn(&Peer) -> u64) -> u64 {
-        let (voters, peers) = (self.deciding(), &leader.peers);
+    /// Returns the greatest value of `of` that a quorum of voters has reached.
+    pub(super) fn quorum_value(&self, leader: &Leader, of: impl Fn(&Peer) -> u64) -> u64 {
+        let (voters, peers) = (self.voters(), &leader.peers);
         if voters.outgoing.is_empty() && voters.incoming.len() == peers.len() {
-            return reached_by(self.quorum_of(peers.len()), peers.iter().map(of)); // nobody else is there
+            return reached_by(self.quorum_size(peers.len()), peers.iter().map(of)); // all peers are voters
         }
         if self.breaks(Mutant::LearnersCount) {
-            return reached_by(self.quorum_of(peers.len()), peers.iter().map(of));
+            return reached_by(self.quorum_size(peers.len()), peers.iter().map(of));
         }
         let of = |id: NodeId| peers.iter().find(|peer| peer.id == id).map_or(0, &of);
-        voters.committed_index_by(|voters| self.quorum_of(voters), of).unwrap_or(0)
+        voters.committed_index_by(|voters| self.quorum_size(voters), of).unwrap_or(0)
     }
 }
 
-/// Why a server runs for leader.
+/// The reason for an election.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Why {
-    /// It has not heard of a leader.
-    Silence,
-    /// The leader wants it.
-    Leader,
+pub(super) enum CampaignReason {
+    /// The election timeout has passed.
+    Timeout,
+    /// The leader is transferring leadership to this server.
+    Transfer,
 }

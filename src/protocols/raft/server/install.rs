@@ -1,12 +1,13 @@
-//! InstallSnapshot: for followers that lack what their leader has compacted away (notes, 3.15).
+//! InstallSnapshot: brings a follower up to date when the leader has compacted the entries that it needs
+//! (notes, 3.15).
 //!
 //! ```text
-//!  leader:   Snapshot{0} --piece 0--> --piece 1--> ... --last piece--> Replicate
+//!  leader:   Snapshot{0} --chunk 0--> --chunk 1--> ... --last chunk--> Replicate
 //!                 ^                        |
-//!                 '--nothing arrives: the next heartbeat asks, and the answer has it sent again
+//!                 '--chunk lost: the next heartbeat probes the offset, and the reply triggers a retransmission
 //! ```
-//! Every piece is a heartbeat too, and confirms reads. A follower keeps the pieces in memory until it has them all:
-//! one that crashes says so by the offset it wants next, and the leader begins again, with its latest snapshot.
+//! Every chunk also serves as a heartbeat and confirms reads. The follower buffers chunks in memory until it
+//! has all of them. After a crash it reports offset 0, and the leader starts over with its latest snapshot.
 use std::sync::Arc;
 
 use distlab_sim::Bytes;
@@ -16,23 +17,22 @@ use crate::raft::message::Chunk;
 use crate::raft::progress::{Progress, Transmission};
 use crate::raft::snapshot::Snapshot;
 
-/// A snapshot that arrives in pieces.
+/// A snapshot that is being received in chunks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Incoming {
-    /// Index of the last entry that it stands for.
+    /// Index of the last entry that the snapshot covers.
     pub last_included_index: u64,
-    /// The term of the leader that sends it.
+    /// The term of the leader that sends the snapshot.
     pub term: u64,
-    /// What has arrived.
+    /// The bytes received so far.
     pub data: Vec<u8>,
 }
 
-/// An offset behind every snapshot's end.
-const ALL: u64 = u64::MAX;
+/// The offset with which a follower reports that it needs no more chunks.
+const COMPLETE: u64 = u64::MAX;
 
 impl Server {
-    /// A leader finds that a follower needs what is compacted away: begins to send it a snapshot. False where
-    /// there is none.
+    /// Starts sending the snapshot to the peer at position `peer`. Returns `false` if there is no snapshot.
     pub(super) fn begin_snapshot(&mut self, cx: &mut Cx<'_, Node>, peer: usize) -> bool {
         let Role::Leader(leader) = &mut self.role else { return false };
         let Some(snapshot) = cx.disk().snapshot.clone() else {
@@ -41,7 +41,7 @@ impl Server {
         };
         let (last_included_index, last_included_term) =
             (snapshot.last_included_index, snapshot.last_included_term);
-        // Another may be receiving the same.
+        // Reuse the serialized bytes if another follower is receiving the same snapshot.
         let shared = leader.peers.iter().find_map(|it| match &it.progress {
             Progress::Snapshot(it) if it.last_included_index == last_included_index => Some(it.data.clone()),
             _ => None,
@@ -55,7 +55,8 @@ impl Server {
         true
     }
 
-    /// Sends the next piece, or only asks for it.
+    /// Sends the next chunk to a peer. Without `with_data`, sends an empty chunk that only probes the peer's
+    /// offset.
     pub(super) fn send_chunk(&self, cx: &mut Cx<'_, Node>, peer: usize, with_data: bool) {
         let Role::Leader(leader) = &self.role else { return };
         let peer = &leader.peers[peer];
@@ -76,15 +77,15 @@ impl Server {
         );
     }
 
-    /// A heartbeat has come: asks those who are being sent a snapshot what has arrived.
-    pub(super) fn ask_for_chunks(&self, cx: &mut Cx<'_, Node>) {
+    /// Probes the offset of each follower that is receiving a snapshot. Called on every heartbeat.
+    pub(super) fn probe_snapshot_offsets(&self, cx: &mut Cx<'_, Node>) {
         let Role::Leader(leader) = &self.role else { return };
         for at in 0..leader.peers.len() {
             self.send_chunk(cx, at, false);
         }
     }
 
-    /// A follower is sent a piece of a snapshot.
+    /// Handles a chunk of a snapshot at a follower.
     pub(super) fn on_install_snapshot(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         let Msg::InstallSnapshot { term, last_included_index, chunk, round } = msg else { return };
         let current = cx.disk().term;
@@ -95,12 +96,12 @@ impl Server {
         if self.is_leader() {
             return cx.note("two leaders in one term", term);
         }
-        self.follow(cx);
-        self.heed(cx, from);
+        self.become_follower(cx);
+        self.on_leader_contact(cx, from);
         if last_included_index <= self.commit && !self.breaks(Mutant::InstallOlder) {
-            return cx.send(from, reply(ALL)); // it has come by itself, or by an earlier piece
+            return cx.send(from, reply(COMPLETE)); // already caught up, by entries or an earlier transfer
         }
-        let Some(offset) = self.receive(term, last_included_index, &chunk) else { return };
+        let Some(offset) = self.buffer_chunk(term, last_included_index, &chunk) else { return };
         if !(chunk.done && offset == chunk.offset + chunk.data.len() as u64) {
             return cx.send(from, reply(offset));
         }
@@ -113,19 +114,20 @@ impl Server {
             }
             Some(snapshot) => {
                 self.install(cx, snapshot);
-                cx.send(from, reply(ALL));
+                cx.send(from, reply(COMPLETE));
             }
         }
     }
 
-    /// Puts a piece behind those before it. How much there is then; `None` if it belongs to a snapshot that is given
-    /// up.
-    fn receive(&mut self, term: u64, last_included_index: u64, chunk: &Chunk) -> Option<u64> {
+    /// Appends a chunk to the buffer if its offset fits, and returns the number of bytes buffered. Returns
+    /// `None` if the chunk belongs to an abandoned snapshot.
+    fn buffer_chunk(&mut self, term: u64, last_included_index: u64, chunk: &Chunk) -> Option<u64> {
         let known = self.incoming.as_ref().map(|it| (it.term, it.last_included_index));
         match known {
             Some(known) if known == (term, last_included_index) => {}
-            Some((by, index)) if by == term && index > last_included_index => return None, // it was late
-            // Another leader's snapshot of the same entries is equal, but not for certain to the byte.
+            Some((by, index)) if by == term && index > last_included_index => return None, // a delayed chunk
+            // Another leader's snapshot at the same index has the same state, but not necessarily the same
+            // bytes.
             _ => self.incoming = Some(Incoming { last_included_index, term, data: Vec::new() }),
         }
         let incoming = self.incoming.as_mut()?;
@@ -136,33 +138,33 @@ impl Server {
         Some(incoming.data.len() as u64)
     }
 
-    /// A snapshot takes the place of what was applied.
+    /// Replaces the replicated state with a received snapshot.
     fn install(&mut self, cx: &mut Cx<'_, Node>, snapshot: Snapshot) {
         let (index, term) = (snapshot.last_included_index, snapshot.last_included_term);
         cx.note("installed", index);
         let snapshot = Arc::new(snapshot);
         cx.write(Write::Snapshot(Some(snapshot.clone())));
-        self.fit_log(cx, index, term);
-        // What became of commands that it has passed over, nobody here knows.
+        self.align_log(cx, index, term);
+        // The results of pending commands that the snapshot covers are unknown on this server.
         while self.pending.front().is_some_and(|it| it.index <= index) {
             let Some(it) = self.pending.pop_front() else { break };
-            self.give_up(cx, it);
+            self.fail_pending(cx, it);
         }
         self.replica = snapshot.replica.clone();
         (self.commit, self.applied, self.weight) = (index, index, 0);
-        self.weigh_snapshot(&snapshot);
+        self.measure_snapshot(&snapshot);
         self.members.retain(|it| it.index > index);
         self.members.splice(0..0, snapshot.members.clone());
-        self.reconfigured(cx);
+        self.on_configuration_changed(cx);
         self.serve_forwarded_reads(cx);
     }
 
     pub(super) fn on_install_snapshot_reply(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         let Msg::InstallSnapshotReply { term, last_included_index, offset, round } = msg else { return };
         if term != cx.disk().term {
-            return; // of an earlier term of ours
+            return; // a reply from an earlier term
         }
-        let Some((at, confirmed)) = self.heard_from(from, round) else { return };
+        let Some((at, confirmed)) = self.record_reply(from, round) else { return };
         let Role::Leader(leader) = &mut self.role else { return };
         let now = leader.round;
         let peer = &mut leader.peers[at];
@@ -173,16 +175,17 @@ impl Server {
                         self.advance_commit(cx);
                     }
                 } else if offset > it.offset || (offset == it.offset && round > it.since) {
-                    // It has arrived; or it is lost, since it was sent before the question that is answered here.
+                    // Either the chunk arrived, or a later probe shows that it was lost.
                     (it.offset, it.since) = (offset, now);
                     self.send_chunk(cx, at, true);
                 } else if offset < it.offset && round > it.since {
-                    // What had arrived is lost. There may be a later snapshot by now.
+                    // The follower has lost its buffer. Start over, since there may be a newer snapshot by
+                    // now.
                     self.begin_snapshot(cx, at);
                 }
             }
-            _ => {} // it has arrived some other way
+            _ => {} // the follower no longer needs this snapshot
         }
-        self.follow_up(cx, from, confirmed);
+        self.after_reply(cx, from, confirmed);
     }
 }

@@ -1,36 +1,36 @@
-//! Whether there is a leader: what a server asks before it runs for leader itself, whom it does not listen to as
-//! long as it hears one, and when a leader concludes that it is one no longer.
+//! Pre-vote, leader stickiness and check-quorum: the extensions that keep partitioned or removed servers from
+//! disrupting a cluster.
 //!
 //! ```text
-//!              .--time out: asks [canvass]---.
-//!              |                             v     pre-votes of a majority [on_pre_vote_reply]
+//!              .--timeout [pre_campaign]-----.
+//!              |                             v     majority of pre-votes [on_pre_vote_reply]
 //!          Follower                    PreCandidate ------------------------------> Candidate
 //!              ^                             |
-//!              '-- refused, or a leader -----'
+//!              '--rejected, or a leader------'
 //! ```
-//! Pre-votes bind nobody and change no term (thesis, section 9.6). They are refused as long as a leader is heard;
-//! so are votes, if `leader_liveness` is on (section 4.2.3): a server that was removed, and does not know, disturbs
-//! nobody. Whether a leader is heard is a matter of one timer of the shortest election timeout, so no clock is
-//! read.
+//! A pre-vote changes neither the term nor the vote of any server (thesis, section 9.6). A server rejects
+//! pre-votes while it has a live leader. With `leader_liveness` it also ignores RequestVote then (section
+//! 4.2.3), so that a server that does not know of its removal cannot depose the leader. A leader counts as
+//! live until a timer of the minimum election timeout fires, so no clock is read.
 use distlab_components::store::Answer;
 
-use super::election::Why;
+use super::election::CampaignReason;
 use super::*;
 use crate::raft::quorum::Tally;
 
 impl Server {
-    /// The election timer has gone off.
-    pub(super) fn time_out(&mut self, cx: &mut Cx<'_, Node>) {
-        if self.config.prevote && self.is_whole(cx.disk()) {
-            self.canvass(cx)
+    /// Handles the election timeout by starting a pre-vote or an election.
+    pub(super) fn on_election_timeout(&mut self, cx: &mut Cx<'_, Node>) {
+        if self.config.prevote && self.log_is_intact(cx.disk()) {
+            self.pre_campaign(cx)
         } else {
-            self.campaign(cx, Why::Silence)
+            self.campaign(cx, CampaignReason::Timeout)
         }
     }
 
-    /// Asks everybody whether it would win a new term.
-    fn canvass(&mut self, cx: &mut Cx<'_, Node>) {
-        if !self.may_run(cx.id) {
+    /// Becomes a pre-candidate and requests pre-votes for the next term.
+    fn pre_campaign(&mut self, cx: &mut Cx<'_, Node>) {
+        if !self.may_campaign(cx.id) {
             return;
         }
         let Some(term) = cx.disk().term.checked_add(1) else { return cx.note("no term is left", u64::MAX) };
@@ -39,18 +39,18 @@ impl Server {
         self.leader = None;
         self.drop_forwarded_reads(cx);
         self.votes.clear();
-        self.votes.resize(self.deciding().iter().count(), None);
-        self.await_leader(cx);
+        self.votes.resize(self.voters().iter().count(), None);
+        self.reset_election_timer(cx);
         let (me, log) = (cx.id, &cx.disk().log);
         let (last_log_index, last_log_term) = (log.last_index(), log.last_term());
-        for voter in self.deciding().iter().filter(|voter| *voter != me) {
-            // Nothing was written for it.
+        for voter in self.voters().iter().filter(|voter| *voter != me) {
+            // A pre-vote depends on no write, so it need not wait for the disk.
             cx.send_at_once(voter, Msg::PreVote { term, last_log_index, last_log_term });
         }
         self.on_pre_vote_reply(cx, me, term, true);
     }
 
-    /// Whether a server would get this one's vote in a term not yet begun: nothing changes by that.
+    /// Replies whether the sender would get this server's vote in term `asked`. Changes no state.
     pub(super) fn on_pre_vote(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -59,7 +59,8 @@ impl Server {
         candidate_last: (u64, u64),
     ) {
         let disk = cx.disk();
-        let granted = asked > disk.term && candidate_last >= self.vouched(disk) && !self.hears_a_leader();
+        let granted =
+            asked > disk.term && candidate_last >= self.last_acknowledged(disk) && !self.has_live_leader();
         let term = disk.term;
         if granted && self.breaks(Mutant::PreVoteBinds) {
             cx.write(Write::Hard { term, voted_for: Some(from) });
@@ -76,64 +77,66 @@ impl Server {
     ) {
         let current = cx.disk().term;
         let stale = self.role != Role::PreCandidate || current.checked_add(1) != Some(asked);
-        if stale || !self.deciding().contains(from) {
-            return; // to a question asked earlier
+        if stale || !self.voters().contains(from) {
+            return; // a reply to an earlier pre-vote
         }
         match self.tally_with(from, granted) {
-            Tally::Won => self.campaign(cx, Why::Silence),
-            Tally::Lost => self.follow(cx),
+            Tally::Won => self.campaign(cx, CampaignReason::Timeout),
+            Tally::Lost => self.become_follower(cx),
             Tally::Open => {}
         }
     }
 
-    /// Listens to a leader.
-    pub(super) fn heed(&mut self, cx: &mut Cx<'_, Node>, leader: NodeId) {
+    /// Records a valid message from `leader`, and restarts the election timer.
+    pub(super) fn on_leader_contact(&mut self, cx: &mut Cx<'_, Node>, leader: NodeId) {
         if self.leader != Some(leader) {
             self.leader = Some(leader);
-            self.settle_transfer(cx, leader);
+            self.finish_transfer(cx, leader);
             self.drop_forwarded_reads(cx);
         }
-        self.await_leader(cx);
+        self.reset_election_timer(cx);
         if self.config.prevote || self.config.leader_liveness {
             self.heard = true;
             cx.arm(Timer::Silence, Span::exactly(self.config.election_timeout.min));
         }
     }
 
-    /// A server that comes up does not know whether it has heard of a leader just before it went down.
-    pub(super) fn promise_silence(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Assumes a live leader at startup if `leader_liveness` is on, because the server may have confirmed a
+    /// lease just before it crashed.
+    pub(super) fn assume_live_leader(&mut self, cx: &mut Cx<'_, Node>) {
         if self.config.leader_liveness {
             self.heard = true;
             cx.arm(Timer::Silence, Span::exactly(self.config.election_timeout.min));
         }
     }
 
-    /// Whether it leads, or has heard of a leader within the shortest election timeout.
-    fn hears_a_leader(&self) -> bool {
+    /// Returns `true` if this server is the leader, or has received a leader's message within the minimum
+    /// election timeout.
+    fn has_live_leader(&self) -> bool {
         self.heard || self.is_leader()
     }
 
-    /// Whether it pays no attention to those who run for leader because time has told them to.
-    pub(super) fn disregards_candidates(&self) -> bool {
-        self.config.leader_liveness && self.hears_a_leader()
+    /// Returns `true` if the server must ignore RequestVote because it has a live leader.
+    pub(super) fn ignores_vote_requests(&self) -> bool {
+        self.config.leader_liveness && self.has_live_leader()
     }
 
-    /// A leader that has not heard a majority since it last looked leads nobody.
+    /// Steps down unless a quorum has replied since the last check.
     pub(super) fn check_quorum(&mut self, cx: &mut Cx<'_, Node>) {
         let Role::Leader(leader) = &self.role else { return };
         let (me, heard_of) = (cx.id, &leader.heard_of);
         let heard = |id: NodeId| Some(id == me || heard_of.binary_search(&id).is_ok());
-        if self.deciding().vote_result(heard) == Tally::Won {
+        if self.voters().vote_result(heard) == Tally::Won {
             let Some(leader) = self.leader_mut() else { return };
             leader.heard_of.clear();
             return cx.arm(Timer::Quorum, Span::exactly(self.config.election_timeout.min));
         }
         cx.note("quorum lost", cx.disk().term);
         self.leader = None;
-        self.follow(cx);
+        self.become_follower(cx);
     }
 
-    /// Asked to: as if the leader had been silent for long. A leader does not forget itself.
+    /// Handles [`Call::ForgetLeader`]. A leader refuses it.
     pub(super) fn forget_leader(&mut self, cx: &mut Cx<'_, Node>, op: OpId) {
         if self.is_leader() {
             return cx.reply_at_once(op, Reply::Refused { reason: "it leads".into() });

@@ -1,15 +1,17 @@
-//! Who belongs to the cluster, and how that changes while it runs (thesis, chapter 4).
+//! Cluster membership changes (thesis, chapter 4).
 //!
 //! ```text
-//!               the log of newcomers is brought up        C_old,new appended         C_new appended
-//!  asked [change_membership] --> catching up [catch_up] --> joint [enter] --commit--> [leave] --commit--> done
+//!                       new servers receive the log    C_old,new appended     C_new appended
+//!  [change_membership] --> catching up [catch_up] ------> joint ------commit------> new --commit--> done
 //! ```
-//! A configuration is an entry of the log, and holds from the moment it is appended, committed or not; one that is
-//! truncated never was. (With `conf_effective = apply`, as in etcd, it holds when it is applied: safe only where
-//! no server forgets what was committed.) There is one change at a time, and none before the leader has
-//! committed something of its own term. A leader that is not in C_new leads until it is committed, and a server
-//! that is not in it may still be needed to lead until then: it runs, and does not count its own vote. So those
-//! who leave are told of the commit, after which they are silent.
+//! A configuration is a log entry. It takes effect when it is appended, committed or not, and is rolled back
+//! if the entry is truncated. With `conf_effective = apply`, as in etcd, it takes effect when it is applied,
+//! which is safe only if no server forgets its commit index.
+//!
+//! Only one change may be in progress, and none may start before the leader has committed an entry of its
+//! term. A leader that is not in C_new stays leader until C_new is committed. Until then any removed server
+//! may be needed as leader, so it can start elections, without counting its own vote. The leader notifies
+//! removed servers of the commit, after which they start no more elections.
 use std::sync::Arc;
 
 use distlab_components::membership::{Membership, Refused};
@@ -17,66 +19,68 @@ use distlab_components::membership::{Membership, Refused};
 use super::*;
 use crate::raft::config::ConfEffective;
 use crate::raft::log::Command;
-use crate::raft::message::Way;
+use crate::raft::message::Transition;
 
-/// A configuration of the log.
+/// A configuration entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Adopted {
-    /// The index of its entry.
+#[serde(rename = "Adopted")]
+pub struct ConfigEntry {
+    /// The index of the entry.
     pub index: u64,
     /// The configuration.
     pub membership: Arc<Membership<NodeId>>,
 }
 
-/// A change that a leader was asked for.
+/// A membership change in progress at the leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Change {
     op: OpId,
     stage: Stage,
 }
 
-/// How far a change has come.
+/// The stage of a membership change.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Stage {
-    /// Newcomers receive the log.
+    /// New servers are receiving the log, and are not voters yet.
     CatchingUp {
         next: Arc<Membership<NodeId>>,
         newcomers: Vec<NodeId>,
-        /// The present round ends when all newcomers have this index.
+        /// The current round ends when all new servers have this index.
         goal: u64,
-        /// How many rounds have begun.
+        /// Number of rounds started.
         round: u32,
-        /// How many election timeouts have passed in which no newcomer has come any further.
+        /// Number of consecutive election timeouts in which no new server made progress.
         idle: u32,
-        /// How far they were at the last of them, in all.
+        /// The sum of the new servers' progress at the last timeout.
         reached: u64,
-        /// Whether the present round has taken an election timeout.
+        /// Whether the current round has taken longer than an election timeout.
         slow: bool,
     },
-    /// The joint configuration of this index is not yet left.
+    /// The joint configuration at this index is appended and has not been left yet.
     Entered { index: u64 },
 }
 
 impl Server {
-    /// The configuration that holds, if the log has one; otherwise it is that of `config`.
-    fn adopted(&self) -> Option<&Adopted> {
-        let held =
-            |it: &&Adopted| self.config.conf_effective == ConfEffective::Append || it.index <= self.applied;
-        self.members.iter().rev().find(held)
+    /// Returns the configuration entry in effect. With `None`, the initial configuration of `config` applies.
+    fn current_entry(&self) -> Option<&ConfigEntry> {
+        let in_effect = |it: &&ConfigEntry| {
+            self.config.conf_effective == ConfEffective::Append || it.index <= self.applied
+        };
+        self.members.iter().rev().find(in_effect)
     }
 
-    /// Those whose votes and copies count.
-    pub fn deciding(&self) -> Voters<'_, NodeId> {
-        let voters = match self.adopted() {
+    /// Returns the current voters, which count toward election and commit quorums.
+    pub fn voters(&self) -> Voters<'_, NodeId> {
+        let voters = match self.current_entry() {
             Some(it) => it.membership.deciding(),
             None => Voters { incoming: &self.config.voters, outgoing: &[] },
         };
         if self.breaks(Mutant::NewMajorityOnly) { Voters { outgoing: &[], ..voters } } else { voters }
     }
 
-    /// Those whose votes counted before the last configuration, as long as that is not known to be committed.
-    pub fn leaving(&self) -> Option<Voters<'_, NodeId>> {
+    /// Returns the voters of the previous configuration while the latest one is not known to be committed.
+    pub fn previous_voters(&self) -> Option<Voters<'_, NodeId>> {
         let (last, earlier) = self.members.split_last()?;
         if last.index <= self.commit {
             return None;
@@ -87,25 +91,26 @@ impl Server {
         })
     }
 
-    /// Whether a server may run for leader.
-    pub(super) fn may_run(&self, id: NodeId) -> bool {
-        self.deciding().contains(id) || self.leaving().is_some_and(|it| it.contains(id))
+    /// Returns `true` if server `id` may start an election.
+    pub(super) fn may_campaign(&self, id: NodeId) -> bool {
+        self.voters().contains(id) || self.previous_voters().is_some_and(|it| it.contains(id))
     }
 
-    /// Whom a server that does not belong to the cluster any more sends on to: one that does.
-    pub(super) fn successor_of(&self, id: NodeId) -> Option<NodeId> {
-        let it = self.adopted()?.membership.deciding();
+    /// Returns a voter to redirect clients to, if server `id` is not a voter in the current configuration
+    /// entry.
+    pub(super) fn voter_hint(&self, id: NodeId) -> Option<NodeId> {
+        let it = self.current_entry()?.membership.deciding();
         if it.contains(id) { None } else { it.iter().next() }
     }
 
-    /// Those who receive the log and do not count.
+    /// Returns the learners, which receive the log but do not count toward quorums.
     pub fn learners(&self) -> &[NodeId] {
-        self.adopted().map_or(&self.config.learners, |it| &it.membership.learners)
+        self.current_entry().map_or(&self.config.learners, |it| &it.membership.learners)
     }
 
-    /// The configuration that holds.
+    /// Returns the configuration in effect.
     pub fn membership(&self) -> Membership<NodeId> {
-        match self.adopted() {
+        match self.current_entry() {
             Some(it) => (*it.membership).clone(),
             None => {
                 let learners = Membership::of(self.config.learners.iter().copied()).voters;
@@ -114,62 +119,64 @@ impl Server {
         }
     }
 
-    /// What the snapshot and then the log say about members: for one that comes up.
-    pub(super) fn recall_members(&mut self, disk: &Disk) {
+    /// Rebuilds the list of configuration entries from the snapshot and the log at startup.
+    pub(super) fn restore_members(&mut self, disk: &Disk) {
         self.members.clear();
         self.members.extend(disk.snapshot.iter().flat_map(|it| it.members.clone()));
         let from = disk.log.first_index().max(disk.snapshot_index() + 1);
         for (index, entry) in (from..).zip(disk.log.iter_from(from)) {
             if let Command::Configure { membership } = &*entry.command {
-                self.members.push(Adopted { index, membership: membership.clone() });
+                self.members.push(ConfigEntry { index, membership: membership.clone() });
             }
         }
     }
 
-    /// The log has these entries now, from `first` on.
-    pub(super) fn adopt(&mut self, cx: &mut Cx<'_, Node>, first: u64, entries: &[Entry]) {
-        let mut news = false;
+    /// Records the configuration entries among `entries`, which were just appended from index `first` on.
+    pub(super) fn record_configurations(&mut self, cx: &mut Cx<'_, Node>, first: u64, entries: &[Entry]) {
+        let mut changed = false;
         for (index, entry) in (first..).zip(entries) {
             if let Command::Configure { membership } = &*entry.command {
-                self.members.push(Adopted { index, membership: membership.clone() });
-                news = true;
+                self.members.push(ConfigEntry { index, membership: membership.clone() });
+                changed = true;
             }
         }
-        if news && self.config.conf_effective == ConfEffective::Append {
-            self.reconfigured(cx);
+        if changed && self.config.conf_effective == ConfEffective::Append {
+            self.on_configuration_changed(cx);
         }
     }
 
-    /// The log ends before `from` now: a configuration that is gone does not hold any more.
+    /// Rolls back the configurations at index `from` or later, after the log was truncated there.
     pub(super) fn roll_back(&mut self, cx: &mut Cx<'_, Node>, from: u64) {
         if self.members.last().is_none_or(|it| it.index < from) || self.breaks(Mutant::NoRollback) {
             return;
         }
         self.members.retain(|it| it.index < from);
         cx.note("configuration rolled back", from);
-        self.reconfigured(cx);
+        self.on_configuration_changed(cx);
     }
 
-    /// The configuration at `index` is applied: what was before it matters no more.
-    pub(super) fn applied_members(&mut self, cx: &mut Cx<'_, Node>, index: u64) {
+    /// Drops the configurations before `index` once the one at `index` is applied.
+    pub(super) fn on_configuration_applied(&mut self, cx: &mut Cx<'_, Node>, index: u64) {
         self.members.retain(|it| it.index >= index);
         if self.config.conf_effective == ConfEffective::Apply {
-            self.reconfigured(cx);
+            self.on_configuration_changed(cx);
         }
     }
 
-    /// Another configuration holds than before.
-    pub(super) fn reconfigured(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Updates the leader's peers, or a follower's election timer, after the configuration in effect has
+    /// changed.
+    pub(super) fn on_configuration_changed(&mut self, cx: &mut Cx<'_, Node>) {
         if self.is_leader() {
-            self.review_peers(cx);
+            self.update_peers(cx);
         } else {
-            self.await_leader(cx); // it may have a vote now
+            self.reset_election_timer(cx); // this server may have become a voter
         }
     }
 
-    /// Everybody to whom a leader sends the log: members, newcomers that are to be, and those who leave.
-    pub(super) fn audience(&self) -> Vec<NodeId> {
-        let mut all: Vec<NodeId> = self.deciding().iter().chain(self.learners().iter().copied()).collect();
+    /// Returns all servers that the leader replicates to: voters, learners, servers that are catching up, and
+    /// servers whose removal is not yet committed.
+    pub(super) fn replication_targets(&self) -> Vec<NodeId> {
+        let mut all: Vec<NodeId> = self.voters().iter().chain(self.learners().iter().copied()).collect();
         if let Role::Leader(Leader {
             change: Some(Change { stage: Stage::CatchingUp { newcomers, .. }, .. }),
             ..
@@ -177,22 +184,22 @@ impl Server {
         {
             all.extend(newcomers.iter());
         }
-        all.extend(self.leaving().into_iter().flat_map(Voters::iter));
-        let mut once: Vec<NodeId> = Vec::with_capacity(all.len());
+        all.extend(self.previous_voters().into_iter().flat_map(Voters::iter));
+        let mut unique: Vec<NodeId> = Vec::with_capacity(all.len());
         all.into_iter().for_each(|id| {
-            if !once.contains(&id) {
-                once.push(id);
+            if !unique.contains(&id) {
+                unique.push(id);
             }
         });
-        once
+        unique
     }
 
-    /// Forgets peers that do not belong any more, and asks new ones what they have.
-    fn review_peers(&mut self, cx: &mut Cx<'_, Node>) {
-        let (audience, last, me) = (self.audience(), cx.disk().log.last_index(), cx.id);
+    /// Drops the progress of removed servers, and probes the logs of new ones.
+    fn update_peers(&mut self, cx: &mut Cx<'_, Node>) {
+        let (targets, last, me) = (self.replication_targets(), cx.disk().log.last_index(), cx.id);
         let Role::Leader(leader) = &mut self.role else { return };
         let mut known = std::mem::take(&mut leader.peers);
-        for id in audience {
+        for id in targets {
             if let Some(at) = known.iter().position(|peer| peer.id == id) {
                 leader.peers.push(known.swap_remove(at));
                 continue;
@@ -205,34 +212,34 @@ impl Server {
         }
     }
 
-    /// Asked for another configuration.
+    /// Handles [`Call::ChangeMembership`].
     pub(super) fn change_membership(
         &mut self,
         cx: &mut Cx<'_, Node>,
         op: OpId,
         voters: &[NodeId],
         learners: &[NodeId],
-        way: Way,
+        way: Transition,
     ) {
         if !self.is_leader() {
-            return self.redirect(cx, Asker::Operation(op));
+            return self.redirect(cx, Requester::Operation(op));
         }
-        let wanted = Membership::of(voters.iter().copied());
-        let listening = Membership::of(learners.iter().copied()).voters;
+        let target = Membership::of(voters.iter().copied());
+        let new_learners = Membership::of(learners.iter().copied()).voters;
         let current = self.membership();
-        if let Some(reason) = self.why_not_now(cx) {
+        if let Some(reason) = self.change_blocker(cx) {
             return cx.reply_at_once(op, Reply::Refused { reason: reason.into() });
         }
-        if listening.iter().any(|it| wanted.voters.contains(it)) {
+        if new_learners.iter().any(|it| target.voters.contains(it)) {
             let reason = "nobody can be voter and learner at once".into();
             return cx.reply_at_once(op, Reply::Refused { reason });
         }
-        let changes = current.changes_to(&wanted.voters, &listening);
+        let changes = current.changes_to(&target.voters, &new_learners);
         let next = match way {
-            _ if self.breaks(Mutant::DirectSwitch) => Ok(Membership { learners: listening, ..wanted }),
-            Way::Simple => current.simple(&changes),
-            Way::Joint => current.enter_joint(false, &changes),
-            Way::Auto => current.enter_joint(true, &changes),
+            _ if self.breaks(Mutant::DirectSwitch) => Ok(Membership { learners: new_learners, ..target }),
+            Transition::Simple => current.simple(&changes),
+            Transition::Joint => current.enter_joint(false, &changes),
+            Transition::Auto => current.enter_joint(true, &changes),
         };
         match next {
             Ok(next) => self.begin_change(cx, op, next, &current),
@@ -240,12 +247,12 @@ impl Server {
         }
     }
 
-    /// Asked to leave a joint configuration.
+    /// Handles [`Call::LeaveJoint`].
     pub(super) fn leave_joint(&mut self, cx: &mut Cx<'_, Node>, op: OpId) {
         if !self.is_leader() {
-            return self.redirect(cx, Asker::Operation(op));
+            return self.redirect(cx, Requester::Operation(op));
         }
-        match (self.membership().leave_joint(), self.why_not_now(cx)) {
+        match (self.membership().leave_joint(), self.change_blocker(cx)) {
             (Err(refused), _) => self.refuse_change(cx, op, refused),
             (_, Some(reason)) => cx.reply_at_once(op, Reply::Refused { reason: reason.into() }),
             (Ok(next), None) => self.append_configuration(cx, Some(op), next),
@@ -256,14 +263,14 @@ impl Server {
         cx.reply_at_once(op, Reply::Refused { reason: refused.to_string().into() });
     }
 
-    /// Why no change can begin now.
-    fn why_not_now(&self, cx: &Cx<'_, Node>) -> Option<&'static str> {
+    /// Returns the reason why no membership change can start now, if there is one.
+    fn change_blocker(&self, cx: &Cx<'_, Node>) -> Option<&'static str> {
         let Role::Leader(leader) = &self.role else { return Some("it does not lead") };
         let disk = cx.disk();
-        let open = self.members.last().is_some_and(|it| it.index > self.commit);
+        let uncommitted = self.members.last().is_some_and(|it| it.index > self.commit);
         if self.transfer.is_some() {
             Some("leadership is being handed over")
-        } else if (open || leader.change.is_some()) && !self.breaks(Mutant::SecondChange) {
+        } else if (uncommitted || leader.change.is_some()) && !self.breaks(Mutant::SecondChange) {
             Some("a change of the configuration is under way")
         } else if disk.log.term_at(self.commit) != Some(disk.term) && !self.breaks(Mutant::ChangeBeforeCommit)
         {
@@ -283,7 +290,7 @@ impl Server {
         let newcomers: Vec<NodeId> =
             next.voters.iter().copied().filter(|it| !current.voters.contains(it)).collect();
         if newcomers.is_empty() || self.config.catch_up_rounds == 0 {
-            return self.enter(cx, op, next);
+            return self.enter_configuration(cx, op, next);
         }
         let goal = cx.disk().log.last_index();
         let Some(leader) = self.leader_mut() else { return };
@@ -292,14 +299,14 @@ impl Server {
         leader.change = Some(Change { op, stage });
         cx.note("catching up", goal);
         cx.arm(Timer::CatchUp, Span::exactly(self.config.election_timeout.min));
-        self.review_peers(cx);
+        self.update_peers(cx);
         self.catch_up(cx);
     }
 
-    /// Looks how far the newcomers have come. A round that took no election timeout is short enough: what is left
-    /// holds nobody up (thesis, section 4.2.1).
+    /// Ends the catch-up round if all new servers have reached its goal. If the round took less than an
+    /// election timeout, they are close enough and the change proceeds (thesis, section 4.2.1).
     pub(super) fn catch_up(&mut self, cx: &mut Cx<'_, Node>) {
-        let (most, min) = (self.config.catch_up_rounds, self.config.election_timeout.min);
+        let (limit, min) = (self.config.catch_up_rounds, self.config.election_timeout.min);
         let last = cx.disk().log.last_index();
         let Role::Leader(Leader { peers, change: Some(Change { op, stage }), .. }) = &mut self.role else {
             return;
@@ -313,9 +320,9 @@ impl Server {
             let (op, next) = (*op, (**next).clone());
             cx.note("caught up", u64::from(*round));
             self.end_catching_up(cx);
-            return self.enter(cx, op, next);
+            return self.enter_configuration(cx, op, next);
         }
-        if *round >= most {
+        if *round >= limit {
             return self.abort_change(cx);
         }
         (*goal, *slow) = (last, false);
@@ -323,9 +330,10 @@ impl Server {
         cx.arm(Timer::CatchUp, Span::exactly(min));
     }
 
-    /// A round has taken an election timeout. That is no reason to give up, as long as newcomers come further.
+    /// Marks the catch-up round as slow. Aborts the change after `catch_up_rounds` consecutive timeouts
+    /// without progress.
     pub(super) fn catch_up_timeout(&mut self, cx: &mut Cx<'_, Node>) {
-        let (most, min) = (self.config.catch_up_rounds, self.config.election_timeout.min);
+        let (limit, min) = (self.config.catch_up_rounds, self.config.election_timeout.min);
         let Role::Leader(Leader { peers, change: Some(Change { stage, .. }), .. }) = &mut self.role else {
             return;
         };
@@ -333,7 +341,7 @@ impl Server {
         let now = peers.iter().filter(|peer| newcomers.contains(&peer.id)).map(Peer::reached).sum();
         *idle = if now > *reached { 0 } else { *idle + 1 };
         (*reached, *slow) = (now, true);
-        if *idle >= most {
+        if *idle >= limit {
             return self.abort_change(cx);
         }
         cx.arm(Timer::CatchUp, Span::exactly(min));
@@ -352,11 +360,11 @@ impl Server {
                 Reply::Refused { reason: "the new servers did not catch up in time".into() },
             );
         }
-        self.review_peers(cx);
+        self.update_peers(cx);
     }
 
-    /// Newcomers have what they need: the change begins to hold.
-    fn enter(&mut self, cx: &mut Cx<'_, Node>, op: OpId, next: Membership<NodeId>) {
+    /// Appends the requested configuration once the new servers have caught up.
+    fn enter_configuration(&mut self, cx: &mut Cx<'_, Node>, op: OpId, next: Membership<NodeId>) {
         if !(next.is_joint() && next.auto_leave) {
             return self.append_configuration(cx, Some(op), next);
         }
@@ -370,23 +378,25 @@ impl Server {
         let (term, index) = (cx.disk().term, cx.disk().log.last_index() + 1);
         cx.note(if next.is_joint() { "joint configuration" } else { "configuration" }, index);
         if let Some(op) = op {
-            self.pending.push_back(Pending { index, term, asker: Asker::Operation(op) });
+            self.pending.push_back(Pending { index, term, requester: Requester::Operation(op) });
         }
         self.append(cx, vec![Entry { term, command: Command::Configure { membership: next.into() }.into() }]);
     }
 
-    /// A leader has committed something: what is to happen when a configuration is.
-    pub(super) fn settle_members(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Continues a membership change at the leader once the latest configuration is committed: drops removed
+    /// peers, leaves a joint configuration, or steps down if the leader itself was removed.
+    pub(super) fn on_configuration_committed(&mut self, cx: &mut Cx<'_, Node>) {
         let Some(latest) = self.members.last().filter(|it| it.index <= self.commit) else { return };
         let (index, membership) = (latest.index, latest.membership.clone());
         if !self.is_leader() {
             return;
         }
-        let audience = self.audience();
-        let left = |leader: &mut Leader| leader.peers.iter().any(|peer| !audience.contains(&peer.id));
-        if self.leader_mut().is_some_and(left) {
-            self.beat(cx); // the last that those who leave hear
-            self.review_peers(cx);
+        let targets = self.replication_targets();
+        let has_removed_peers =
+            |leader: &mut Leader| leader.peers.iter().any(|peer| !targets.contains(&peer.id));
+        if self.leader_mut().is_some_and(has_removed_peers) {
+            self.broadcast_heartbeat(cx); // notifies the removed servers of the commit
+            self.update_peers(cx);
         }
         let Some(leader) = self.leader_mut() else { return };
         if membership.is_joint() {
@@ -401,11 +411,12 @@ impl Server {
         } else if !membership.deciding().contains(cx.id) {
             cx.note("left the cluster", index);
             self.leader = None;
-            self.follow(cx);
+            self.become_follower(cx);
         }
     }
 
-    /// A leader steps down: what it was asked to change is in others' hands, or was never begun.
+    /// Responds to the pending membership change when the leader steps down. Its outcome is unknown if the
+    /// joint configuration was appended; otherwise it had no effect.
     pub(super) fn drop_change(&mut self, cx: &mut Cx<'_, Node>, change: Option<Change>) {
         match change {
             None => {}
@@ -415,7 +426,7 @@ impl Server {
             }
             Some(Change { op, stage: Stage::CatchingUp { .. } }) => {
                 cx.disarm(Timer::CatchUp);
-                self.redirect(cx, Asker::Operation(op));
+                self.redirect(cx, Requester::Operation(op));
             }
         }
     }

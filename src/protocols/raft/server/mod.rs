@@ -1,4 +1,4 @@
-//! A server: its state, and the way from an input to the part that deals with it.
+//! The state of a Raft server, and the dispatch of inputs to their handlers.
 mod appending;
 mod compaction;
 mod election;
@@ -24,7 +24,7 @@ use distlab_sim::{Cx, NodeId, OpId, Reading, Span, Status};
 pub use forwarding::Forwarded;
 pub use install::Incoming;
 pub use lease::Lease;
-pub use members::{Adopted, Change};
+pub use members::{Change, ConfigEntry};
 pub use reads::Reads;
 pub use transfer::Transfer;
 
@@ -36,123 +36,129 @@ use super::message::{Call, Msg, Reply, Timer};
 use super::progress::Peer;
 use super::replica::Replica;
 
-/// A server. All but `config` is volatile: a new one needs nothing else.
+/// A server. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Server {
-    /// How it is set up: in a large cluster all share who belongs to it.
+    /// The server's settings, behind an `Arc` so that the servers of a large cluster can share the list of
+    /// voters.
     pub config: Arc<Config>,
-    /// What it is in its term.
+    /// The server's role in the current term.
     #[serde(default)]
     pub role: Role,
-    /// The leader of its term, where it knows one.
+    /// The leader of the current term, if known.
     #[serde(default)]
     pub leader: Option<NodeId>,
-    /// What each voter said to its latest candidacy, in the order of the configuration.
+    /// Each voter's reply in the latest election or pre-vote, in the order of the configuration.
     #[serde(default)]
     pub votes: Vec<Option<bool>>,
-    /// Index of the highest entry known to be committed.
+    /// `commitIndex`: the highest index known to be committed.
     #[serde(default)]
     pub commit: u64,
-    /// Index of the highest entry applied. No handler leaves it behind `commit`.
+    /// `lastApplied`: the highest index applied. It equals `commit` after every handler.
     #[serde(default)]
     pub applied: u64,
-    /// What the entries were applied to.
+    /// The state machine and the client sessions.
     #[serde(default)]
     pub replica: Replica,
-    /// Who waits for which entries, in the order of their indices.
+    /// Requests that wait for their entries to be applied, in index order.
     #[serde(default)]
     pub pending: VecDeque<Pending>,
-    /// Whether it has heard of a leader within the shortest election timeout; kept where the configuration asks.
+    /// Whether a leader's message arrived within the minimum election timeout. Maintained only with `prevote`
+    /// or `leader_liveness`.
     #[serde(default)]
     pub heard: bool,
-    /// To whom it hands its office over.
+    /// The leadership transfer that this server started, while it is in progress.
     #[serde(default)]
     pub transfer: Option<Transfer>,
-    /// The configurations of the log, in its order: the last that is applied, and all later ones.
+    /// The last applied configuration entry and all later ones, in log order.
     #[serde(default)]
-    pub members: Vec<Adopted>,
-    /// Reads of its own for which it needs the leader's word.
+    pub members: Vec<ConfigEntry>,
+    /// Follower and session reads that wait for a read index, or for that index to be applied.
     #[serde(default)]
     pub forwarded: Forwarded,
-    /// A snapshot that arrives.
+    /// The snapshot that is being received.
     #[serde(default)]
     pub incoming: Option<Incoming>,
-    /// How many bytes the entries take that were applied since the last snapshot; kept where the configuration asks.
+    /// Size in bytes of the entries applied since the last snapshot. Maintained only if the compaction policy
+    /// needs it.
     #[serde(default)]
     pub weight: u64,
-    /// How many bytes that snapshot takes; likewise.
+    /// Size in bytes of the last snapshot. Maintained only if the compaction policy needs it.
     #[serde(default)]
     pub snapshot_weight: u64,
 }
 
-/// What a server is in its term.
+/// A server's role in its current term.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[allow(clippy::large_enum_variant)] // a server holds one, and goes to its leader's part all the time
+#[allow(clippy::large_enum_variant)] // one per server; a box would slow down the leader's hot path
 pub enum Role {
-    /// Listens to a leader.
+    /// Accepts entries from the leader and votes in elections.
     #[default]
     Follower,
-    /// Runs for leader.
+    /// Has started an election and collects votes.
     Candidate,
-    /// Leads.
+    /// Has won the election and replicates the log.
     Leader(Leader),
-    /// Asks whether it could win, before it runs.
+    /// Collects pre-votes before it starts an election.
     PreCandidate,
 }
 
-/// What only a leader knows; new with every term.
+/// The volatile state of a leader, reinitialized after each election.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Leader {
-    /// All voters, in the order of the configuration. Of itself it knows how much of its log is durable.
+    /// The progress of all replication targets, voters first. The leader's own entry tracks how much of its
+    /// log is durable.
     pub peers: Vec<Peer>,
-    /// The latest round of messages begun: an answer shows its round, and so that nobody led a later term
-    /// when it began.
+    /// The current heartbeat round. A reply to a round proves that its sender had not seen a higher term when
+    /// the round began.
     pub round: u32,
-    /// Reads that wait for a majority to confirm that it leads.
+    /// Reads that wait for a majority to confirm leadership.
     pub reads: Reads,
-    /// Whom it has heard since it last looked, sorted; kept where it checks its quorum.
+    /// The servers that have replied since the last quorum check, sorted. Maintained only with
+    /// `check_quorum`.
     #[serde(default)]
     pub heard_of: Vec<NodeId>,
-    /// Whether it has asked another to take over: then it may have a successor at any time.
+    /// Whether the leader has sent TimeoutNow in this term. A successor may then be elected at any time.
     #[serde(default)]
     pub handed: bool,
-    /// What it was asked to change.
+    /// The membership change in progress.
     #[serde(default)]
     pub change: Option<Change>,
-    /// How long it is safe; kept where the configuration allows leases.
+    /// The leader lease. Maintained only with `lease_drift_ppm`.
     #[serde(default)]
     pub lease: Lease,
 }
 
-/// Somebody who waits for an entry to be applied.
+/// A request that waits for its entry to be applied.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Pending {
     index: u64,
     term: u64,
-    asker: Asker,
+    #[serde(rename = "asker")]
+    requester: Requester,
 }
 
-/// Somebody who has asked for something.
+/// The origin of a request, to which the response is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Asker {
-    /// Somebody outside, by a call on this server.
+#[serde(rename = "Asker", rename_all = "snake_case")]
+pub enum Requester {
+    /// An external call on this server.
     Operation(OpId),
-    /// A client, by a message.
+    /// A client's message.
     Session(Session),
-    /// A follower that wants to answer a read.
+    /// A follower's ReadIndex request.
     Follower {
-        /// Which follower.
+        /// The follower.
         id: NodeId,
-        /// Which of its reads.
+        /// The follower's id for the read.
         read: u64,
     },
 }
 
 impl Server {
-    /// A server before its first start.
+    /// Creates a server that has not started yet.
     pub fn new(config: Config) -> Self {
         Self {
             config: config.into(),
@@ -174,15 +180,15 @@ impl Server {
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
-        self.recall_snapshot(cx);
-        self.recall_members(cx.disk());
+        self.restore_snapshot(cx);
+        self.restore_members(cx.disk());
         cx.note("follower", cx.disk().term);
-        self.await_leader(cx);
-        self.promise_silence(cx);
+        self.reset_election_timer(cx);
+        self.assume_live_leader(cx);
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
-        if matches!(msg, Msg::RequestVote { .. }) && self.disregards_candidates() {
+        if matches!(msg, Msg::RequestVote { .. }) && self.ignores_vote_requests() {
             return cx.note("candidate disregarded", cx.disk().term);
         }
         if let Some(term) = term_of(&msg) {
@@ -197,18 +203,18 @@ impl Server {
             Msg::AppendEntriesReply { .. } => self.on_append_entries_reply(cx, from, msg),
             Msg::Request { command, retry } => self.on_request(cx, from, command, retry),
             Msg::Query { lane, seq, mode, op } => {
-                self.on_read(cx, Asker::Session(Session { client: from, lane, seq }), mode, op);
+                self.on_read(cx, Requester::Session(Session { client: from, lane, seq }), mode, op);
             }
             Msg::Response { .. } => cx.note("response to a server", 0),
             Msg::PreVote { term, last_log_index, last_log_term } => {
                 self.on_pre_vote(cx, from, term, (last_log_term, last_log_index));
             }
             Msg::PreVoteReply { asked, granted, .. } => self.on_pre_vote_reply(cx, from, asked, granted),
-            Msg::ReadIndex { read } => self.on_read_index(cx, Asker::Follower { id: from, read }),
+            Msg::ReadIndex { read } => self.on_read_index(cx, Requester::Follower { id: from, read }),
             Msg::ReadIndexReply { read, index } => self.on_read_index_reply(cx, read, index),
             Msg::TimeoutNow { term } => self.on_timeout_now(cx, term),
             Msg::SessionQuery { lane, seq, index, op } => {
-                self.on_session_read(cx, Asker::Session(Session { client: from, lane, seq }), index, op);
+                self.on_session_read(cx, Requester::Session(Session { client: from, lane, seq }), index, op);
             }
             Msg::InstallSnapshot { .. } => self.on_install_snapshot(cx, from, msg),
             Msg::InstallSnapshotReply { .. } => self.on_install_snapshot_reply(cx, from, msg),
@@ -220,31 +226,33 @@ impl Server {
 
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         match (timer, &self.role) {
-            (Timer::Election, Role::Follower | Role::Candidate | Role::PreCandidate) => self.time_out(cx),
-            (Timer::Heartbeat, Role::Leader(_)) => self.heartbeat(cx),
+            (Timer::Election, Role::Follower | Role::Candidate | Role::PreCandidate) => {
+                self.on_election_timeout(cx)
+            }
+            (Timer::Heartbeat, Role::Leader(_)) => self.on_heartbeat_timeout(cx),
             (Timer::Silence, _) => self.heard = false,
             (Timer::Quorum, Role::Leader(_)) => self.check_quorum(cx),
-            (Timer::Transfer, _) => self.give_up_transfer(cx),
-            (Timer::Forward, _) => self.ask_again(cx),
+            (Timer::Transfer, _) => self.abort_transfer(cx),
+            (Timer::Forward, _) => self.resend_read_index(cx),
             (Timer::CatchUp, Role::Leader(_)) => self.catch_up_timeout(cx),
-            (Timer::Compaction, _) => self.compact_by_time(cx),
-            _ => {} // fired by hand out of season
+            (Timer::Compaction, _) => self.on_compaction_timer(cx),
+            _ => {} // fired manually in a role that has no such timer
         }
     }
 
     pub(super) fn on_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: Call) {
-        let asker = Asker::Operation(op);
+        let requester = Requester::Operation(op);
         match call {
-            Call::Propose { op } | Call::Execute { op } => self.propose(cx, asker, [op].into_iter()),
+            Call::Propose { op } | Call::Execute { op } => self.propose(cx, requester, [op].into_iter()),
             Call::ProposeBatch { ops } if ops.is_empty() => {
                 cx.reply_at_once(op, Reply::Refused { reason: "an empty batch".into() });
             }
-            Call::ProposeBatch { ops } => self.propose(cx, asker, ops.into_iter()),
+            Call::ProposeBatch { ops } => self.propose(cx, requester, ops.into_iter()),
             Call::Read { op: read, .. } if !read.is_read() => {
                 cx.reply_at_once(op, Reply::Refused { reason: "not a read".into() });
             }
-            Call::Read { op, mode } => self.on_read(cx, asker, mode, op.into()),
-            Call::Transfer { to } => self.hand_over(cx, op, to),
+            Call::Read { op, mode } => self.on_read(cx, requester, mode, op.into()),
+            Call::Transfer { to } => self.transfer_leadership(cx, op, to),
             Call::ForgetLeader => self.forget_leader(cx, op),
             Call::ChangeMembership { voters, learners, way } => {
                 self.change_membership(cx, op, &voters, &learners, way);
@@ -255,7 +263,7 @@ impl Server {
         }
     }
 
-    /// Somebody has changed its state from outside: what is said to be committed is applied.
+    /// Applies entries up to the commit index after the state was edited manually.
     pub(super) fn edited(&mut self, disk: &Disk) {
         let memory = self.memory();
         if self.applied == 0 {
@@ -289,38 +297,37 @@ impl Server {
         ]
     }
 
-    /// Whoever sees a later term than its own adopts it, and follows.
+    /// Adopts `term` and becomes a follower if it is higher than the current term.
     fn observe_term(&mut self, cx: &mut Cx<'_, Node>, term: u64) {
         if term > cx.disk().term {
             cx.write(Write::Hard { term, voted_for: None });
             self.leader = None;
-            self.follow(cx);
+            self.become_follower(cx);
             self.drop_forwarded_reads(cx);
         }
     }
 
-    /// Becomes a follower, of whatever leader the present term has.
-    fn follow(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Becomes a follower in the current term.
+    fn become_follower(&mut self, cx: &mut Cx<'_, Node>) {
         match std::mem::take(&mut self.role) {
             Role::Follower => return,
-            Role::Candidate | Role::PreCandidate => {} // its election timer runs already
+            Role::Candidate | Role::PreCandidate => {} // the election timer is already running
             Role::Leader(leader) => {
                 cx.disarm(Timer::Heartbeat);
                 if self.config.check_quorum {
                     cx.disarm(Timer::Quorum);
                 }
-                self.await_leader(cx);
-                self.refuse_reads(cx, leader.reads);
+                self.reset_election_timer(cx);
+                self.redirect_reads(cx, leader.reads);
                 self.drop_change(cx, leader.change);
             }
         }
         cx.note("follower", cx.disk().term);
     }
 
-    /// Gives a leader, or a candidate, until the election timeout to be heard. A server whose vote does not
-    /// count never runs for leader, and so has nothing to wait for.
-    fn await_leader(&mut self, cx: &mut Cx<'_, Node>) {
-        if self.may_run(cx.id) {
+    /// Restarts the election timer. A server that cannot start an election, such as a learner, needs none.
+    fn reset_election_timer(&mut self, cx: &mut Cx<'_, Node>) {
+        if self.may_campaign(cx.id) {
             cx.arm(Timer::Election, self.config.election_timeout);
         }
     }
@@ -341,7 +348,7 @@ impl Server {
     }
 }
 
-/// The term of a message between servers.
+/// Returns the sender's term, for messages that carry one.
 fn term_of(msg: &Msg) -> Option<u64> {
     match msg {
         Msg::RequestVote { term, .. }
@@ -353,7 +360,7 @@ fn term_of(msg: &Msg) -> Option<u64> {
         | Msg::InstallSnapshot { term, .. }
         | Msg::InstallSnapshotReply { term, .. }
         | Msg::RequestVoteNow { term, .. } => Some(*term),
-        // The term of a pre-vote is one that nobody has begun.
+        // A pre-vote carries a term that has not started yet.
         Msg::PreVote { .. } => None,
         Msg::Request { .. } | Msg::Query { .. } | Msg::Response { .. } => None,
         Msg::ReadIndex { .. } | Msg::ReadIndexReply { .. } | Msg::SessionQuery { .. } => None,

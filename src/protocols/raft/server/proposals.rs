@@ -1,4 +1,4 @@
-//! Commands: from whoever asks, through the log, into the state machine, and the answer back.
+//! The path of a command: appended to the log, applied to the state machine, and responded to.
 use std::sync::Arc;
 
 use distlab_components::answered::Memory;
@@ -10,19 +10,19 @@ use crate::raft::message::Response;
 use crate::raft::snapshot::size;
 
 impl Server {
-    /// Replicates operations asked for by a call.
+    /// Replicates the operations of an external call, without a session.
     pub(super) fn propose(
         &mut self,
         cx: &mut Cx<'_, Node>,
-        asker: Asker,
+        requester: Requester,
         ops: impl ExactSizeIterator<Item = Op>,
     ) {
         let commands = ops.map(|op| Arc::new(Command::Apply { session: None, op }));
-        self.admit(cx, asker, commands);
+        self.append_commands(cx, requester, commands);
     }
 
-    /// A client's command. One that was carried out already is answered from memory; one that waits to be committed
-    /// need not wait twice.
+    /// Handles a client's command. A duplicate of an executed command gets its cached result, and a duplicate
+    /// of a pending command is not appended again.
     pub(super) fn on_request(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -31,8 +31,8 @@ impl Server {
         retry: bool,
     ) {
         let Some(session) = command.session() else { return cx.note("request without a session", 0) };
-        // The answer goes to whoever has sent this; the name in the session is what makes it the same.
-        let asker = Asker::Session(Session { client: from, ..*session });
+        // The response goes to the sender. Duplicates are detected by the command's own session.
+        let requester = Requester::Session(Session { client: from, ..*session });
         let memory = self.memory();
         if self.is_leader()
             && memory != Memory::Off
@@ -40,45 +40,48 @@ impl Server {
             && let Some(answer) = self.replica.recall(session, memory)
         {
             cx.note("answered from memory", session.seq);
-            return self.answer(cx, asker, (self.applied, cx.disk().term), answer);
+            return self.respond(cx, requester, (self.applied, cx.disk().term), answer);
         }
-        if retry && memory != Memory::Off && self.awaits(cx.disk(), asker, session) {
+        if retry && memory != Memory::Off && self.is_pending(cx.disk(), requester, session) {
             return cx.note("in the log already", session.seq);
         }
-        self.admit(cx, asker, [command].into_iter());
+        self.append_commands(cx, requester, [command].into_iter());
     }
 
-    /// Whether somebody waits for a command of this name already, to be told once it is applied.
-    fn awaits(&self, disk: &Disk, asker: Asker, session: &Session) -> bool {
-        let is_it = |index| disk.log.entry(index).is_some_and(|it| it.command.session() == Some(session));
-        self.is_leader() && self.pending.iter().any(|it| it.asker == asker && is_it(it.index))
+    /// Returns `true` if this leader has already appended the command and will respond to the requester when
+    /// it is applied.
+    fn is_pending(&self, disk: &Disk, requester: Requester, session: &Session) -> bool {
+        let has_session =
+            |index| disk.log.entry(index).is_some_and(|it| it.command.session() == Some(session));
+        self.is_leader() && self.pending.iter().any(|it| it.requester == requester && has_session(it.index))
     }
 
-    /// Appends commands to the log, if it leads; the asker waits for the last of them.
-    pub(super) fn admit(
+    /// Appends commands to the log if this server is the leader. The requester gets the result of the last
+    /// one.
+    pub(super) fn append_commands(
         &mut self,
         cx: &mut Cx<'_, Node>,
-        asker: Asker,
+        requester: Requester,
         commands: impl ExactSizeIterator<Item = Arc<Command>>,
     ) {
         if !self.is_leader() {
-            return self.redirect(cx, asker);
+            return self.redirect(cx, requester);
         }
         if self.transfer.is_some() {
-            return self.refuse_while_handing_over(cx, asker);
+            return self.refuse_during_transfer(cx, requester);
         }
         let (term, last) = (cx.disk().term, cx.disk().log.last_index());
-        self.pending.push_back(Pending { index: last + commands.len() as u64, term, asker });
+        self.pending.push_back(Pending { index: last + commands.len() as u64, term, requester });
         let entries: Arc<[Entry]> = commands.map(|command| Entry { term, command }).collect();
         self.append(cx, entries);
     }
 
-    /// Applies what is committed, in order, and answers those who waited for it.
+    /// Applies the committed entries in order, and responds to the requests that wait for them.
     pub(super) fn apply(&mut self, cx: &mut Cx<'_, Node>) {
         let memory = self.memory();
         while self.applied < self.commit {
             let index = self.applied + 1;
-            // Past the log's end a commit index can only have been set from outside.
+            // The commit index can exceed the log only after a manual edit.
             let Some(entry) = cx.disk().log.entry(index) else { return };
             let term = entry.term;
             let configures = matches!(*entry.command, Command::Configure { .. });
@@ -88,63 +91,70 @@ impl Server {
             let answer = self.replica.apply(index, &entry.command, memory);
             self.applied = index;
             if configures {
-                self.applied_members(cx, index);
+                self.on_configuration_applied(cx, index);
             }
             if self.pending.front().is_some_and(|waiting| waiting.index == index) {
-                let Some(Pending { asker, .. }) = self.pending.pop_front() else { return };
-                self.answer(cx, asker, (index, term), answer);
+                let Some(Pending { requester, .. }) = self.pending.pop_front() else { return };
+                self.respond(cx, requester, (index, term), answer);
             }
         }
-        if self.forwards() {
+        if self.has_forwarded_reads() {
             self.serve_forwarded_reads(cx);
         }
         self.compact_if_due(cx);
     }
 
-    /// The entries from `from` on are replaced: whoever waits for them waits in vain. They may still be
-    /// committed, by a server that has them yet, so nobody is told that they failed.
-    pub(super) fn give_up_from(&mut self, cx: &mut Cx<'_, Node>, from: u64) {
+    /// Fails the pending requests whose entries are truncated from index `from` on. Their outcome is unknown,
+    /// because another server that has the entries may still commit them.
+    pub(super) fn fail_pending_from(&mut self, cx: &mut Cx<'_, Node>, from: u64) {
         while self.pending.back().is_some_and(|waiting| waiting.index >= from) {
             let Some(waiting) = self.pending.pop_back() else { return };
-            self.give_up(cx, waiting);
+            self.fail_pending(cx, waiting);
         }
     }
 
-    /// Whoever waits is told that this server will not know.
-    pub(super) fn give_up(&self, cx: &mut Cx<'_, Node>, Pending { index, term, asker }: Pending) {
-        match asker {
-            Asker::Operation(op) => cx.reply_at_once(op, Reply::Lost { index, term }),
-            // It asks again, under the same name.
-            Asker::Session(_) | Asker::Follower { .. } => self.redirect(cx, asker),
+    /// Reports to a pending request that this server cannot determine its outcome.
+    pub(super) fn fail_pending(&self, cx: &mut Cx<'_, Node>, Pending { index, term, requester }: Pending) {
+        match requester {
+            Requester::Operation(op) => cx.reply_at_once(op, Reply::Lost { index, term }),
+            // A client retries with the same sequence number.
+            Requester::Session(_) | Requester::Follower { .. } => self.redirect(cx, requester),
         }
     }
 
-    /// An answer is of what is committed, on a majority's disks; so it need not wait for this one's.
-    pub(super) fn answer(&self, cx: &mut Cx<'_, Node>, asker: Asker, at: (u64, u64), answer: Answer) {
-        match asker {
-            Asker::Operation(op) => cx.reply_at_once(op, Reply::Done { index: at.0, term: at.1, answer }),
-            Asker::Session(Session { client, lane, seq }) => {
+    /// Sends a result. It is committed and durable on a majority, so the response need not wait for this
+    /// server's disk.
+    pub(super) fn respond(
+        &self,
+        cx: &mut Cx<'_, Node>,
+        requester: Requester,
+        at: (u64, u64),
+        answer: Answer,
+    ) {
+        match requester {
+            Requester::Operation(op) => cx.reply_at_once(op, Reply::Done { index: at.0, term: at.1, answer }),
+            Requester::Session(Session { client, lane, seq }) => {
                 let result = match self.config.tell_index {
                     false => Response::Answer(answer),
                     true => Response::Seen { answer, index: at.0 },
                 };
                 cx.send_at_once(client, Msg::Response { lane, seq, result });
             }
-            Asker::Follower { id, read } => {
+            Requester::Follower { id, read } => {
                 cx.send_at_once(id, Msg::ReadIndexReply { read, index: Some(at.0) });
             }
         }
     }
 
-    /// Sends an asker on to the leader, if there is one.
-    pub(super) fn redirect(&self, cx: &mut Cx<'_, Node>, asker: Asker) {
-        let hint = self.leader.filter(|leader| *leader != cx.id).or_else(|| self.successor_of(cx.id));
-        match asker {
-            Asker::Operation(op) => cx.reply_at_once(op, Reply::NotLeader { hint }),
-            Asker::Session(Session { client, lane, seq }) => {
+    /// Responds that this server is not the leader, with a hint if it has one.
+    pub(super) fn redirect(&self, cx: &mut Cx<'_, Node>, requester: Requester) {
+        let hint = self.leader.filter(|leader| *leader != cx.id).or_else(|| self.voter_hint(cx.id));
+        match requester {
+            Requester::Operation(op) => cx.reply_at_once(op, Reply::NotLeader { hint }),
+            Requester::Session(Session { client, lane, seq }) => {
                 cx.send_at_once(client, Msg::Response { lane, seq, result: Response::NotLeader { hint } });
             }
-            Asker::Follower { id, read } => {
+            Requester::Follower { id, read } => {
                 cx.send_at_once(id, Msg::ReadIndexReply { read, index: None });
             }
         }
@@ -153,8 +163,8 @@ impl Server {
     pub(super) fn memory(&self) -> Memory {
         match self.config.session_limit {
             _ if !self.config.sessions || self.breaks(Mutant::NoDedup) => Memory::Off,
-            Some(most) if self.breaks(Mutant::ExpiredIsNew) => Memory::Careless(most.max(1) as usize),
-            Some(most) => Memory::Latest(most.max(1) as usize),
+            Some(limit) if self.breaks(Mutant::ExpiredIsNew) => Memory::Careless(limit.max(1) as usize),
+            Some(limit) => Memory::Latest(limit.max(1) as usize),
             None => Memory::All,
         }
     }

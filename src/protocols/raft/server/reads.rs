@@ -1,4 +1,4 @@
-//! Reads that leave no trace in the log.
+//! Dispatch of reads by their mode, and the leader's ReadIndex protocol.
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -8,51 +8,61 @@ use super::*;
 use crate::raft::config::ReadMode;
 use crate::raft::log::Command;
 
-/// Reads at a leader (ReadIndex, thesis section 6.4). A read begins a round: the next message to every
-/// follower carries its number, and when a majority has answered it, no other server led a later term when
-/// the read arrived. What is committed by then, and so applied, is fresh enough to read.
+/// The leader's pending ReadIndex reads (thesis, section 6.4).
+///
+/// A read starts a new heartbeat round. Once a majority has replied to that round, no leader of a higher term
+/// existed when the read arrived. The applied state then includes every earlier write, and the read can be
+/// served.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Reads {
-    /// Reads by the round that confirms them, in its order.
+    /// Reads with the round that confirms each, in round order.
     waiting: VecDeque<(u32, Read)>,
-    /// Reads that arrived before the term's first commit: until then the leader does not know what the
-    /// leaders before it have committed.
+    /// Reads that arrived before the first commit of the term. Until then the leader does not know which
+    /// entries are committed.
     postponed: Vec<Read>,
 }
 
-/// Somebody who wants to read.
-type Read = (Asker, Arc<Op>);
+/// A read and its requester.
+type Read = (Requester, Arc<Op>);
 
 impl Server {
-    /// Reads, in the way that is wanted.
-    pub(super) fn on_read(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, mode: ReadMode, op: Arc<Op>) {
+    /// Serves a read according to `mode`.
+    pub(super) fn on_read(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        requester: Requester,
+        mode: ReadMode,
+        op: Arc<Op>,
+    ) {
         match mode {
-            ReadMode::Local | ReadMode::Session => self.answer_read(cx, asker, &op),
-            ReadMode::Follower if !self.is_leader() => self.forward_read(cx, asker, op),
-            _ if !self.is_leader() => self.redirect(cx, asker),
+            ReadMode::Local | ReadMode::Session => self.serve_read(cx, requester, &op),
+            ReadMode::Follower if !self.is_leader() => self.forward_read(cx, requester, op),
+            _ if !self.is_leader() => self.redirect(cx, requester),
             ReadMode::Log => {
-                let session = None; // a read may be repeated
+                let session = None; // reads are idempotent
                 let command = Arc::new(Command::Apply { session, op: Arc::unwrap_or_clone(op) });
-                self.admit(cx, asker, [command].into_iter());
+                self.append_commands(cx, requester, [command].into_iter());
             }
-            ReadMode::Lease if self.has_lease(cx) => self.answer_read(cx, asker, &op),
-            ReadMode::ReadIndex if self.breaks(Mutant::ReadWithoutRound) => self.answer_read(cx, asker, &op),
+            ReadMode::Lease if self.has_lease(cx) => self.serve_read(cx, requester, &op),
+            ReadMode::ReadIndex if self.breaks(Mutant::ReadWithoutRound) => {
+                self.serve_read(cx, requester, &op)
+            }
             ReadMode::ReadIndex | ReadMode::Lease | ReadMode::Follower => {
-                self.begin_reads(cx, vec![(asker, op)]);
+                self.begin_reads(cx, vec![(requester, op)]);
             }
         }
     }
 
-    /// A follower wants to read: all it needs is how far to have come.
-    pub(super) fn on_read_index(&mut self, cx: &mut Cx<'_, Node>, asker: Asker) {
+    /// Handles a follower's ReadIndex request like a read whose result is only the index.
+    pub(super) fn on_read_index(&mut self, cx: &mut Cx<'_, Node>, requester: Requester) {
         if self.is_leader() {
-            self.begin_reads(cx, vec![(asker, Op::Read.into())]);
+            self.begin_reads(cx, vec![(requester, Op::Read.into())]);
         } else {
-            self.redirect(cx, asker);
+            self.redirect(cx, requester);
         }
     }
 
-    /// Begins a round for `reads`, unless it is too early in the term.
+    /// Starts a heartbeat round that confirms `reads`, or postpones them until the term's first commit.
     fn begin_reads(&mut self, cx: &mut Cx<'_, Node>, reads: Vec<Read>) {
         let disk = cx.disk();
         let early = disk.log.term_at(self.commit) != Some(disk.term);
@@ -63,11 +73,11 @@ impl Server {
         let round = self.begin_round(cx);
         let Some(leader) = self.leader_mut() else { return };
         leader.reads.waiting.extend(reads.into_iter().map(|read| (round, read)));
-        self.beat(cx);
-        self.serve_confirmed_reads(cx); // one server is its own majority
+        self.broadcast_heartbeat(cx);
+        self.serve_confirmed_reads(cx); // a single voter is its own quorum
     }
 
-    /// The term has its first commit.
+    /// Starts the postponed reads after the first commit of the term.
     pub(super) fn begin_postponed_reads(&mut self, cx: &mut Cx<'_, Node>) {
         let Some(leader) = self.leader_mut() else { return };
         let reads = std::mem::take(&mut leader.reads.postponed);
@@ -77,34 +87,34 @@ impl Server {
         }
     }
 
-    /// Answers the reads whose round a majority has confirmed.
+    /// Serves the reads whose round a quorum has confirmed.
     pub(super) fn serve_confirmed_reads(&mut self, cx: &mut Cx<'_, Node>) {
         let Role::Leader(leader) = &self.role else { return };
         let (me, begun) = (cx.id, leader.round);
         let confirmed =
-            self.decided(leader, |peer| u64::from(if peer.id == me { begun } else { peer.round }));
+            self.quorum_value(leader, |peer| u64::from(if peer.id == me { begun } else { peer.round }));
         let Some(leader) = self.leader_mut() else { return };
         let waiting = &mut leader.reads.waiting;
         let ready = waiting.partition_point(|(round, _)| u64::from(*round) <= confirmed);
         let ready: Vec<_> = waiting.drain(..ready).collect();
-        for (_, (asker, op)) in ready {
-            self.answer_read(cx, asker, &op);
+        for (_, (requester, op)) in ready {
+            self.serve_read(cx, requester, &op);
         }
     }
 
-    /// A leader steps down: the reads it was asked for must be asked of another.
-    pub(super) fn refuse_reads(&mut self, cx: &mut Cx<'_, Node>, reads: Reads) {
+    /// Redirects all pending reads when the leader steps down.
+    pub(super) fn redirect_reads(&mut self, cx: &mut Cx<'_, Node>, reads: Reads) {
         let waiting = reads.waiting.into_iter().map(|(_, read)| read);
-        for (asker, _) in waiting.chain(reads.postponed) {
-            self.redirect(cx, asker);
+        for (requester, _) in waiting.chain(reads.postponed) {
+            self.redirect(cx, requester);
         }
     }
 
-    pub(super) fn answer_read(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, op: &Op) {
-        if let Asker::Follower { id, read } = asker {
+    pub(super) fn serve_read(&mut self, cx: &mut Cx<'_, Node>, requester: Requester, op: &Op) {
+        if let Requester::Follower { id, read } = requester {
             return cx.send_at_once(id, Msg::ReadIndexReply { read, index: Some(self.applied) });
         }
         let answer = self.replica.machine.query(op);
-        self.answer(cx, asker, (self.applied, cx.disk().term), answer);
+        self.respond(cx, requester, (self.applied, cx.disk().term), answer);
     }
 }

@@ -1,40 +1,41 @@
-//! Replication, the leader's side: what it sends, what it learns from the answers, when it commits.
+//! The leader's side of log replication: sending entries, handling replies and advancing the commit index.
 use super::*;
 use crate::raft::log::{Command, Entries, Log};
 use crate::raft::progress::Progress;
 
-/// A run of the log cut out for one follower: the next one mostly needs the same.
-struct Cut {
+/// A cached slice of the log. Most followers need the same entries, so they can share it.
+struct Batch {
     from: u64,
     entries: Entries,
 }
 
-impl Cut {
-    /// At most `max` entries of `log` from `from` on.
+impl Batch {
+    /// Returns at most `max` entries of `log` from index `from` on, reusing the cached slice if possible.
     fn at(&mut self, log: &Log, from: u64, max: usize) -> Entries {
         if self.from != from || self.entries.len() > max || self.entries.is_empty() {
-            *self = Self { from, entries: log.run(from, max) };
+            *self = Self { from, entries: log.slice(from, max) };
         }
         self.entries.clone()
     }
 }
 
 impl Server {
-    /// Puts entries of its own term at the end of its log, and sends everybody what they lack.
+    /// Appends entries of the current term to the leader's log, and replicates them.
     pub(super) fn append(&mut self, cx: &mut Cx<'_, Node>, entries: impl Into<Entries>) {
-        let mut cut = Cut { from: cx.disk().log.last_index() + 1, entries: entries.into() };
-        cx.write(Write::Splice { from: cut.from, entries: cut.entries.clone() });
-        let (from, entries) = (cut.from, cut.entries.clone());
-        self.replicate_to_all(cx, &mut cut);
+        let mut batch = Batch { from: cx.disk().log.last_index() + 1, entries: entries.into() };
+        cx.write(Write::Splice { from: batch.from, entries: batch.entries.clone() });
+        let (from, entries) = (batch.from, batch.entries.clone());
+        self.replicate_to_all(cx, &mut batch);
         if entries.first().is_some_and(|entry| matches!(*entry.command, Command::Configure { .. })) {
-            // Those who leave have just been told so.
-            self.adopt(cx, from, &entries);
-            self.replicate_to_all(cx, &mut cut);
+            // Switch configurations only now, so that removed servers have been sent the entry.
+            self.record_configurations(cx, from, &entries);
+            self.replicate_to_all(cx, &mut batch);
         }
         self.count_own_copy(cx);
     }
 
-    /// A leader's own copy counts, like any other, when it is on disk. The followers need not wait for that.
+    /// Counts the leader's own copy toward the quorum once it is durable. Replication proceeds in parallel
+    /// with the write.
     fn count_own_copy(&mut self, cx: &mut Cx<'_, Node>) {
         let index = cx.disk().log.last_index();
         if cx.durable() || self.breaks(Mutant::CountBeforeSync) {
@@ -50,34 +51,35 @@ impl Server {
         }
     }
 
-    fn replicate_to_all(&mut self, cx: &mut Cx<'_, Node>, cut: &mut Cut) {
+    fn replicate_to_all(&mut self, cx: &mut Cx<'_, Node>, batch: &mut Batch) {
         let peers = self.leader_mut().map_or(0, |leader| leader.peers.len());
         for i in 0..peers {
-            self.replicate(cx, i, cut);
+            self.replicate(cx, i, batch);
         }
     }
 
-    /// Sends one server what it lacks, as far as its window allows.
-    fn replicate(&mut self, cx: &mut Cx<'_, Node>, peer: usize, cut: &mut Cut) {
-        if self.lacks_what_is_compacted(cx, peer) && !self.begin_snapshot(cx, peer) {
+    /// Sends a peer its missing entries, as far as its window allows, or starts a snapshot transfer.
+    fn replicate(&mut self, cx: &mut Cx<'_, Node>, peer: usize, batch: &mut Batch) {
+        if self.needs_snapshot(cx, peer) && !self.begin_snapshot(cx, peer) {
             return;
         }
         let Role::Leader(leader) = &mut self.role else { return };
-        let (most, max) = (self.config.max_inflight.max(1), self.config.max_entries.max(1) as usize);
+        let (max_inflight, max) = (self.config.max_inflight.max(1), self.config.max_entries.max(1) as usize);
         let peer = &mut leader.peers[peer];
-        while peer.id != cx.id && peer.next_index <= cx.disk().log.last_index() && peer.may_send(most) {
+        while peer.id != cx.id && peer.next_index <= cx.disk().log.last_index() && peer.may_send(max_inflight)
+        {
             let disk = cx.disk();
-            let entries = cut.at(&disk.log, peer.next_index, max);
+            let entries = batch.at(&disk.log, peer.next_index, max);
             let msg = append_entries(disk, peer, entries.clone(), self.commit, leader.round);
             peer.sent(entries.len());
-            // True whatever our own disk keeps: the term is durable since the election, and the followers'
-            // copies count for themselves.
+            // No need to wait for the local disk: the term has been durable since the election, and the
+            // followers' copies count independently of the leader's.
             cx.send_at_once(peer.id, msg);
         }
     }
 
-    /// Whether what a peer needs next, or what comes just before it, is in the log no more.
-    fn lacks_what_is_compacted(&self, cx: &Cx<'_, Node>, peer: usize) -> bool {
+    /// Returns `true` if the peer's next entry has been compacted and no snapshot transfer has started.
+    fn needs_snapshot(&self, cx: &Cx<'_, Node>, peer: usize) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         let peer = &leader.peers[peer];
         peer.id != cx.id
@@ -85,20 +87,20 @@ impl Server {
             && !matches!(peer.progress, Progress::Snapshot(_))
     }
 
-    pub(super) fn heartbeat(&mut self, cx: &mut Cx<'_, Node>) {
+    pub(super) fn on_heartbeat_timeout(&mut self, cx: &mut Cx<'_, Node>) {
         self.begin_round(cx);
-        self.ask_for_chunks(cx);
+        self.probe_snapshot_offsets(cx);
         cx.arm(Timer::Heartbeat, Span::exactly(self.config.heartbeat));
-        self.beat(cx);
+        self.broadcast_heartbeat(cx);
     }
 
-    /// Makes itself heard: an AppendEntries without entries. It checks the logs like any other, so its
-    /// answer also tells what got lost on the way, and confirms the present round of reads.
-    pub(super) fn beat(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Sends an empty AppendEntries to each peer that is not receiving a snapshot. It performs the usual
+    /// consistency check, so the reply both reveals lost entries and confirms the current round.
+    pub(super) fn broadcast_heartbeat(&mut self, cx: &mut Cx<'_, Node>) {
         let Role::Leader(leader) = &self.role else { return };
         let (me, round) = (cx.id, leader.round);
-        let asked = |peer: &&Peer| peer.id != me && !matches!(peer.progress, Progress::Snapshot(_));
-        for peer in leader.peers.iter().filter(asked) {
+        let is_target = |peer: &&Peer| peer.id != me && !matches!(peer.progress, Progress::Snapshot(_));
+        for peer in leader.peers.iter().filter(is_target) {
             let msg = append_entries(cx.disk(), peer, Entries::default(), self.commit, round);
             cx.send_at_once(peer.id, msg);
         }
@@ -111,9 +113,9 @@ impl Server {
         let disk = cx.disk();
         let (current, last) = (disk.term, disk.log.last_index());
         if term != current || index > last {
-            return; // of an earlier term of ours: what was acknowledged then may be gone; or made up
+            return; // a reply from an earlier term, whose entries may be gone, or a forged one
         }
-        let Some((at, confirmed)) = self.heard_from(from, round) else { return };
+        let Some((at, confirmed)) = self.record_reply(from, round) else { return };
         let Role::Leader(leader) = &mut self.role else { return };
         let peer = &mut leader.peers[at];
         if success {
@@ -123,46 +125,49 @@ impl Server {
         } else if peer.refused(&disk.log, round, index, hint_index, hint_term) {
             cx.note("refused", index);
         }
-        self.follow_up(cx, from, confirmed);
+        self.after_reply(cx, from, confirmed);
     }
 
-    /// A peer has answered something of a round: which it is, and whether it never answered so late a round before.
-    pub(super) fn heard_from(&mut self, from: NodeId, round: u32) -> Option<(usize, bool)> {
-        let checks = self.config.check_quorum;
+    /// Records that a peer has replied to `round`. Returns the peer's position, and whether this is its first
+    /// reply to so late a round.
+    pub(super) fn record_reply(&mut self, from: NodeId, round: u32) -> Option<(usize, bool)> {
+        let checks_quorum = self.config.check_quorum;
         let leader = self.leader_mut()?;
         let at = leader.peers.iter().position(|peer| peer.id == from)?;
         let peer = &mut leader.peers[at];
         let confirmed = round > peer.round;
         peer.round = peer.round.max(round);
-        if checks && let Err(at) = leader.heard_of.binary_search(&from) {
+        if checks_quorum && let Err(at) = leader.heard_of.binary_search(&from) {
             leader.heard_of.insert(at, from);
         }
         Some((at, confirmed))
     }
 
-    /// What follows from an answer: the peer is sent what it still lacks, and whoever waited for it may go on.
-    pub(super) fn follow_up(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, confirmed: bool) {
-        // A commit may have changed who the peers are.
+    /// Sends a peer its missing entries after a reply, and resumes the reads, transfer or catch-up that
+    /// waited for the reply.
+    pub(super) fn after_reply(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, confirmed: bool) {
+        // Look up the peer again, because a commit may have changed the configuration.
         if let Some(at) = self.leader_mut().and_then(|it| it.peers.iter().position(|peer| peer.id == from)) {
-            self.replicate(cx, at, &mut Cut { from: 0, entries: Entries::default() });
+            self.replicate(cx, at, &mut Batch { from: 0, entries: Entries::default() });
         }
         if confirmed {
             self.renew_lease(cx);
             self.serve_confirmed_reads(cx);
         }
         if self.transfer.is_some() {
-            self.hand_over_if_ready(cx);
+            self.send_timeout_now_if_ready(cx);
         }
         if self.leader_mut().is_some_and(|leader| leader.change.is_some()) {
             self.catch_up(cx);
         }
     }
 
-    /// Commits what a majority has on disk, if it is of the present term: what precedes it is then safe too.
-    /// An entry of an earlier term is not, however many have it (the paper's figure 8).
+    /// Commits the highest index that is durable on a quorum, if its entry is of the current term. This also
+    /// commits all earlier entries. Entries of earlier terms are never committed by counting replicas (figure
+    /// 8 of the paper).
     pub(super) fn advance_commit(&mut self, cx: &mut Cx<'_, Node>) {
         let Role::Leader(leader) = &self.role else { return };
-        let index = self.decided(leader, |peer| peer.match_index);
+        let index = self.quorum_value(leader, |peer| peer.match_index);
         if index <= self.commit {
             return;
         }
@@ -176,13 +181,13 @@ impl Server {
                 self.begin_postponed_reads(cx);
             }
             if self.members.last().is_some_and(|it| first_of_term || it.index > before) {
-                self.settle_members(cx);
+                self.on_configuration_committed(cx);
             }
         }
     }
 }
 
-/// An AppendEntries by which a server shows what it has.
+/// Returns an empty AppendEntries that probes a peer's log.
 pub(super) fn probe(disk: &Disk, peer: &Peer, leader_commit: u64, round: u32) -> Msg {
     append_entries(disk, peer, Entries::default(), leader_commit, round)
 }

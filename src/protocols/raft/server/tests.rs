@@ -1,4 +1,4 @@
-//! Tables of the paper and of other implementations, on one server alone: what it is sent, what it answers.
+//! Table-driven tests of a single server's replies, taken from the paper and from other implementations.
 use distlab_components::membership::Membership;
 use distlab_components::store::{Answer, Op};
 use distlab_sim::{Bytes, PendingKind, World};
@@ -8,15 +8,15 @@ use crate::raft::log::{Command, Entries};
 use crate::raft::message::Chunk;
 use crate::raft::snapshot::Snapshot;
 
-/// A world moved by hand, with the server in question as node 0 and other voters that are only names.
-struct Bench {
+/// A world in manual mode. Node 0 is the server under test; the other voters never receive a message.
+struct Harness {
     world: World<Node>,
 }
 
 const SUBJECT: NodeId = NodeId(0);
 const LEADER: NodeId = NodeId(1);
 
-impl Bench {
+impl Harness {
     fn of(voters: u32) -> Self {
         Self::with(voters, |_| {})
     }
@@ -32,8 +32,8 @@ impl Bench {
         Self { world }
     }
 
-    /// Gives the subject a past.
-    fn past(mut self, terms: &[u64], term: u64, voted_for: Option<u32>, commit: u64) -> Self {
+    /// Sets the log, term, vote and commit index of the server under test.
+    fn with_state(mut self, terms: &[u64], term: u64, voted_for: Option<u32>, commit: u64) -> Self {
         let change = |node: &mut Node, disk: &mut Disk| {
             disk.log.splice(1, &entries(terms));
             (disk.term, disk.voted_for) = (term, voted_for.map(NodeId));
@@ -44,14 +44,14 @@ impl Bench {
         self
     }
 
-    /// What the subject sends when it is sent `msg`.
+    /// Delivers `msg` to the server under test, and returns the messages that it sends.
     fn send(&mut self, from: NodeId, msg: Msg) -> Vec<(NodeId, Msg)> {
         let id = self.world.inject(from, SUBJECT, msg).unwrap();
         self.world.deliver(id).unwrap();
         self.drain()
     }
 
-    /// Takes everything that is on its way.
+    /// Removes and returns all messages in flight.
     fn drain(&mut self) -> Vec<(NodeId, Msg)> {
         let pending = self.world.pending();
         let messages = pending.iter().filter_map(|it| match it.kind {
@@ -63,12 +63,12 @@ impl Bench {
         waiting.into_iter().map(|(_, to, msg)| (to, msg)).collect()
     }
 
-    /// What the subject sends when it is asked something.
+    /// Makes a call on the server under test, and returns the messages that it sends.
     fn call(&mut self, call: Call) -> Vec<(NodeId, Msg)> {
         self.world.call(SUBJECT, call).unwrap();
-        let asked =
+        let call_id =
             self.world.pending().iter().find(|it| matches!(it.kind, PendingKind::Call(_))).unwrap().id;
-        self.world.deliver(asked).unwrap();
+        self.world.deliver(call_id).unwrap();
         self.drain()
     }
 
@@ -77,7 +77,7 @@ impl Bench {
         self.drain()
     }
 
-    /// Makes the subject the leader of the next term; what it sends then.
+    /// Elects the server under test in the next term, and returns the messages that it sends as leader.
     fn elect(&mut self) -> Vec<(NodeId, Msg)> {
         self.campaign();
         let term = self.disk().term;
@@ -87,7 +87,9 @@ impl Bench {
     }
 
     fn server(&self) -> &Server {
-        let Some(Node::Server(server)) = self.world.node(SUBJECT).state() else { panic!("it is up") };
+        let Some(Node::Server(server)) = self.world.node(SUBJECT).state() else {
+            panic!("the server is down")
+        };
         server
     }
     fn disk(&self) -> &Disk {
@@ -104,7 +106,7 @@ impl Bench {
             Role::PreCandidate => "pre_candidate",
         }
     }
-    /// Which of the subject's timers run, and until when.
+    /// Returns the armed timers of the server under test, with their deadlines.
     fn timers(&self) -> Vec<(Timer, distlab_sim::Time)> {
         self.world.node(SUBJECT).timers().map(|(timer, at)| (*timer, at)).collect()
     }
@@ -114,7 +116,7 @@ fn entries(terms: &[u64]) -> Vec<Entry> {
     terms.iter().map(|term| Entry { term: *term, command: Command::Noop.into() }).collect()
 }
 
-/// An AppendEntries with entries of these terms after the entry `prev`, of (term, index).
+/// Builds an AppendEntries whose entries have `terms` and follow `prev`, given as (term, index).
 fn append(term: u64, prev: (u64, u64), terms: &[u64], leader_commit: u64) -> Msg {
     let (prev_log_term, prev_log_index) = prev;
     let entries = Entries::from(entries(terms));
@@ -136,9 +138,9 @@ fn granted(sent: &[(NodeId, Msg)]) -> bool {
     }
 }
 
-/// Scenario E3, but for the arithmetic (see `quorum`): every outcome leaves the term at 1.
+/// Scenario E3; the tests of `quorum` cover the arithmetic. Every outcome leaves the term at 1.
 #[test]
-fn an_election_in_one_round_makes_leader_follower_or_candidate() {
+fn an_election_is_won_lost_or_undecided_by_majority() {
     for (voters, votes, want) in [
         (1, &[][..], "leader"),
         (3, &[true], "leader"),
@@ -149,7 +151,7 @@ fn an_election_in_one_round_makes_leader_follower_or_candidate() {
         (5, &[false, false], "candidate"),
         (5, &[true, false, false, false], "follower"),
     ] {
-        let mut it = Bench::of(voters);
+        let mut it = Harness::of(voters);
         it.campaign();
         for (voter, vote) in (1..).zip(votes) {
             it.send(NodeId(voter), Msg::RequestVoteReply { term: 1, vote_granted: *vote });
@@ -169,7 +171,7 @@ fn a_server_votes_once_a_term() {
         (Some(1), 2, false),
         (Some(2), 1, false),
     ] {
-        let mut it = Bench::of(3).past(&[], 1, voted_for, 0);
+        let mut it = Harness::of(3).with_state(&[], 1, voted_for, 0);
         assert_eq!(
             granted(&it.send(NodeId(candidate), request_vote(1, (0, 0)))),
             want,
@@ -178,9 +180,9 @@ fn a_server_votes_once_a_term() {
     }
 }
 
-/// Scenario E5: (term, index) of the candidate's last entry against the voter's log.
+/// Scenario E5: compares the (term, index) of the candidate's last entry with the voter's log.
 #[test]
-fn a_voter_wants_a_log_no_worse_than_its_own() {
+fn a_voter_requires_a_log_at_least_as_up_to_date() {
     for (log, last, want) in [
         (&[1][..], (1, 1), true),
         (&[1], (1, 2), true),
@@ -194,26 +196,26 @@ fn a_voter_wants_a_log_no_worse_than_its_own() {
         (&[2, 2], (1, 1), false),
         (&[2, 2], (2, 1), false),
     ] {
-        let mut it = Bench::of(3).past(log, 2, None, 0);
+        let mut it = Harness::of(3).with_state(log, 2, None, 0);
         assert_eq!(granted(&it.send(LEADER, request_vote(3, last))), want, "{log:?} {last:?}");
     }
 }
 
-/// Scenario E9, and erratum 2583: a candidate gives way to a leader of its own term.
+/// Scenario E9 and erratum 2583: a candidate steps down for a leader of its own term.
 #[test]
 fn candidate_follows_a_leader_of_its_own_term() {
-    let mut it = Bench::of(3);
+    let mut it = Harness::of(3);
     it.campaign();
     it.send(LEADER, append(1, (0, 0), &[1], 0));
     assert_eq!((it.role(), it.disk().term, it.server().leader), ("follower", 1, Some(LEADER)));
     assert_eq!(it.terms(), [1]);
     it.send(NodeId(2), Msg::RequestVoteReply { term: 1, vote_granted: true });
-    assert_eq!(it.role(), "follower", "a vote that comes late changes nothing");
+    assert_eq!(it.role(), "follower", "a late vote changes nothing");
 }
 
 /// Scenario E10.
 #[test]
-fn an_earlier_term_is_answered_with_the_present_one_and_changes_nothing() {
+fn a_stale_term_is_rejected_and_changes_nothing() {
     let stale = [
         request_vote(1, (9, 9)),
         append(1, (0, 0), &[1], 1),
@@ -222,7 +224,7 @@ fn an_earlier_term_is_answered_with_the_present_one_and_changes_nothing() {
     ];
     for role in ["follower", "candidate", "leader"] {
         for msg in &stale {
-            let mut it = Bench::of(3).past(&[1, 1], 2, None, 0);
+            let mut it = Harness::of(3).with_state(&[1, 1], 2, None, 0);
             match role {
                 "follower" => {}
                 "candidate" => drop(it.campaign()),
@@ -250,11 +252,11 @@ fn a_later_term_makes_a_follower_without_vote_or_leader() {
     let later = [
         Msg::RequestVoteReply { term: 9, vote_granted: false },
         ack(9, 0),
-        request_vote(9, (0, 0)), // refused: its log is worse
+        request_vote(9, (0, 0)), // rejected: the candidate's log is behind
     ];
     for msg in later {
         for role in ["candidate", "leader"] {
-            let mut it = Bench::of(3).past(&[1], 1, None, 0);
+            let mut it = Harness::of(3).with_state(&[1], 1, None, 0);
             if role == "candidate" {
                 drop(it.campaign())
             } else {
@@ -271,7 +273,7 @@ fn a_later_term_makes_a_follower_without_vote_or_leader() {
 /// Scenario E17.
 #[test]
 fn a_vote_counts_once_for_each_voter() {
-    let mut it = Bench::of(5);
+    let mut it = Harness::of(5);
     it.campaign();
     for _ in 0..3 {
         it.send(LEADER, Msg::RequestVoteReply { term: 1, vote_granted: true });
@@ -284,11 +286,11 @@ fn a_vote_counts_once_for_each_voter() {
 
 /// Scenario L3.
 #[test]
-fn follower_accepts_after_what_it_has_and_hints_where_logs_may_agree() {
+fn follower_accepts_a_matching_predecessor_and_otherwise_sends_a_hint() {
     for (prev, want) in
         [((0, 0), Ok(0)), ((1, 1), Ok(1)), ((2, 2), Ok(2)), ((1, 2), Err((1, 1))), ((3, 3), Err((2, 2)))]
     {
-        let mut it = Bench::of(3).past(&[1, 2], 2, None, 1);
+        let mut it = Harness::of(3).with_state(&[1, 2], 2, None, 1);
         let sent = it.send(LEADER, append(2, prev, &[], 1));
         let [(LEADER, Msg::AppendEntriesReply { success, index, hint_index, hint_term, .. })] = sent[..]
         else {
@@ -298,24 +300,25 @@ fn follower_accepts_after_what_it_has_and_hints_where_logs_may_agree() {
     }
 }
 
-/// Scenario L4. The last but one: a late message takes nothing away.
+/// Scenario L4. In the third case, a delayed message must not truncate the log.
 #[test]
-fn follower_makes_its_log_the_leaders() {
+fn follower_overwrites_conflicting_entries() {
     for (prev, terms, want) in [
         ((2, 2), &[3][..], &[1, 2, 3][..]),
         ((1, 1), &[3, 4], &[1, 3, 4]),
         ((0, 0), &[1], &[1, 2]),
         ((0, 0), &[3], &[3]),
     ] {
-        let mut it = Bench::of(3).past(&[1, 2], 2, None, 0);
+        let mut it = Harness::of(3).with_state(&[1, 2], 2, None, 0);
         it.send(LEADER, append(4, prev, terms, 0));
         assert_eq!(it.terms(), want, "{prev:?} {terms:?}");
     }
 }
 
-/// Scenario L5: commit = min(leader's commit, index of last new entry), and nothing where the logs differ.
+/// Scenario L5: commit = min(leader's commit, index of the last new entry), and no change if the logs
+/// conflict.
 #[test]
-fn follower_commits_what_the_message_has_proved() {
+fn follower_commits_only_matched_entries() {
     for (prev, terms, leader_commit, want) in [
         ((3, 2), &[][..], 3, 0),
         ((1, 3), &[], 3, 0),
@@ -329,18 +332,18 @@ fn follower_commits_what_the_message_has_proved() {
         ((2, 2), &[], 3, 2),
         ((2, 2), &[], 4, 2),
     ] {
-        let mut it = Bench::of(3).past(&[1, 2], 2, None, 0);
+        let mut it = Harness::of(3).with_state(&[1, 2], 2, None, 0);
         it.send(LEADER, append(2, prev, terms, leader_commit));
         assert_eq!(it.server().commit, want, "{prev:?} {terms:?} {leader_commit}");
         assert_eq!(it.server().applied, want);
     }
 }
 
-/// Scenario L7: entries of earlier terms are committed by one of the present term, and never by themselves.
+/// Scenario L7: entries of earlier terms are committed only through an entry of the current term.
 #[test]
 fn leader_counts_only_entries_of_its_own_term() {
     for (acked, want) in [(1, 0), (2, 0), (3, 3)] {
-        let mut it = Bench::of(3).past(&[1, 2], 2, None, 0);
+        let mut it = Harness::of(3).with_state(&[1, 2], 2, None, 0);
         it.elect();
         it.send(LEADER, ack(3, acked));
         assert_eq!(it.server().commit, want, "{acked}");
@@ -349,9 +352,9 @@ fn leader_counts_only_entries_of_its_own_term() {
 
 /// Scenario L8.
 #[test]
-fn whatever_precedes_is_committed_and_applied_too() {
+fn a_commit_includes_all_preceding_entries() {
     for prior in [&[][..], &[2], &[1, 2], &[1]] {
-        let mut it = Bench::of(3).past(prior, 2, None, 0);
+        let mut it = Harness::of(3).with_state(prior, 2, None, 0);
         it.elect();
         let last = prior.len() as u64 + 1;
         it.send(LEADER, ack(3, last));
@@ -359,10 +362,10 @@ fn whatever_precedes_is_committed_and_applied_too() {
     }
 }
 
-/// Scenario L17: the stream stops at the limit; the answer to a heartbeat resumes it.
+/// Scenario L17: replication pauses at the in-flight limit, and the reply to a heartbeat resumes it.
 #[test]
 fn a_silent_follower_gets_no_more_than_its_window() {
-    let mut it = Bench::with(3, |config| config.max_inflight = 3);
+    let mut it = Harness::with(3, |config| config.max_inflight = 3);
     it.elect();
     it.send(LEADER, ack(1, 1));
     it.send(NodeId(2), ack(1, 1));
@@ -378,20 +381,21 @@ fn a_silent_follower_gets_no_more_than_its_window() {
     assert!(
         matches!(&beats[..], [(_, Msg::AppendEntries { entries, prev_log_index: 4, .. }), _] if entries.is_empty())
     );
-    // It has lost two of three: it knows entry 2 and refuses what presumes 4.
-    let refusal =
+    // The follower missed two of three messages: it has entry 2, and rejects a heartbeat that assumes entry
+    // 4.
+    let rejection =
         Msg::AppendEntriesReply { term: 1, success: false, index: 4, hint_index: 2, hint_term: 1, round: 0 };
-    let resumed = it.send(LEADER, refusal);
+    let resumed = it.send(LEADER, rejection);
     let [(LEADER, Msg::AppendEntries { prev_log_index: 2, entries, .. })] = &resumed[..] else {
         panic!("{resumed:?}")
     };
-    assert_eq!(entries.len(), 5, "everything it lacks, in one message");
+    assert_eq!(entries.len(), 5, "all missing entries are sent in one message");
 }
 
 /// Scenario L19.
 #[test]
 fn a_heartbeat_commits_nothing_beyond_a_short_log() {
-    let mut it = Bench::of(3).past(&[1], 1, None, 0);
+    let mut it = Harness::of(3).with_state(&[1], 1, None, 0);
     it.send(LEADER, append(1, (1, 5), &[], 5));
     assert_eq!(it.server().commit, 0);
     it.send(LEADER, append(1, (1, 1), &[], u64::MAX));
@@ -401,44 +405,44 @@ fn a_heartbeat_commits_nothing_beyond_a_short_log() {
 /// Scenario L20.
 #[test]
 fn batches_out_of_order_lose_nothing() {
-    let mut it = Bench::of(3);
+    let mut it = Harness::of(3);
     it.send(LEADER, append(1, (0, 0), &[1, 1, 1], 2));
     it.send(LEADER, append(1, (0, 0), &[1], 1));
     it.send(LEADER, append(1, (1, 1), &[1], 0));
     assert_eq!((it.terms(), it.server().commit), (vec![1, 1, 1], 2));
 }
 
-/// Scenario L21, and answers that nobody could have given.
+/// Scenario L21, and replies that no correct follower could send.
 #[test]
-fn answers_of_another_term_or_beyond_the_log_do_not_count() {
-    let mut it = Bench::of(3).past(&[1, 1], 1, None, 0);
+fn replies_of_another_term_or_beyond_the_log_are_ignored() {
+    let mut it = Harness::of(3).with_state(&[1, 1], 1, None, 0);
     it.elect();
     for msg in [ack(1, 2), ack(2, 99)] {
         it.send(LEADER, msg);
     }
-    let Role::Leader(leader) = &it.server().role else { panic!("it leads") };
+    let Role::Leader(leader) = &it.server().role else { panic!("the server is not the leader") };
     assert_eq!(leader.peers[1].match_index, 0);
 }
 
 #[test]
-fn a_server_that_is_no_voter_never_runs_for_leader() {
-    let mut it = Bench::with(1, |config| config.voters = vec![NodeId(7)]);
+fn a_non_voter_never_starts_an_election() {
+    let mut it = Harness::with(1, |config| config.voters = vec![NodeId(7)]);
     assert_eq!(it.timers(), []);
     assert_eq!(it.campaign(), []);
     assert_eq!(it.disk().term, 0);
 }
 
-/// A snapshot of a counter that stands for the entries up to `index`, and who belongs to the cluster.
+/// Builds a snapshot up to `index` with five voters, in which the key "sum" has the value `sum`.
 fn snapshot(index: u64, term: u64, sum: i64) -> Snapshot {
     let mut replica = Replica::default();
     replica.machine.apply(&Op::Put { key: "sum".into(), value: sum.into() });
     let membership = Membership::of((0..5).map(NodeId)).into();
-    let members = Some(Adopted { index: 1, membership });
+    let members = Some(ConfigEntry { index: 1, membership });
     Snapshot { last_included_index: index, last_included_term: term, members, replica }
 }
 
-/// A piece of it, sent in a term.
-fn piece(term: u64, it: &Snapshot, range: std::ops::Range<usize>) -> Msg {
+/// Builds the InstallSnapshot of `term` that carries the bytes `range` of a snapshot.
+fn chunk_msg(term: u64, it: &Snapshot, range: std::ops::Range<usize>) -> Msg {
     let bytes = it.encode();
     let range = range.start..range.end.min(bytes.len());
     let (offset, done) = (range.start as u64, range.end == bytes.len());
@@ -449,28 +453,29 @@ fn piece(term: u64, it: &Snapshot, range: std::ops::Range<usize>) -> Msg {
 
 const ALL: usize = usize::MAX;
 
-/// What a follower answers to a piece: the offset it wants next, or the largest number if it has all.
-fn wants(sent: &[(NodeId, Msg)]) -> u64 {
+/// Returns the offset in a follower's reply to a chunk: the next byte that it needs, or `u64::MAX` if it
+/// needs none.
+fn reply_offset(sent: &[(NodeId, Msg)]) -> u64 {
     match sent {
         [(LEADER, Msg::InstallSnapshotReply { offset, .. })] => *offset,
-        other => panic!("no answer to a piece: {other:?}"),
+        other => panic!("expected an InstallSnapshotReply: {other:?}"),
     }
 }
 
-/// Scenarios C4 and C5, rules 6 to 8 of the notes' 3.15: what follows the snapshot's last entry stays if the log has
-/// that entry, and otherwise nothing does; state and configuration become the snapshot's.
+/// Scenarios C4 and C5, and rules 6 to 8 of the notes' 3.15. Entries after the snapshot are kept only if the
+/// log has the snapshot's last entry. The state and the configuration are replaced by the snapshot's.
 #[test]
-fn follower_installs_a_snapshot_and_keeps_what_follows_it() {
+fn follower_installs_a_snapshot_and_keeps_a_matching_suffix() {
     for (log, index, term, want) in [
-        (&[1, 1, 1, 1, 1][..], 3, 1, &[1, 1][..]), // has it: the suffix stays
+        (&[1, 1, 1, 1, 1][..], 3, 1, &[1, 1][..]), // matching entry: the suffix is kept
         (&[1, 1, 1], 3, 1, &[]),
-        (&[1, 1, 2, 2], 3, 3, &[]), // another entry is in its place
-        (&[1, 1], 3, 3, &[]),       // shorter
+        (&[1, 1, 2, 2], 3, 3, &[]), // conflicting entry
+        (&[1, 1], 3, 3, &[]),       // the log is too short
         (&[], 3, 3, &[]),
     ] {
-        let mut it = Bench::of(3).past(log, 3, None, 0);
-        let sent = it.send(LEADER, piece(3, &snapshot(index, term, 7), 0..ALL));
-        assert_eq!(wants(&sent), u64::MAX, "{log:?}");
+        let mut it = Harness::of(3).with_state(log, 3, None, 0);
+        let sent = it.send(LEADER, chunk_msg(3, &snapshot(index, term, 7), 0..ALL));
+        assert_eq!(reply_offset(&sent), u64::MAX, "{log:?}");
         assert_eq!(it.terms(), want, "{log:?}");
         assert_eq!((it.disk().log.first_index(), it.disk().log.term_at(3)), (4, Some(term)));
         let server = it.server();
@@ -481,59 +486,64 @@ fn follower_installs_a_snapshot_and_keeps_what_follows_it() {
     }
 }
 
-/// Scenario C3, one follower: pieces in order, doubled, with gaps; a later snapshot; an earlier term; what it has.
+/// Scenario C3 for one follower: chunks in order, duplicated and with gaps; a newer snapshot; an earlier
+/// term; an obsolete snapshot.
 #[test]
-fn follower_puts_pieces_together_in_order() {
+fn follower_assembles_chunks_in_order() {
     let (old, new) = (snapshot(3, 1, 7), snapshot(5, 1, 8));
-    let mut it = Bench::of(3).past(&[], 2, None, 0);
+    let mut it = Harness::of(3).with_state(&[], 2, None, 0);
     let mut send = |msg: Msg| it.send(LEADER, msg);
-    assert_eq!(wants(&send(piece(2, &old, 4..8))), 0, "the beginning is missing");
-    assert_eq!(wants(&send(piece(2, &old, 0..4))), 4);
-    assert_eq!(wants(&send(piece(2, &old, 0..4))), 4, "doubled");
-    assert_eq!(wants(&send(piece(2, &old, 9..12))), 4, "a gap");
-    assert_eq!(wants(&send(piece(2, &old, 4..4))), 4, "only a question");
-    assert_eq!(wants(&send(piece(1, &old, 4..8))), 0, "a leader of an earlier term is refused");
-    assert_eq!(wants(&send(piece(2, &new, 0..4))), 4, "a later snapshot begins anew");
-    assert_eq!(send(piece(2, &old, 4..8)), [], "the earlier one is given up");
-    assert_eq!(wants(&send(piece(2, &new, 4..ALL))), u64::MAX);
-    assert_eq!(wants(&send(piece(2, &old, 0..ALL))), u64::MAX, "older than what it has");
+    assert_eq!(reply_offset(&send(chunk_msg(2, &old, 4..8))), 0, "the beginning is missing");
+    assert_eq!(reply_offset(&send(chunk_msg(2, &old, 0..4))), 4);
+    assert_eq!(reply_offset(&send(chunk_msg(2, &old, 0..4))), 4, "a duplicate");
+    assert_eq!(reply_offset(&send(chunk_msg(2, &old, 9..12))), 4, "a gap");
+    assert_eq!(reply_offset(&send(chunk_msg(2, &old, 4..4))), 4, "an empty probe");
+    assert_eq!(reply_offset(&send(chunk_msg(1, &old, 4..8))), 0, "a leader of an earlier term is refused");
+    assert_eq!(reply_offset(&send(chunk_msg(2, &new, 0..4))), 4, "a newer snapshot restarts the transfer");
+    assert_eq!(send(chunk_msg(2, &old, 4..8)), [], "the older snapshot is abandoned");
+    assert_eq!(reply_offset(&send(chunk_msg(2, &new, 4..ALL))), u64::MAX);
+    assert_eq!(
+        reply_offset(&send(chunk_msg(2, &old, 0..ALL))),
+        u64::MAX,
+        "older than the installed snapshot"
+    );
     assert_eq!(it.server().applied, 5);
 }
 
-/// A new leader may have an older snapshot than the one that was under way.
+/// A new leader may send an older snapshot than the one whose transfer was in progress.
 #[test]
-fn follower_takes_the_snapshot_of_whoever_leads() {
+fn follower_accepts_an_older_snapshot_from_a_new_leader() {
     let (old, new) = (snapshot(3, 1, 7), snapshot(5, 1, 8));
-    let mut it = Bench::of(3).past(&[], 2, None, 0);
-    assert_eq!(wants(&it.send(LEADER, piece(2, &new, 0..4))), 4);
-    assert_eq!(wants(&it.send(LEADER, piece(3, &old, 0..ALL))), u64::MAX);
+    let mut it = Harness::of(3).with_state(&[], 2, None, 0);
+    assert_eq!(reply_offset(&it.send(LEADER, chunk_msg(2, &new, 0..4))), 4);
+    assert_eq!(reply_offset(&it.send(LEADER, chunk_msg(3, &old, 0..ALL))), u64::MAX);
     assert_eq!(it.server().applied, 3);
 }
 
-/// Each piece makes the follower wait for its leader anew.
+/// Each chunk restarts the follower's election timer.
 #[test]
-fn every_piece_is_a_heartbeat() {
-    let mut it = Bench::of(3).past(&[], 2, None, 0);
-    let deadline = |it: &Bench| it.timers().iter().find(|it| it.0 == Timer::Election).unwrap().1;
+fn every_chunk_is_a_heartbeat() {
+    let mut it = Harness::of(3).with_state(&[], 2, None, 0);
+    let deadline = |it: &Harness| it.timers().iter().find(|it| it.0 == Timer::Election).unwrap().1;
     let mut earlier = deadline(&it);
     for from in 0..3 {
-        it.send(LEADER, piece(2, &snapshot(3, 1, 7), from..from + 1));
-        assert_ne!(deadline(&it), earlier, "drawn anew");
+        it.send(LEADER, chunk_msg(2, &snapshot(3, 1, 7), from..from + 1));
+        assert_ne!(deadline(&it), earlier, "the timeout is drawn again");
         earlier = deadline(&it);
     }
 }
 
-/// Scenario C7: entries before the end of the snapshot are those that it stands for.
+/// Scenario C7: the follower skips entries that its snapshot covers.
 #[test]
-fn follower_takes_only_what_its_snapshot_lacks() {
+fn follower_skips_entries_covered_by_its_snapshot() {
     for (prev, terms, has, want) in [
         ((1, 1), &[1, 1][..], 3, &[][..]),
         ((1, 2), &[1, 1, 1], 5, &[1, 1]),
         ((1, 1), &[], 3, &[]),
         ((1, 3), &[1], 4, &[1]),
     ] {
-        let mut it = Bench::of(3);
-        it.send(LEADER, piece(1, &snapshot(3, 1, 7), 0..ALL));
+        let mut it = Harness::of(3);
+        it.send(LEADER, chunk_msg(1, &snapshot(3, 1, 7), 0..ALL));
         let sent = it.send(LEADER, append(1, prev, terms, 9));
         let [(LEADER, Msg::AppendEntriesReply { success: true, index, .. })] = sent[..] else {
             panic!("{sent:?}")
@@ -543,21 +553,22 @@ fn follower_takes_only_what_its_snapshot_lacks() {
     }
 }
 
-/// Scenario C8: the last entry of a log that is compacted as a whole is still compared.
+/// Scenario C8: a voter with a fully compacted log still compares the term and index of its last entry.
 #[test]
-fn a_voter_knows_the_last_entry_that_is_compacted() {
+fn a_voter_compares_its_last_compacted_entry() {
     for (last, want) in [((2, 2), false), ((2, 3), true), ((1, 9), false), ((3, 1), true)] {
-        let mut it = Bench::of(3);
-        it.send(LEADER, piece(2, &snapshot(3, 2, 7), 0..ALL));
+        let mut it = Harness::of(3);
+        it.send(LEADER, chunk_msg(2, &snapshot(3, 2, 7), 0..ALL));
         assert_eq!(granted(&it.send(NodeId(2), request_vote(5, last))), want, "{last:?}");
     }
 }
 
-/// Scenario P7: who comes up has applied what its snapshot stands for, and no more; nothing is applied twice.
+/// Scenario P7: after a restart, the applied index is exactly the snapshot's, so that no entry is applied
+/// twice.
 #[test]
 fn a_restart_begins_at_the_snapshot() {
-    let mut it = Bench::of(3);
-    it.send(LEADER, piece(1, &snapshot(3, 1, 7), 0..ALL));
+    let mut it = Harness::of(3);
+    it.send(LEADER, chunk_msg(1, &snapshot(3, 1, 7), 0..ALL));
     it.send(LEADER, append(1, (1, 3), &[1, 1], 5));
     assert_eq!((it.server().commit, it.server().applied), (5, 5));
     it.world.apply(&distlab_sim::Fault::crash(SUBJECT)).unwrap();

@@ -1,32 +1,32 @@
-//! How a leader hands its office over (thesis, section 3.10).
+//! Leadership transfer (thesis, section 3.10).
 //!
-//! It takes no more commands, brings the other's log up to its own, and tells it to run at once. If nothing has
-//! come of it after the shortest election timeout it goes on as before.
+//! The leader stops accepting commands, brings the target's log up to date, and sends it TimeoutNow. If no
+//! new leader appears within the minimum election timeout, it aborts the transfer and accepts commands again.
 use distlab_components::store::Answer;
 
-use super::election::Why;
+use super::election::CampaignReason;
 use super::*;
 
-/// An office on its way.
+/// A leadership transfer in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Transfer {
-    /// Who is to lead.
+    /// The target, which should become leader.
     pub to: NodeId,
-    /// Who wants it so.
+    /// The call that requested the transfer.
     pub op: OpId,
-    /// Whether the other was told.
+    /// Whether TimeoutNow has been sent.
     pub told: bool,
 }
 
 impl Server {
-    /// Asked to hand its office over.
-    pub(super) fn hand_over(&mut self, cx: &mut Cx<'_, Node>, op: OpId, to: NodeId) {
+    /// Handles [`Call::Transfer`].
+    pub(super) fn transfer_leadership(&mut self, cx: &mut Cx<'_, Node>, op: OpId, to: NodeId) {
         if !self.is_leader() {
-            return self.redirect(cx, Asker::Operation(op));
+            return self.redirect(cx, Requester::Operation(op));
         }
         let problem = match () {
             () if to == cx.id => "it leads already",
-            () if !self.deciding().contains(to) => "the successor has no vote",
+            () if !self.voters().contains(to) => "the successor has no vote",
             () if self.transfer.is_some() => "a transfer is under way",
             () => "",
         };
@@ -36,14 +36,14 @@ impl Server {
         cx.note("transfer", u64::from(to.0));
         self.transfer = Some(Transfer { to, op, told: false });
         cx.arm(Timer::Transfer, Span::exactly(self.config.election_timeout.min));
-        self.hand_over_if_ready(cx);
+        self.send_timeout_now_if_ready(cx);
         if self.transfer.is_some_and(|it| !it.told) {
-            self.beat(cx); // what it lacks shows sooner
+            self.broadcast_heartbeat(cx); // reveals the target's missing entries sooner
         }
     }
 
-    /// Tells the successor, once it has the whole log.
-    pub(super) fn hand_over_if_ready(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Sends TimeoutNow to the target once it has the whole log.
+    pub(super) fn send_timeout_now_if_ready(&mut self, cx: &mut Cx<'_, Node>) {
         let (term, last) = (cx.disk().term, cx.disk().log.last_index());
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(transfer) = self.transfer.as_mut().filter(|it| !it.told) else { return };
@@ -53,15 +53,15 @@ impl Server {
         }
     }
 
-    /// The leader wants this server for its successor.
+    /// Starts an election immediately, as the target of a leadership transfer.
     pub(super) fn on_timeout_now(&mut self, cx: &mut Cx<'_, Node>, term: u64) {
         if term == cx.disk().term && !self.is_leader() {
-            self.campaign(cx, Why::Leader);
+            self.campaign(cx, CampaignReason::Transfer);
         }
     }
 
-    /// There is a new leader: the one that was wanted, or another.
-    pub(super) fn settle_transfer(&mut self, cx: &mut Cx<'_, Node>, leader: NodeId) {
+    /// Completes the transfer once there is a new leader. It has succeeded if that leader is the target.
+    pub(super) fn finish_transfer(&mut self, cx: &mut Cx<'_, Node>, leader: NodeId) {
         let Some(Transfer { to, op, .. }) = self.transfer.take() else { return };
         cx.disarm(Timer::Transfer);
         let (index, term) = (cx.disk().log.last_index(), cx.disk().term);
@@ -74,21 +74,21 @@ impl Server {
         );
     }
 
-    /// Nothing has come of it.
-    pub(super) fn give_up_transfer(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Aborts a transfer that has timed out.
+    pub(super) fn abort_transfer(&mut self, cx: &mut Cx<'_, Node>) {
         if let Some(Transfer { op, .. }) = self.transfer.take() {
             cx.note("transfer given up", cx.disk().term);
             cx.reply_at_once(op, Reply::Refused { reason: "the successor was not elected in time".into() });
         }
     }
 
-    /// What would be appended now would keep the successor from having the whole log.
-    pub(super) fn refuse_while_handing_over(&self, cx: &mut Cx<'_, Node>, asker: Asker) {
-        match asker {
-            Asker::Operation(op) => {
+    /// Rejects a command during a transfer, because new entries would keep the target from catching up.
+    pub(super) fn refuse_during_transfer(&self, cx: &mut Cx<'_, Node>, requester: Requester) {
+        match requester {
+            Requester::Operation(op) => {
                 cx.reply_at_once(op, Reply::Refused { reason: "leadership is being handed over".into() });
             }
-            Asker::Session(_) | Asker::Follower { .. } => self.redirect(cx, asker),
+            Requester::Session(_) | Requester::Follower { .. } => self.redirect(cx, requester),
         }
     }
 }

@@ -1,81 +1,83 @@
-//! How a server comes to belong: it asks, is given the state, hears everything that follows, and serves once it has all.
+//! Adding a server: it asks to join, receives the state and all later requests, and serves once it has caught
+//! up.
 //!
 //! ```text
-//!  one who joins                                        its feeder: the primary, the sequencer, or the tail
+//!  joining server                                       its upstream: the primary, the sequencer or the tail
 //!
-//!  outside --Join [ask_to_join]--> the service
-//!  blank   <--Config [take_office]
-//!          --Blank [acknowledge]----------------------> State [hand_over_state]
+//!  outside --Join [request_join]--> the service
+//!  blank   <--Config [install_config]
+//!          --Blank [acknowledge]----------------------> sends State [send_state]
 //!  joining <--[on_state]
-//!          --Ack [acknowledge]------------------------> nothing new is settled without it any more [see_how_it_joins]
-//!          <------------------------------------------- all that follows [hand_on]
-//!          --Ack--------------------------------------> it has what there was before: Complete, to the service
-//!  serving <--Config [take_office]
+//!          --Ack [acknowledge]------------------------> settles nothing more without it [on_first_join_ack]
+//!          <------------------------------------------- all later requests [forward]
+//!          --Ack--------------------------------------> caught up: sends Complete to the service
+//!  serving <--Config [install_config]
 //! ```
-//! Of a chain the tail steps down first: what it has answered by then the newcomer must have, and it answers nothing more. So
-//! nobody ever has two tails.
+//! In a chain, the old tail steps down first and responds to no further request. The new tail must have
+//! everything that the old one responded to. A chain therefore never has two tails.
 //!
-//! What a feeder knows of one who joins lasts for an epoch: in the next it counts again from its first word on.
+//! The upstream server tracks a joining server's progress for one epoch only, and starts over from its first
+//! acknowledgement in the next.
 use super::*;
 use crate::replicas::disk::Log;
 use crate::replicas::state::Snapshot;
 
 impl Server {
-    /// It does not belong, and asks to until it serves.
-    pub(super) fn ask_to_join(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Asks the service to join, and retries until this server is a serving member.
+    pub(super) fn request_join(&mut self, cx: &mut Cx<'_, Node>) {
         let serves = self.office.as_ref().is_some_and(|it| it.at.is_some());
-        if serves || !self.is_governed() {
+        if serves || !self.uses_epochs() {
             return;
         }
         let (incarnation, since) = (cx.disk().own().incarnation, cx.disk().own().since);
-        self.tell_service(cx, configuration::Msg::Join { incarnation, since });
+        self.send_to_service(cx, configuration::Msg::Join { incarnation, since });
         self.acknowledge(cx);
         cx.arm(Timer::Join, self.config.retry);
     }
 
-    /// Somebody who joins has nothing yet.
+    /// Sends the state to a joining server that has requested it.
     pub(super) fn on_blank(&mut self, cx: &mut Cx<'_, Node>, from: NodeId) {
         let Some(office) = &self.office else { return };
         if let Some(at) = office.below.iter().position(|it| it.member.node == from && it.joins) {
-            self.hand_over_state(cx, at);
+            self.send_state(cx, at);
         }
     }
 
-    /// It is given the state: everything up to a number.
+    /// Installs a transferred state, unless this server already has it.
     pub(super) fn on_state(&mut self, cx: &mut Cx<'_, Node>, snapshot: Arc<Snapshot>) {
         let (incarnation, last) = (cx.disk().own().incarnation, cx.disk().own().log.last());
         let Some(office) = self.office.as_mut().filter(|it| it.blank || snapshot.index > last) else {
-            return self.acknowledge(cx); // it has that
+            return self.acknowledge(cx); // a duplicate or stale transfer
         };
         (office.blank, office.settled) = (false, snapshot.index);
         (self.applied, self.replica, self.ahead) = (snapshot.index, snapshot.replica.clone(), None);
         cx.write(Write::Log(Log::after(snapshot, [])));
-        // Whatever became of its disk before: it has everything again.
+        // The disk is intact from now on, even if it was wiped or corrupted before.
         cx.write(Write::Life { incarnation, since: incarnation });
-        self.take_early(cx);
+        self.append_buffered(cx);
         self.advance(cx);
         self.acknowledge(cx);
     }
 
-    /// Somebody who joins has said for the first time how far it is: from now on its word counts.
-    pub(super) fn see_how_it_joins(&mut self, cx: &mut Cx<'_, Node>, at: usize) {
+    /// Handles a joining server's first acknowledgement. From now on nothing is settled without that server.
+    pub(super) fn on_first_join_ack(&mut self, cx: &mut Cx<'_, Node>, at: usize) {
         self.advance(cx);
         let (stays, last) = (self.breaks(Mutant::TailStays), cx.disk().own().log.last());
         let Some(office) = &mut self.office else { return };
         if self.config.scheme == Scheme::Chain && !stays {
             office.retired = Some(office.settled);
             cx.note("steps down", office.settled);
-            self.waiting.clear(); // readers will find the new tail
+            self.waiting.clear(); // clients will retry at the new tail
         }
         office.below[at].goal = Some(last);
     }
 
-    /// Tells the service who has everything that may be settled without it.
-    pub(super) fn say_who_has_joined(&self, cx: &mut Cx<'_, Node>) {
+    /// Reports to the service each joining server that has caught up.
+    pub(super) fn report_caught_up(&self, cx: &mut Cx<'_, Node>) {
         let Some(office) = &self.office else { return };
         for link in office.below.iter().filter(|it| it.is_complete()) {
             let complete = configuration::Msg::Complete { epoch: office.epoch(), node: link.member.node };
-            self.tell_service(cx, complete);
+            self.send_to_service(cx, complete);
         }
     }
 }

@@ -1,9 +1,9 @@
-//! A server: its state, and the way from an input to the part that deals with it.
-mod alone;
+//! The state of a replicated server, and the dispatch of inputs to their handlers.
 mod joining;
-mod office;
 mod reads;
 mod requests;
+mod role;
+mod takeover;
 
 use std::sync::Arc;
 
@@ -11,57 +11,57 @@ use distlab_components::answered::Memory;
 use distlab_components::configuration::{Configuration, Member};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Protocol, SortedMap, Status};
-pub use office::{Link, Office};
 pub use reads::Waiting;
+pub use role::{Link, RoleState};
 
 use super::config::{Acks, Config, Mutant};
-use super::disk::{BLANK, Disk, Kept, Write};
+use super::disk::{BLANK, Disk, PersistentState, Write};
 use super::message::{Call, Msg, Reply, Timer};
 use super::state::{Entry, Replica};
 use super::{DETECTOR, Node};
-use crate::configuration::{self, Arbiter, Scheme, Told};
+use crate::configuration::{self, Announcement, Arbiter, Scheme};
 use crate::detector;
 
-/// A server. All but `config` is volatile: a new one needs nothing else.
+/// A server. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Server {
-    /// How it is set up.
+    /// The cluster's settings.
     pub config: Arc<Config>,
-    /// Its copy of the state.
+    /// This server's copy of the replicated state.
     #[serde(default)]
     pub replica: Replica,
-    /// The number of the last request that its copy has seen.
+    /// The index of the last request applied to `replica`.
     #[serde(default)]
     pub applied: u64,
-    /// Its place in the configuration; none: it does not belong, and asks to.
+    /// The server's role in the current configuration, or `None` if it is not a member.
     #[serde(default)]
-    pub office: Option<Office>,
-    /// Requests that came before those that precede them.
+    pub office: Option<RoleState>,
+    /// Forwarded entries that arrived out of order, by index.
     #[serde(default)]
     early: SortedMap<u64, Entry>,
-    /// What was said in an epoch of which it does not know yet who belongs to it.
+    /// Buffered messages of an epoch whose configuration has not arrived yet.
     #[serde(default)]
     later: Vec<(NodeId, Msg)>,
-    /// Who waits to be told something that is not certain yet.
+    /// Reads and duplicate requests whose response must wait.
     #[serde(default)]
     waiting: Vec<Waiting>,
-    /// How many have waited.
+    /// Number of entries ever added to `waiting`; the last id assigned.
     #[serde(default)]
     waited: u64,
-    /// Whether it waits for others.
+    /// Whether the retransmission timer is armed.
     #[serde(default)]
     resends: bool,
-    /// Where it is the state that is handed on: the state after all requests that it has, settled or not.
+    /// With `Replicate::State`, the state after all requests in the log, including unsettled ones.
     #[serde(default)]
     ahead: Option<Replica>,
-    /// What tells crashes, its own to others or those of others.
+    /// The failure detector, which sends this server's heartbeats or monitors other servers.
     #[serde(default)]
     detector: detector::Node,
 }
 
 impl Server {
-    /// A server before its first start.
+    /// Creates a server that has not started yet.
     pub fn new(config: Arc<Config>) -> Self {
         Self {
             config,
@@ -80,33 +80,36 @@ impl Server {
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         let (kept, boots) = (cx.disk().own(), cx.boots());
-        // A disk that was wiped has forgotten which life this is; where nobody counts lives, nothing is wiped.
+        // A wiped disk has lost the incarnation, so use the boot count. The model checker counts no boots,
+        // but wipes no disks.
         let incarnation = boots.max(kept.incarnation + 1);
         let blank = kept.incarnation == 0;
-        let founds = blank && incarnation == 1 && self.config.servers.contains(&cx.id);
-        // One that has lost its disk, or never had a state, remembers nothing before it is given one.
-        let since = match (founds, blank) {
+        let is_founder = blank && incarnation == 1 && self.config.servers.contains(&cx.id);
+        // A blank disk does not count as intact until the server has received a state, unless it is an
+        // initial member.
+        let since = match (is_founder, blank) {
             (true, _) => incarnation,
             (false, true) => BLANK,
             (false, false) => kept.since,
         };
-        self.recall(cx.disk().own());
+        self.restore(cx.disk().own());
         cx.write(Write::Life { incarnation, since });
         if self.breaks(Mutant::ForgetPromise) {
             cx.write(Write::Promise(0));
         }
-        self.begin_detection(cx);
-        if founds {
+        self.start_detector(cx);
+        if is_founder {
             let serving = self.config.servers.iter().map(|&node| Member { node, incarnation: 1 }).collect();
             let config = Configuration { epoch: 1, serving, joining: Vec::new() };
             let lengths = vec![Some(0); config.serving.len()];
-            return self.take_office(cx, Arc::new(Told { config, lengths, ..Told::default() }));
+            return self
+                .install_config(cx, Arc::new(Announcement { config, lengths, ..Announcement::default() }));
         }
-        self.ask_to_join(cx);
+        self.request_join(cx);
     }
 
-    /// Its copy of the state is what its log makes of it.
-    fn recall(&mut self, kept: &Kept) {
+    /// Rebuilds the replica from the snapshot and the log at startup.
+    fn restore(&mut self, kept: &PersistentState) {
         self.replica = match kept.log.snapshot() {
             Some(snapshot) => snapshot.replica.clone(),
             None => Replica::new(&self.config.machine),
@@ -120,9 +123,9 @@ impl Server {
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         if let Some(epoch) = msg.epoch()
-            && !self.heeds(cx, epoch)
+            && !self.accepts_epoch(cx, epoch)
         {
-            return self.put_off(cx, from, epoch, msg);
+            return self.defer(cx, from, epoch, msg);
         }
         match msg {
             Msg::Request { command, retry } => self.on_request(cx, command, retry),
@@ -140,7 +143,7 @@ impl Server {
         }
     }
 
-    /// The configuration service says something, or somebody else's detector does.
+    /// Handles a message from the configuration service or from another node's failure detector.
     fn on_service(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: configuration::Msg) {
         match msg {
             configuration::Msg::Config(told) => self.on_config(cx, told),
@@ -157,19 +160,19 @@ impl Server {
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         match timer {
             Timer::Resend => self.resend(cx),
-            Timer::Join => self.ask_to_join(cx),
+            Timer::Join => self.request_join(cx),
             Timer::Detector(timer) => {
                 cx.lift(&DETECTOR, |cx| self.detector.on_timer(cx, timer));
-                self.mind_the_leader(cx);
+                self.check_primary(cx);
             }
-            Timer::Retry(_) | Timer::Service(_) => {} // fired by hand at the wrong node
+            Timer::Retry(_) | Timer::Service(_) => {} // fired manually at the wrong kind of node
         }
     }
 
     pub(super) fn on_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: Call) {
         match call {
             Call::TestAndSet { value } if !self.config.service.is_empty() => {
-                self.tell_service(cx, configuration::Msg::TestAndSet { value, op: Some(op) });
+                self.send_to_service(cx, configuration::Msg::TestAndSet { value, op: Some(op) });
             }
             Call::TestAndSet { .. } => {
                 cx.reply_at_once(op, Reply::Refused { reason: "nobody decides".into() })
@@ -180,12 +183,12 @@ impl Server {
 
     pub(super) fn on_down(&mut self, cx: &mut Cx<'_, Node>, node: NodeId, incarnation: u32) {
         cx.lift(&DETECTOR, |cx| self.detector.on_down(cx, node, incarnation));
-        self.mind_the_leader(cx);
+        self.check_primary(cx);
     }
 
-    /// Whether it may have to know itself in which of their lives others are.
+    /// Returns `true` if this server needs crash notifications, because it monitors the other servers itself.
     pub(super) fn watches(&self) -> bool {
-        !self.is_governed() && self.config.detector.tells_lives_apart()
+        !self.uses_epochs() && self.config.detector.tells_lives_apart()
     }
 
     pub(super) fn status(&self, disk: &Disk) -> Status {
@@ -200,7 +203,7 @@ impl Server {
         ]
     }
 
-    fn tell_service(&self, cx: &mut Cx<'_, Node>, msg: configuration::Msg) {
+    fn send_to_service(&self, cx: &mut Cx<'_, Node>, msg: configuration::Msg) {
         for node in &self.config.service {
             cx.send(*node, Msg::Service(msg.clone()));
         }
@@ -214,12 +217,12 @@ impl Server {
         self.config.mutant == Some(rule)
     }
 
-    fn is_early(&self) -> bool {
+    fn acks_early(&self) -> bool {
         self.config.acks == Acks::Early
     }
 
-    /// Whether somebody else says who leads.
-    fn is_governed(&self) -> bool {
+    /// Returns `true` if the configuration service decides failovers with epochs.
+    fn uses_epochs(&self) -> bool {
         self.config.arbiter == Arbiter::Epoch
     }
 }

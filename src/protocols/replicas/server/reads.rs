@@ -1,41 +1,42 @@
-//! Reads, and whoever else waits until something is certain.
+//! Reads, and other responses that must wait until they are safe.
 //!
-//! A server that may answer reads does so from what is settled. What may be missing is its authority: that nobody has taken
-//! its place without its knowing. And of a chain's servers one that has unacknowledged writes to what is read does not know
-//! whether they are settled: the tail does.
+//! A server serves reads from its settled state. Depending on the settings, it must first make sure that it
+//! has not been replaced without its knowledge. In a chain, a server with unacknowledged writes to the key
+//! must ask the tail whether they are settled.
 //!
-//! | waits for | who | until |
+//! | condition | applies | until |
 //! |---|---|---|
-//! | [`Waiting::index`] | a new primary, whose log others may not have yet | that is settled |
-//! | [`Waiting::version`] | a server that has unacknowledged writes | the tail has said how far it is |
-//! | [`Waiting::asked`] | under [`Authority::Confirm`](super::super::Authority::Confirm) | all others have answered |
-//! | [`Waiting::leased`] | under [`Authority::Lease`](super::super::Authority::Lease) | it has a lease |
+//! | [`Waiting::index`] | at a new primary, whose backups may lack entries | that index is settled |
+//! | [`Waiting::version`] | at a server with unacknowledged writes | the tail has reported its index |
+//! | [`Waiting::asked`] | with [`Authority::Confirm`](super::super::Authority::Confirm) | all other members have confirmed |
+//! | [`Waiting::leased`] | with [`Authority::Lease`](super::super::Authority::Lease) | the server holds a lease |
 use distlab_components::answered::Session;
 use distlab_components::store::{Answer, Op, Refusal};
 
-use super::requests::tell;
+use super::requests::respond;
 use super::*;
 use crate::replicas::config::{Authority, Readers};
 use crate::replicas::state::{Command, Effect};
 
-/// Somebody who waits to be told something.
+/// A deferred response, with the conditions that it waits for.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Waiting {
     number: u64,
-    asker: Asker,
-    /// This must be settled.
+    #[serde(rename = "asker")]
+    requester: Requester,
+    /// The index that must be settled.
     pub index: u64,
-    /// Whether the tail must say how far it is.
+    /// Whether the tail must still report its applied index.
     pub version: bool,
-    /// Who must say that nobody has taken its place.
+    /// The members that must still confirm this server's epoch.
     pub asked: Vec<NodeId>,
-    /// Whether it needs a lease.
+    /// Whether the server must hold a lease.
     pub leased: bool,
 }
 
 impl Waiting {
     /// Sends the requests that have no response yet.
-    fn send_requests(&self, cx: &mut Cx<'_, Node>, office: &Office) {
+    fn send_requests(&self, cx: &mut Cx<'_, Node>, office: &RoleState) {
         let (epoch, read) = (office.epoch(), self.number);
         if let Some(tail) = office.told.config.serving.last().filter(|_| self.version) {
             cx.send_at_once(tail.node, Msg::Version { epoch, read });
@@ -44,41 +45,42 @@ impl Waiting {
     }
 }
 
-/// Who it is.
+/// The request that a deferred response belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-enum Asker {
-    /// A client that reads.
+#[serde(rename = "Asker")]
+enum Requester {
+    /// A client's read.
     Read(Arc<Command>),
-    /// A client whose request was carried out before.
+    /// A client's duplicate of a request that was already executed.
     Again(Session),
-    /// A server that wants to know how far the tail is, for one of its reads.
+    /// Another server's version query to the tail, with its id for the read.
     Server(NodeId, u64),
 }
 
 impl Server {
-    /// A client wants to read.
+    /// Handles a client's read, if this server is responsible for reads.
     pub(super) fn on_query(&mut self, cx: &mut Cx<'_, Node>, command: Arc<Command>) {
         let Effect::Op(op) = &command.effect else { return };
         let Some(office) = &self.office else { return };
-        let may = match self.config.scheme {
+        let serves_reads = match self.config.scheme {
             Scheme::PrimaryBackup => office.is_first(),
             Scheme::Chain if self.config.readers == Readers::Tail => {
                 office.is_last() && office.retired.is_none()
             }
             Scheme::Chain => office.at.is_some(),
-            Scheme::Active => false, // they come as requests
+            Scheme::Active => false, // reads arrive as ordinary requests
         };
-        if !may {
-            return; // the client will find out who does
+        if !serves_reads {
+            return; // the client will retry at the right server
         }
-        let knows = office.is_last() && office.retired.is_none();
+        let is_tail = office.is_last() && office.retired.is_none();
         let version =
-            self.config.readers == Readers::Any && !knows && self.has_unsettled(cx.disk().own(), op);
-        self.wait(cx, Asker::Read(command), version);
+            self.config.readers == Readers::Any && !is_tail && self.has_unsettled(cx.disk().own(), op);
+        self.respond_when_safe(cx, Requester::Read(command), version);
     }
 
-    /// Whether it has writes that are not settled to what is read.
-    fn has_unsettled(&self, own: &Kept, read: &Op) -> bool {
+    /// Returns `true` if the log has an unsettled write that may affect `read`.
+    fn has_unsettled(&self, own: &PersistentState, read: &Op) -> bool {
         let key = read.key();
         own.log.after_number(self.applied).any(|it| match &it.0.effect {
             Effect::Op(op) => key.is_none() || op.key().is_none() || op.key() == key,
@@ -86,48 +88,50 @@ impl Server {
         })
     }
 
-    /// A request that was carried out before is answered as soon as that is settled.
+    /// Responds to a duplicate request once its first execution is settled.
     pub(super) fn wait_to_answer(&mut self, cx: &mut Cx<'_, Node>, session: Session) {
-        self.wait(cx, Asker::Again(session), false);
+        self.respond_when_safe(cx, Requester::Again(session), false);
     }
 
-    /// Another server of the chain wants to know how far the tail is.
+    /// Handles a version query at the tail.
     pub(super) fn on_version(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, read: u64) {
         if self.office.as_ref().is_some_and(|it| it.is_last() && it.retired.is_none()) {
-            self.wait(cx, Asker::Server(from, read), false);
+            self.respond_when_safe(cx, Requester::Server(from, read), false);
         }
     }
 
-    /// Answers somebody at once, or as soon as that is right.
-    fn wait(&mut self, cx: &mut Cx<'_, Node>, asker: Asker, version: bool) {
+    /// Responds immediately if that is safe, and otherwise defers the response.
+    fn respond_when_safe(&mut self, cx: &mut Cx<'_, Node>, requester: Requester, version: bool) {
         let weak = self.config.readers == Readers::Weak;
-        let reads = !matches!(asker, Asker::Again(_)) && !weak;
+        let reads = !matches!(requester, Requester::Again(_)) && !weak;
         let authority = if reads { self.config.authority } else { Authority::Trust };
-        let index = if self.is_levelled() || weak { 0 } else { self.applied };
+        let index = if self.is_fully_settled() || weak { 0 } else { self.applied };
         let Some(office) = &self.office else { return };
-        // A retry continues the round in progress. If it began a new one, none would end while retries come within a round trip.
+        // A retry continues the round in progress. If it started a new one, no round would end while retries
+        // arrive within a round trip.
         let in_progress =
-            |it: &&Waiting| it.asker == asker && (it.version && version || !it.asked.is_empty());
+            |it: &&Waiting| it.requester == requester && (it.version && version || !it.asked.is_empty());
         if let Some(waiting) = self.waiting.iter().find(in_progress) {
             return waiting.send_requests(cx, office);
         }
         self.waited += 1;
         let asked = if authority == Authority::Confirm && !version { self.others(cx.id) } else { Vec::new() };
         let leased = authority == Authority::Lease && !version;
-        let waiting = Waiting { number: self.waited, asker, index, version, asked, leased };
+        let waiting = Waiting { number: self.waited, requester, index, version, asked, leased };
         waiting.send_requests(cx, office);
-        self.waiting.retain(|it| it.asker != waiting.asker);
+        self.waiting.retain(|it| it.requester != waiting.requester);
         self.waiting.push(waiting);
         self.serve_waiting(cx);
     }
 
-    /// Everybody else: whoever takes its place is among them, or was let in by one of them.
+    /// Returns all other members. A server that replaces this one is either among them or was brought up to
+    /// date by one of them.
     fn others(&self, own: NodeId) -> Vec<NodeId> {
         let members = self.office.iter().flat_map(|it| it.told.config.members());
         members.map(|it| it.node).filter(|node| *node != own).collect()
     }
 
-    /// Answers those who need not wait any more.
+    /// Sends the deferred responses whose conditions are now met.
     pub(super) fn serve_waiting(&mut self, cx: &mut Cx<'_, Node>) {
         if self.waiting.is_empty() {
             return;
@@ -139,39 +143,41 @@ impl Server {
             it.index <= settled && !it.version && it.asked.is_empty() && (!it.leased || leased)
         };
         let ready: Vec<Waiting> = self.waiting.extract_if(.., ready).collect();
-        for Waiting { asker, .. } in ready {
-            match asker {
-                Asker::Read(command) => tell(cx, command.session, epoch, self.look(&command)),
-                Asker::Server(node, read) => {
+        for Waiting { requester, .. } in ready {
+            match requester {
+                Requester::Read(command) => respond(cx, command.session, epoch, self.execute_read(&command)),
+                Requester::Server(node, read) => {
                     cx.send(node, Msg::VersionIs { epoch, read, index: self.applied });
                 }
-                Asker::Again(session) => {
+                Requester::Again(session) => {
                     if let Some(answer) = self.replica.recall(&session, self.memory()) {
-                        tell(cx, session, epoch, answer);
+                        respond(cx, session, epoch, answer);
                     }
                 }
             }
         }
     }
 
-    fn look(&self, command: &Command) -> Answer {
+    fn execute_read(&self, command: &Command) -> Answer {
         match &command.effect {
             Effect::Op(op) => self.replica.machine.query(op),
             Effect::State { .. } => Answer::Refused(Refusal::Unsupported),
         }
     }
 
-    /// The tail says how far it is: what it has, everybody has.
+    /// Handles the tail's reply to a version query. Entries that the tail has applied are on all servers, and
+    /// so are settled.
     pub(super) fn on_version_is(&mut self, cx: &mut Cx<'_, Node>, read: u64, index: u64) {
         let Some(waiting) = self.waiting.iter_mut().find(|it| it.number == read) else { return };
         (waiting.version, waiting.index) = (false, index);
         if self.settle(cx, index.min(cx.disk().own().log.last())) {
-            self.acknowledge(cx); // the word from below will be no news, and those above wait for it
+            self.acknowledge(cx); // the later acknowledgement from downstream will not be passed on, so send it now
         }
         self.serve_waiting(cx);
     }
 
-    /// Somebody asks whether another has taken its place. One whose disk is blank has forgotten what it promised.
+    /// Confirms the sender's epoch unless this server has promised a later one. A server with a blank disk
+    /// has lost its promises, and does not reply.
     pub(super) fn on_confirm(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, epoch: u32, read: u64) {
         let own = cx.disk().own();
         let remembers = self.office.is_some() || own.since < own.incarnation;
@@ -180,7 +186,7 @@ impl Server {
         }
     }
 
-    /// Nobody has, as far as another server knows.
+    /// Records that a member has confirmed this server's epoch for a read.
     pub(super) fn on_confirmed(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, read: u64) {
         if let Some(waiting) = self.waiting.iter_mut().find(|it| it.number == read) {
             waiting.asked.retain(|node| *node != from);
@@ -188,14 +194,15 @@ impl Server {
         }
     }
 
-    /// The others are not those who were asked: asks them all.
-    pub(super) fn ask_others_anew(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Restarts all deferred responses after a configuration change, because other members must now confirm
+    /// them.
+    pub(super) fn restart_waiting(&mut self, cx: &mut Cx<'_, Node>) {
         let all = std::mem::take(&mut self.waiting);
-        for Waiting { asker, .. } in all {
-            match asker {
-                Asker::Read(command) => self.on_query(cx, command),
-                Asker::Again(session) => self.wait_to_answer(cx, session),
-                Asker::Server(..) => {} // it will ask whoever is the tail now
+        for Waiting { requester, .. } in all {
+            match requester {
+                Requester::Read(command) => self.on_query(cx, command),
+                Requester::Again(session) => self.wait_to_answer(cx, session),
+                Requester::Server(..) => {} // the sender will query the new tail
             }
         }
     }

@@ -1,12 +1,13 @@
-//! Crashes at every moment of a transaction: all agree, and nobody who stays up is blocked.
+//! Crashes at every point of a transaction: all nodes agree, and no live participant blocks.
 use super::*;
 use distlab::protocols::three_phase_commit::Mutant;
 
-/// When everything that can time out has.
+/// A time after which all timeouts have fired.
 const SETTLED: Time = 3 * SECOND;
 
-/// The coordinator crashes at every half delay, its last broadcast reaching any subset; a second node crashes at any
-/// time after that, likewise, and perhaps a third. Whoever is left decides, and all who come back agree.
+/// The coordinator crashes at every half message delay, and its last broadcast reaches any subset of the
+/// participants. A second node crashes in the same way at any later time, and possibly a third. The survivors
+/// decide, and recovered nodes agree.
 #[test]
 fn survivors_are_never_blocked_and_all_agree() {
     let mut ends = std::collections::BTreeSet::new();
@@ -24,7 +25,7 @@ fn survivors_are_never_blocked_and_all_agree() {
     assert!(at(true) > 3 && at(false) > 3, "{ends:?}");
 }
 
-/// Whether the transaction committed.
+/// Runs one schedule of crashes, and returns whether the transaction committed.
 fn crash_twice(half: u64, reached: u32, second: NodeId, wait: Time) -> bool {
     let context = format!("half delay {half}, reached {reached:#b}, then {second:?} after {} ms", wait / MS);
     let subset: Vec<NodeId> = (1..=3).filter(|i| reached >> (i - 1) & 1 == 1).map(NodeId).collect();
@@ -44,7 +45,7 @@ fn crash_twice(half: u64, reached: u32, second: NodeId, wait: Time) -> bool {
     run(&mut cluster, SETTLED);
     cluster.recover(TC);
     run(&mut cluster, SETTLED);
-    let committed = cluster.committed(op).unwrap_or_else(|| panic!("{context}: the client is not told"));
+    let committed = cluster.committed(op).unwrap_or_else(|| panic!("{context}: the client has no result"));
     for id in &cluster.participants {
         let disk = cluster.disk(*id);
         assert!(disk.open.is_empty(), "{context}: {id:?} {disk:?}");
@@ -53,32 +54,33 @@ fn crash_twice(half: u64, reached: u32, second: NodeId, wait: Time) -> bool {
     committed
 }
 
-/// Nobody has the pre-commit: nobody can have committed.
+/// If no participant has the pre-commit, no node can have committed, so they abort.
 #[test]
 fn participants_that_all_wait_abort() {
     let mut cluster = Cluster::new(3, Config::default());
     cluster.put(1);
-    cluster.run(3 * DELAY - MS); // the votes are under way
+    cluster.run(3 * DELAY - MS); // the votes are in flight
     cluster.crash(TC);
     cluster.run(SETTLED);
     assert_eq!(cluster.decisions()[1..], [Some(Decision::Abort); 3]);
 }
 
-/// One has it: it is passed on, and all commit.
+/// If one participant has the pre-commit, it is passed on and all commit.
 #[test]
 fn one_pre_commit_is_enough_to_commit() {
     let mut cluster = Cluster::new(3, Config::default());
     cluster.put(1);
-    cluster.run(3 * DELAY + MS); // the pre-commits are under way
+    cluster.run(3 * DELAY + MS); // the pre-commits are in flight
     cluster.crash_sending(TC, &[NodeId(3)]);
     cluster.run(SETTLED);
     assert_eq!(cluster.decisions()[1..], [Some(Decision::Commit); 3]);
     assert!(cluster.noted("precommitted") == 3);
 }
 
-/// The one that has it goes down with the coordinator, and the others abort; back again, it must not insist.
+/// The only participant with the pre-commit crashes along with the coordinator, so the others abort. After
+/// its recovery it must not commit.
 #[test]
-fn who_has_been_down_asks_and_does_not_decide() {
+fn a_recovered_participant_polls_and_does_not_decide() {
     let mut cluster = Cluster::new(3, Config::default());
     cluster.put(1);
     cluster.run(3 * DELAY + MS);
@@ -87,7 +89,7 @@ fn who_has_been_down_asks_and_does_not_decide() {
     cluster.crash(NodeId(3));
     cluster.run(SETTLED);
     assert_eq!(cluster.decisions()[1..], [Some(Decision::Abort), Some(Decision::Abort), None]);
-    // Alone it cannot know.
+    // It cannot learn the outcome while the others are down.
     [1, 2].into_iter().for_each(|id| cluster.crash(NodeId(id)));
     cluster.recover(NodeId(3));
     cluster.run(SETTLED);
@@ -97,7 +99,7 @@ fn who_has_been_down_asks_and_does_not_decide() {
     assert_eq!(cluster.decisions()[3], Some(Decision::Abort));
 }
 
-/// All go down in doubt: once all are up again they know everything there is to know, and resolve.
+/// All participants crash in doubt. They can decide only once all of them have recovered.
 #[test]
 fn after_a_total_failure_all_are_needed() {
     for (when, want) in [(3 * DELAY - MS, Decision::Abort), (4 * DELAY + MS, Decision::Commit)] {
@@ -118,7 +120,8 @@ fn after_a_total_failure_all_are_needed() {
     }
 }
 
-/// All have voted YES: a participant that does not acknowledge has crashed, and is told when it is back.
+/// All have voted YES. A participant that does not acknowledge has crashed, and learns the decision when it
+/// recovers.
 #[test]
 fn a_missing_acknowledgement_does_not_stop_the_commit() {
     let mut cluster = Cluster::new(3, Config::default());
@@ -132,10 +135,10 @@ fn a_missing_acknowledgement_does_not_stop_the_commit() {
     assert_eq!(cluster.decisions(), [Some(Decision::Commit); 4]);
 }
 
-/// What goes wrong if the pre-commit is not passed on first: the one that resolves commits and dies, and with it the
-/// only other one that knew that all voted YES.
+/// The backup coordinator must pass on the pre-commit before it commits. Otherwise it may commit and crash,
+/// along with the only other participant that had the pre-commit.
 #[test]
-fn committing_before_all_know_splits() {
+fn skipping_the_pre_commit_violates_agreement() {
     for (mutant, splits) in [(Some(Mutant::SkipPrecommit), true), (None, false)] {
         let mut cluster = Cluster::new(3, Config { mutant, ..Config::default() });
         cluster.put(1);

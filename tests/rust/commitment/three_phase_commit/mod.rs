@@ -1,9 +1,10 @@
-//! Three-phase commit: laws in exact numbers, crashes at every moment, storms, and the splits that are its flaw.
+//! Three-phase commit: exact costs, crashes at every point, random fault runs, and the cases in which it
+//! violates agreement.
+mod agreement;
+mod costs;
 mod crashes;
-mod laws;
+mod fault_runs;
 mod mutants;
-mod splits;
-mod storm;
 
 use distlab::components::commitment::{Decision, Ledger, Op, Part, Txn};
 use distlab::protocols::three_phase_commit::{
@@ -13,7 +14,7 @@ use distlab::sim::{self, Fault, Invariants, NodeId, OpId, PendingKind, Time, Wor
 
 pub use crate::commitment::two_phase_commit::{DELAY, MS, SECOND, TC, calm};
 
-/// A coordinator (node 0), participants (from node 1 on), one client.
+/// A coordinator (node 0), participants (from node 1 on) and one client.
 #[derive(Clone)]
 pub struct Cluster {
     pub world: World<Node>,
@@ -40,7 +41,7 @@ impl Cluster {
         Self { world, participants, client }
     }
 
-    /// Asks the client for a transaction that writes `x` at every participant.
+    /// Starts a transaction that writes `x` at every participant.
     pub fn put(&mut self, value: i64) -> OpId {
         let put = Op::Put { key: "x".into(), value: value.into() };
         self.transact(|_| vec![put.clone()])
@@ -51,7 +52,7 @@ impl Cluster {
         self.world.call(self.client, Call::Transact { parts }).unwrap()
     }
 
-    /// Lets so much time pass; the first invariant that breaks.
+    /// Runs for `time`, and returns the first invariant violation as an error.
     pub fn try_run(&mut self, time: Time) -> Result<(), String> {
         let until = self.world.now() + time;
         self.world.run_until(until).map(drop).map_err(|error| error.to_string())
@@ -65,7 +66,8 @@ impl Cluster {
     pub fn crash(&mut self, node: NodeId) {
         self.apply(Fault::crash(node));
     }
-    /// As [`crash`](Self::crash), in the middle of a broadcast: of what is under way only that to `reached` arrives.
+    /// Like [`crash`](Self::crash), but in the middle of a broadcast: only the messages to `reached` are
+    /// delivered.
     pub fn crash_sending(&mut self, node: NodeId, reached: &[NodeId]) {
         self.crash(node);
         let of = |it: &sim::Pending<'_, Node>| {
@@ -85,7 +87,7 @@ impl Cluster {
     pub fn txn(&self) -> Txn {
         Txn::new(self.client, 1, 1)
     }
-    /// What everybody knows of the first transaction, the coordinator first.
+    /// Returns each node's decision on the first transaction, starting with the coordinator's.
     pub fn decisions(&self) -> Vec<Option<Decision>> {
         let nodes = std::iter::once(&TC).chain(&self.participants);
         nodes.map(|id| self.disk(*id).decision(self.txn())).collect()

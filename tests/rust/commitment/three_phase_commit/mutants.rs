@@ -1,6 +1,6 @@
-//! Nodes that break one rule each: the test of the tests. What `SkipPrecommit` breaks takes three crashes in a row at
-//! the right moments, too rare for storms: `crashes.rs` has them.
-use super::storm::Storm;
+//! Checks that the fault runs catch each mutant. `SkipPrecommit` needs three precisely timed crashes, which
+//! is too rare for random runs, so `crashes.rs` tests it.
+use super::fault_runs::FaultRun;
 use distlab::protocols::three_phase_commit::Mutant;
 
 #[test]
@@ -16,8 +16,8 @@ fn every_mutant_is_caught() {
     ];
     let mut missed = Vec::new();
     for mutant in mutants {
-        let storm = Storm { mutant: Some(mutant), ..Storm::default() };
-        match (0..1_000).find_map(|seed| storm.play(seed).err().map(|why| (seed, why))) {
+        let fault_run = FaultRun { mutant: Some(mutant), ..FaultRun::default() };
+        match (0..1_000).find_map(|seed| fault_run.run_seed(seed).err().map(|why| (seed, why))) {
             Some((seed, why)) => {
                 println!("{mutant:?}: seed {seed}: {}", why.lines().next().unwrap_or_default())
             }

@@ -1,8 +1,8 @@
-//! The timeout table of the notes, and how long a participant is blocked.
+//! The timeout table of the lecture notes, and the time for which a participant blocks.
 use super::*;
 use distlab::sim::{RowKind, Span};
 
-/// In-doubt intervals of a participant, from the trace's notes.
+/// Returns the intervals in which a participant was in doubt, from the notes in the trace.
 fn in_doubt(cluster: &Cluster, node: NodeId) -> Vec<(Time, Time)> {
     let (mut since, mut found) = (None, Vec::new());
     let trace = cluster.world.trace();
@@ -31,7 +31,7 @@ fn coordinator_without_votes_aborts() {
     assert_eq!(cluster.decisions(), [abort, abort, abort, None]);
 }
 
-/// A participant that is not asked for its vote aborts alone.
+/// A participant that receives no `Prepare` aborts unilaterally.
 #[test]
 fn participant_without_prepare_aborts() {
     let mut cluster = Cluster::new(2, Config::default());
@@ -44,10 +44,10 @@ fn participant_without_prepare_aborts() {
     assert_eq!(cluster.noted("gave up"), 2);
     cluster.recover(TC);
     cluster.run(SECOND);
-    assert_eq!(cluster.committed(op), Some(false), "asked later they vote NO");
+    assert_eq!(cluster.committed(op), Some(false), "they vote NO on a late Prepare");
 }
 
-/// A participant that voted NO has aborted and asks for nothing.
+/// A participant that voted NO has aborted, and does not request the decision.
 #[test]
 fn participant_that_voted_no_is_not_blocked() {
     let mut cluster = Cluster::new(2, Config::default());
@@ -59,7 +59,7 @@ fn participant_that_voted_no_is_not_blocked() {
     assert_eq!(cluster.decisions()[1..], [Some(Decision::Abort); 2]);
 }
 
-/// A participant that voted YES is blocked until the coordinator is back, for as long as that takes.
+/// A participant that voted YES blocks until the coordinator recovers, however long that takes.
 #[test]
 fn participant_that_voted_yes_is_blocked_as_long_as_the_coordinator_is_down() {
     let wait = 10 * MS;
@@ -68,7 +68,7 @@ fn participant_that_voted_yes_is_blocked_as_long_as_the_coordinator_is_down() {
         let down = down * SECOND;
         let mut cluster = Cluster::new(3, config.clone());
         cluster.put(1);
-        // Down while the votes are under way: nobody but the participants knows of them.
+        // The coordinator crashes while the votes are in flight, so it has no record of them.
         cluster.run(2 * DELAY + MS);
         cluster.crash(TC);
         cluster.run(down);
@@ -79,24 +79,24 @@ fn participant_that_voted_yes_is_blocked_as_long_as_the_coordinator_is_down() {
         assert_eq!(
             cluster.decisions(),
             [Some(Decision::Commit); 4],
-            "it resumes, and asks for the votes again"
+            "the recovered coordinator requests the votes again"
         );
         let [(from, until)] = in_doubt(&cluster, NodeId(1))[..] else { panic!("one interval") };
         until - from - down
     });
-    // A millisecond of doubt before the crash; after it prepare, vote, commit.
+    // 1 ms in doubt before the crash, and three delays after the recovery: prepare, vote and commit.
     assert!(windows.iter().all(|it| *it == MS + 3 * DELAY), "{windows:?}");
 }
 
-/// The others know the decision: with cooperation nobody has to wait for the coordinator.
+/// If another participant knows the decision, cooperative termination does not wait for the coordinator.
 #[test]
-fn cooperation_ends_doubts_where_anybody_knows() {
+fn cooperation_unblocks_if_a_participant_knows_the_decision() {
     for (cooperative, blocked) in [(true, false), (false, true)] {
         let mut cluster = Cluster::new(3, Config { cooperative, ..Config::default() });
         cluster.put(1);
         cluster.apply(Fault::Cut { from: TC, to: NodeId(2), oneway: false });
         cluster.apply(Fault::Mend { from: TC, to: NodeId(2), oneway: false });
-        cluster.run(3 * DELAY + MS); // decided; the commits are under way
+        cluster.run(3 * DELAY + MS); // decided; the commits are in flight
         cluster.apply(Fault::Cut { from: TC, to: NodeId(2), oneway: false });
         cluster.run(DELAY);
         cluster.crash(TC);
@@ -107,12 +107,12 @@ fn cooperation_ends_doubts_where_anybody_knows() {
     }
 }
 
-/// Nobody has decided, one has not voted: it can still abort, and with cooperation does.
+/// A participant that has not voted can still abort, and does so when another one asks it for the decision.
 #[test]
-fn cooperation_lets_one_who_has_not_voted_abort() {
+fn cooperation_aborts_if_a_participant_has_not_voted() {
     let mut cluster = Cluster::new(3, Config { cooperative: true, ..Config::default() });
     cluster.put(1);
-    cluster.run(DELAY + MS); // the prepares are under way
+    cluster.run(DELAY + MS); // the prepares are in flight
     cluster.apply(Fault::Cut { from: TC, to: NodeId(3), oneway: false });
     cluster.run(DELAY);
     cluster.crash(TC);
@@ -124,9 +124,9 @@ fn cooperation_lets_one_who_has_not_voted_abort() {
     assert_eq!(cluster.decisions(), [Some(Decision::Abort); 4]);
 }
 
-/// All have voted YES and nobody knows: no cooperation helps.
+/// If all have voted YES and none knows the decision, cooperative termination blocks too.
 #[test]
-fn cooperation_does_not_help_where_nobody_knows() {
+fn cooperation_blocks_if_all_are_in_doubt() {
     let mut cluster = Cluster::new(3, Config { cooperative: true, ..Config::default() });
     cluster.put(1);
     cluster.run(2 * DELAY + MS);

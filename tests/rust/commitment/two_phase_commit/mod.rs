@@ -1,9 +1,9 @@
-//! Two-phase commit: laws in exact numbers, scripts, and storms over many seeds.
+//! Two-phase commit: exact costs, scripted scenarios, and random fault runs over many seeds.
 mod blocking;
-mod laws;
+mod costs;
+pub mod fault_runs;
 mod mutants;
 mod recovery;
-pub mod storm;
 
 use distlab::components::commitment::{Decision, Ledger, Op, Part, Txn};
 use distlab::protocols::two_phase_commit::{
@@ -13,12 +13,12 @@ use distlab::sim::{self, Distribution, Fault, Invariants, Network, NodeId, OpId,
 
 pub const MS: Time = 1_000_000;
 pub const SECOND: Time = 1_000 * MS;
-/// How long every message takes.
+/// The delay of every message.
 pub const DELAY: Time = 5 * MS;
 /// The coordinator.
 pub const TC: NodeId = NodeId(0);
 
-/// A coordinator (node 0), participants (from node 1 on), one client.
+/// A coordinator (node 0), participants (from node 1 on) and one client.
 #[derive(Clone)]
 pub struct Cluster {
     pub world: World<Node>,
@@ -26,7 +26,7 @@ pub struct Cluster {
     pub client: NodeId,
 }
 
-/// A world in which every message takes [`DELAY`].
+/// Returns the settings of a world in which every message takes [`DELAY`].
 pub fn calm(seed: u64) -> sim::Config {
     let network = Network { latency: Distribution::Constant(DELAY), ..Network::default() };
     sim::Config { seed, network, ..sim::Config::default() }
@@ -37,7 +37,7 @@ impl Cluster {
         Self::within(calm(0), participants, config, |_| {})
     }
 
-    /// As [`new`](Self::new), in another world and with the client set up otherwise.
+    /// Like [`new`](Self::new), with custom settings for the world and the client.
     pub fn within(
         world: sim::Config,
         participants: u32,
@@ -58,7 +58,7 @@ impl Cluster {
         Self { world, participants, client }
     }
 
-    /// Asks the client for a transaction that writes `x` at every participant.
+    /// Starts a transaction that writes `x` at every participant.
     pub fn put(&mut self, value: i64) -> OpId {
         let ops = |_| vec![Op::Put { key: "x".into(), value: value.into() }];
         self.transact(ops)
@@ -70,7 +70,7 @@ impl Cluster {
         self.world.call(self.client, Call::Transact { parts }).unwrap()
     }
 
-    /// Lets so much time pass.
+    /// Runs for `time`, and panics on an invariant violation.
     pub fn run(&mut self, time: Time) {
         let until = self.world.now() + time;
         self.world.run_until(until).unwrap_or_else(|error| panic!("{error}"));
@@ -89,11 +89,11 @@ impl Cluster {
     pub fn disk(&self, node: NodeId) -> &Ledger {
         self.world.node(node).disk()
     }
-    /// The client's `count`-th transaction.
+    /// Returns the identifier of the client's `count`-th transaction.
     pub fn txn(&self, count: u32) -> Txn {
         Txn::new(self.client, 1, count)
     }
-    /// What everybody knows of the first transaction, the coordinator first.
+    /// Returns each node's decision on the first transaction, starting with the coordinator's.
     pub fn decisions(&self) -> Vec<Option<Decision>> {
         let nodes = std::iter::once(&TC).chain(&self.participants);
         nodes.map(|id| self.disk(*id).decision(self.txn(1))).collect()

@@ -1,11 +1,11 @@
-//! Nodes that break one rule each: the test of the tests.
-use super::storm::Storm;
+//! Checks that the fault runs catch each mutant.
+use super::fault_runs::FaultRun;
 use distlab::protocols::two_phase_commit::Mutant;
 
 #[test]
 fn every_mutant_is_caught() {
-    let usual = Storm::default();
-    let cooperative = Storm { cooperative: true, ..usual };
+    let usual = FaultRun::default();
+    let cooperative = FaultRun { cooperative: true, ..usual };
     let mutants = [
         (Mutant::ForgetVote, usual),
         (Mutant::ForgetDecision, usual),
@@ -19,9 +19,9 @@ fn every_mutant_is_caught() {
         (Mutant::ForgetLocks, usual),
     ];
     let mut missed = Vec::new();
-    for (mutant, storm) in mutants {
-        let storm = Storm { mutant: Some(mutant), ..storm };
-        match (0..200).find_map(|seed| storm.play(seed).err().map(|why| (seed, why))) {
+    for (mutant, fault_run) in mutants {
+        let fault_run = FaultRun { mutant: Some(mutant), ..fault_run };
+        match (0..200).find_map(|seed| fault_run.run_seed(seed).err().map(|why| (seed, why))) {
             Some((seed, why)) => {
                 println!("{mutant:?}: seed {seed}: {}", why.lines().next().unwrap_or_default())
             }

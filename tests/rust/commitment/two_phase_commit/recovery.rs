@@ -1,7 +1,9 @@
-//! Crashes at every moment of a transaction: afterwards all agree, and data is there exactly if it committed.
+//! Crashes at every point of a transaction: afterwards all nodes agree, and the writes are applied exactly if
+//! it committed.
 use super::*;
 
-/// Every node crashes at every half delay, alone, and comes back; acknowledgements or not, presumed or not.
+/// Each node in turn crashes at every half message delay and recovers, with and without acknowledgements and
+/// presumed abort.
 #[test]
 fn one_crash_at_any_moment_leaves_agreement() {
     let mut ends = std::collections::BTreeSet::new();
@@ -25,7 +27,7 @@ fn one_crash_at_any_moment_leaves_agreement() {
                     cluster.run(SECOND);
                     cluster.recover(NodeId(victim));
                     cluster.run(5 * SECOND);
-                    let committed = cluster.committed(op).expect("the client is told");
+                    let committed = cluster.committed(op).expect("the client has a result");
                     ends.insert((victim, committed));
                     let settled = cluster.participants.iter().all(|id| {
                         let disk = cluster.disk(*id);
@@ -40,7 +42,7 @@ fn one_crash_at_any_moment_leaves_agreement() {
     assert!((0..=3).all(|victim| ends.contains(&(victim, true)) && ends.contains(&(victim, false))));
 }
 
-/// A participant in doubt that comes up again asks for the decision at once, with its keys locked.
+/// A participant that recovers in doubt reacquires its locks and requests the decision immediately.
 #[test]
 fn participant_in_doubt_recovers_with_its_locks() {
     let mut cluster = Cluster::new(2, Config::default());
@@ -51,7 +53,7 @@ fn participant_in_doubt_recovers_with_its_locks() {
     cluster.run(SECOND);
     cluster.recover(NodeId(1));
     let Some(Node::Participant(participant)) = cluster.world.node(NodeId(1)).state() else {
-        panic!("it is up")
+        panic!("the participant is down")
     };
     assert_eq!(participant.locks.iter().map(|(key, _)| &**key).collect::<Vec<_>>(), ["x"]);
     cluster.recover(TC);
@@ -59,7 +61,8 @@ fn participant_in_doubt_recovers_with_its_locks() {
     assert_eq!(cluster.decisions(), [Some(Decision::Commit); 3]);
 }
 
-/// A coordinator that presumes has no record of what it had not decided: those who ask are told to abort.
+/// With presumed abort, the coordinator has no record of undecided transactions, and replies Abort to
+/// requests about them.
 #[test]
 fn presumed_abort_needs_no_record() {
     let mut cluster = Cluster::new(3, Config { presumed_abort: true, ..Config::default() });
@@ -75,11 +78,12 @@ fn presumed_abort_needs_no_record() {
     assert!(cluster.disk(TC).settled.is_empty());
 }
 
-/// A `Start` that arrives again after the coordinator has forgotten what it presumed must not begin anew.
+/// A `Start` that is retried after the coordinator has lost a presumed abort in a crash must not restart the
+/// transaction.
 #[test]
-fn repeated_start_does_not_revive_what_was_presumed_aborted() {
+fn a_retried_start_does_not_revive_a_presumed_abort() {
     let mut cluster = Cluster::new(2, Config { presumed_abort: true, ..Config::default() });
-    // Everything but the client's question is lost until the coordinator has aborted, told the client, and crashed.
+    // Only the client's messages arrive, until the coordinator has aborted, responded and crashed.
     for id in cluster.participants.clone() {
         cluster.apply(Fault::Cut { from: TC, to: id, oneway: false });
     }
@@ -97,9 +101,9 @@ fn repeated_start_does_not_revive_what_was_presumed_aborted() {
     assert!(cluster.disk(TC).settled.is_empty());
 }
 
-/// A client that crashed never names two transactions alike.
+/// A client does not reuse transaction identifiers after a crash.
 #[test]
-fn names_are_not_used_twice() {
+fn transaction_ids_are_not_reused() {
     let mut cluster = Cluster::new(1, Config::default());
     for incarnation in 1..=3 {
         cluster.put(1);

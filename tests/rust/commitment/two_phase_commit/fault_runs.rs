@@ -1,12 +1,12 @@
-//! Everything that may go wrong, at random, and then the question whether anything did.
+//! Random fault runs with all kinds of faults, followed by a check of atomicity.
 use super::*;
 use crate::shared::{dice, each_seed};
 use distlab::protocols::two_phase_commit::Mutant;
 use distlab::sim::{DiskModel, History, Protocol, Rng, Value, Weather};
 
-/// What a storm is like.
+/// The parameters of a random fault run.
 #[derive(Clone, Copy)]
-pub struct Storm {
+pub struct FaultRun {
     pub participants: u32,
     pub rounds: u32,
     pub presumed_abort: bool,
@@ -15,7 +15,7 @@ pub struct Storm {
     pub mutant: Option<Mutant>,
 }
 
-impl Default for Storm {
+impl Default for FaultRun {
     fn default() -> Self {
         Self {
             participants: 3,
@@ -28,17 +28,17 @@ impl Default for Storm {
     }
 }
 
-impl Storm {
-    /// Lets it rage, then calm down. Afterwards nobody is in doubt, every client has its answers, and the data is
-    /// that of the committed transactions; or the first thing that is not so.
-    pub fn play(self, seed: u64) -> Result<Cluster, String> {
+impl FaultRun {
+    /// Injects faults and then repairs them. Returns an error unless no participant is in doubt, every client
+    /// has its results, and the data matches the committed transactions.
+    pub fn run_seed(self, seed: u64) -> Result<Cluster, String> {
         let mut dice = dice(seed);
         let mut cluster = self.cluster(seed, &mut dice);
         for _ in 0..self.rounds {
             if dice.below(3) == 0 {
-                calm_down(&mut cluster)?;
+                repair_all(&mut cluster)?;
             } else {
-                let fault = strike(&cluster, &mut dice);
+                let fault = random_fault(&cluster, &mut dice);
                 cluster.world.apply(&fault).map_err(|error| error.to_string())?;
             }
             for _ in 0..dice.below(3) {
@@ -48,11 +48,11 @@ impl Storm {
             let until = cluster.world.now() + pause;
             cluster.world.run_until(until).map_err(|error| error.to_string())?;
         }
-        calm_down(&mut cluster)?;
+        repair_all(&mut cluster)?;
         let until = cluster.world.now() + 10 * SECOND;
         cluster.world.run_until(until).map_err(|error| error.to_string())?;
         let ledgers: Vec<_> = cluster.world.nodes().iter().map(|it| it.disk()).collect();
-        judge(&ledgers, cluster.world.history())?;
+        check_atomicity(&ledgers, cluster.world.history())?;
         Ok(cluster)
     }
 
@@ -71,8 +71,8 @@ impl Storm {
     }
 }
 
-/// Every fault ends.
-fn calm_down(cluster: &mut Cluster) -> Result<(), String> {
+/// Repairs all faults.
+fn repair_all(cluster: &mut Cluster) -> Result<(), String> {
     cluster.apply(Fault::Heal);
     cluster.apply(Fault::Weather { from: None, to: None, weather: Weather::default() });
     for node in (0..cluster.world.nodes().len() as u32).map(NodeId) {
@@ -83,8 +83,8 @@ fn calm_down(cluster: &mut Cluster) -> Result<(), String> {
     Ok(())
 }
 
-/// Something goes wrong, or right again.
-fn strike(cluster: &Cluster, dice: &mut Rng) -> Fault {
+/// Picks a random fault or repair.
+fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
     let nodes: Vec<NodeId> = (0..cluster.world.nodes().len() as u32).map(NodeId).collect();
     let victim = if dice.below(3) == 0 { TC } else { nodes[dice.below(nodes.len() as u64) as usize] };
     let other = nodes[(victim.index() + 1 + dice.below(nodes.len() as u64 - 1) as usize) % nodes.len()];
@@ -120,7 +120,7 @@ fn strike(cluster: &Cluster, dice: &mut Rng) -> Fault {
     }
 }
 
-/// Moves one from some account to another participant's, and counts at both how often that was done.
+/// Starts a transfer of 1 between accounts at two participants. Each participant also counts its executions.
 fn transfer(cluster: &mut Cluster, dice: &mut Rng) {
     let n = cluster.participants.len() as u64;
     let from = dice.below(n);
@@ -138,8 +138,9 @@ fn transfer(cluster: &mut Cluster, dice: &mut Rng) {
     cluster.world.call(cluster.client, Call::Transact { parts }).unwrap();
 }
 
-/// Nobody is in doubt; what was answered is so; each participant has done each committed transaction exactly once.
-pub fn judge(
+/// Checks that no node is in doubt, that the clients' results are correct, and that each participant has
+/// applied each committed transaction exactly once.
+pub fn check_atomicity(
     ledgers: &[&Ledger],
     history: &History<impl Protocol<Call = Call, Reply = Reply>>,
 ) -> Result<(), String> {
@@ -166,31 +167,32 @@ pub fn judge(
             None => all(0) || all(1),
         };
         if !fits {
-            return Err(format!("{:?} was done {times:?} times", op.call));
+            return Err(format!("{:?} was applied {times:?} times", op.call));
         }
     }
     Ok(())
 }
 
 #[test]
-fn it_is_atomic_in_every_storm() {
+fn transactions_are_atomic_under_random_faults() {
     each_seed(40, |seed| {
         for (presumed_abort, acks, cooperative) in
             [(false, false, false), (false, true, false), (true, false, true), (true, true, false)]
         {
-            let storm = Storm { presumed_abort, acks, cooperative, ..Storm::default() };
-            storm.play(seed).unwrap_or_else(|error| panic!("{error}"));
+            let fault_run = FaultRun { presumed_abort, acks, cooperative, ..FaultRun::default() };
+            fault_run.run_seed(seed).unwrap_or_else(|error| panic!("{error}"));
         }
     });
 }
 
-/// A storm in which nothing is ever committed, aborted or in doubt would show nothing.
+/// The fault runs would test nothing if no transaction ever committed, aborted or was in doubt.
 #[test]
-fn storms_reach_what_they_should() {
+fn fault_runs_cover_the_interesting_events() {
     let mut noted = std::collections::BTreeMap::<String, u64>::new();
     let (mut committed, mut aborted) = (0, 0);
     for seed in 0..20 {
-        let cluster = Storm { presumed_abort: seed % 2 == 0, ..Storm::default() }.play(seed).unwrap();
+        let cluster =
+            FaultRun { presumed_abort: seed % 2 == 0, ..FaultRun::default() }.run_seed(seed).unwrap();
         for (note, count) in &cluster.world.metrics().notes {
             *noted.entry(note.to_string()).or_default() += count;
         }

@@ -1,15 +1,15 @@
-//! Small clusters in every order of events within a budget.
+//! Model checking of small clusters: every interleaving within a fault budget.
 use super::*;
 use distlab::check::explore::world::{Budget, Setup, Worlds};
 use distlab::check::explore::{Limits, Model, Options, Outcome, explore};
 
-/// The first invariant that breaks in any order of events, and how many states there are.
-fn explored(config: Config, budget: Budget, most: u64) -> (Option<String>, u64) {
+/// Returns the first invariant that any interleaving violates, and the number of states.
+fn model_check(config: Config, budget: Budget, max_states: u64) -> (Option<String>, u64) {
     let mut cluster = Cluster::new(calm(0), config, None, 1);
-    cluster.until(5.0); // everybody has come up, and the service knows the client
+    cluster.until(5.0); // all nodes have started, and the client has subscribed
     let calls = vec![(cluster.clients[0], vec![Call::Execute { op: push(1), server: None }])];
     let worlds = Worlds::new(&cluster.world, Setup { budget, calls, ..Setup::default() }, ()).unwrap();
-    let limits = Limits { states: Some(most), ..Limits::default() };
+    let limits = Limits { states: Some(max_states), ..Limits::default() };
     let report = explore(&worlds, &Options { limits, ..Options::default() }, &mut |_| true)
         .unwrap_or_else(|failed| panic!("{}", failed.error));
     let broken =
@@ -31,7 +31,7 @@ fn crashes(crashes: u32) -> Budget {
 #[test]
 fn one_crash_in_any_order_loses_nothing() {
     for scheme in [Scheme::PrimaryBackup, Scheme::Chain, Scheme::Active] {
-        let (broken, states) = explored(config(scheme, 2), crashes(1), 1_000_000);
+        let (broken, states) = model_check(config(scheme, 2), crashes(1), 1_000_000);
         assert_eq!(broken, None, "{scheme:?}");
         assert!(states > 100, "{scheme:?}: {states}");
     }
@@ -46,5 +46,5 @@ fn without_an_arbiter_a_cut_makes_two_primaries() {
         ..config(Scheme::PrimaryBackup, 2)
     };
     let budget = Budget { partitions: Some(1), ..Budget::default() };
-    assert_eq!(explored(alone, budget, 100_000).0.as_deref(), Some("OnePrimary"));
+    assert_eq!(model_check(alone, budget, 100_000).0.as_deref(), Some("OnePrimary"));
 }

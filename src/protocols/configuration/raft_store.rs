@@ -1,11 +1,13 @@
-//! The service on several nodes: what it has decided is kept by Raft, and whoever leads there speaks.
+//! Replicates the configuration service with Raft. Only the node that is the Raft leader makes and announces
+//! decisions.
 //!
 //! ```text
-//!  follows --is elected--> reads what was decided last [read] --> speaks --loses its office--> follows
-//!                                                                 |   ^
-//!                                                   proposes [keep]   committed [on_reply]
+//!  follower --elected--> reads the last decision [read] --> active --loses leadership--> follower
+//!                                                            |   ^
+//!                                             proposes [store]   committed [on_reply]
 //! ```
-//! Everybody hears everything that members and clients say, and knows of crashes itself; so a new speaker has little to ask.
+//! Members and clients send their messages to all nodes, and each node runs its own failure detector. A new
+//! leader therefore has little state to recover.
 use distlab_components::configuration::Register;
 use distlab_components::store::{Answer, Op};
 use distlab_data::{Deserialize, Serialize};
@@ -16,38 +18,39 @@ use super::disk::{Disk, Write};
 use super::message::{Msg, Timer};
 use crate::raft;
 
-/// Under which key it is kept.
+/// The key under which the register is stored in Raft's key-value store.
 const KEY: &str = "configuration";
-/// What Raft is asked, by the numbers under which it answers.
+/// The operation ids of the two requests to Raft: reading and storing the register.
 const READ: OpId = OpId(0);
-const KEEP: OpId = OpId(1);
+const STORE: OpId = OpId(1);
 
-/// A node's part in keeping it.
+/// The Raft server that is embedded in a node of a replicated configuration service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Keeper {
+#[serde(rename = "Keeper")]
+pub struct RaftStore {
     raft: Box<raft::Node>,
-    /// Whether it leads there.
+    /// Whether this node is the Raft leader.
     leads: bool,
-    /// What is being kept.
+    /// The register that was proposed and is not yet committed.
     proposed: Option<Register>,
-    /// Whether it knows what was decided last, and may speak.
+    /// Whether this node has read the last decision since it became leader.
     knows: bool,
 }
 
-/// What comes of an input.
+/// A completed request to Raft.
 #[derive(Debug)]
-pub(super) enum Kept {
-    /// This was decided last, by whomever.
+pub(super) enum Completion {
+    /// The last decision, made by any leader, has been read. `None` if nothing was stored yet.
     Known(Option<Register>),
-    /// It is kept now.
+    /// The proposed register has been committed.
     Stored(Register),
 }
 
-impl Keeper {
-    /// How long one may still speak after another has been elected: until it sees that no majority answers it.
+impl RaftStore {
+    /// Maximum time for which a deposed leader may stay active, in nanoseconds: until its quorum check fails.
     pub(super) const OVERLAP: Time = 300_000_000;
 
-    /// One of some peers.
+    /// Creates the Raft server of one of `peers`.
     pub fn new(peers: Vec<NodeId>) -> Self {
         let config = raft::Config { check_quorum: true, ..raft::Config::new(peers) };
         debug_assert!(Self::OVERLAP >= 2 * config.election_timeout.min);
@@ -55,22 +58,22 @@ impl Keeper {
         Self { raft: Box::new(raft::Node::Server(server)), leads: false, proposed: None, knows: false }
     }
 
-    /// Whether it may speak, and nothing is being decided.
+    /// Returns `true` if this node is the leader, has read the last decision, and has no proposal in flight.
     pub fn speaks(&self) -> bool {
         self.knows && self.proposed.is_none()
     }
 
-    /// Whether it speaks, or is about to.
+    /// Returns `true` if this node is the Raft leader, even if it is not yet ready to decide.
     pub fn leads(&self) -> bool {
         self.leads
     }
 
-    /// Hands something to Raft; what comes of it.
+    /// Runs a handler of the Raft server, and returns the request that completed, if any.
     pub(super) fn step(
         &mut self,
         cx: &mut Cx<'_, Service>,
         body: impl FnOnce(&mut raft::Node, &mut Cx<'_, raft::Node>),
-    ) -> Option<Kept> {
+    ) -> Option<Completion> {
         let mut replies = Vec::new();
         let node = &mut *self.raft;
         let wrap = |effect| match effect {
@@ -91,37 +94,37 @@ impl Keeper {
             |cx| body(node, cx),
         );
         let leads = matches!(node, raft::Node::Server(it) if matches!(it.role, raft::Role::Leader(_)));
-        let kept = replies.into_iter().filter_map(|(op, reply)| self.on_reply(op, reply)).last();
+        let completion = replies.into_iter().filter_map(|(op, reply)| self.on_reply(op, reply)).last();
         if leads != self.leads {
             (self.leads, self.knows, self.proposed) = (leads, false, None);
             if leads {
-                return self.read(cx).or(kept);
+                return self.read(cx).or(completion);
             }
         }
-        kept
+        completion
     }
 
-    /// Asks Raft what was decided last.
-    fn read(&mut self, cx: &mut Cx<'_, Service>) -> Option<Kept> {
+    /// Reads the last decision through Raft's log.
+    fn read(&mut self, cx: &mut Cx<'_, Service>) -> Option<Completion> {
         let call = raft::Call::Propose { op: Op::Get { key: KEY.into() } };
         self.step(cx, |node, cx| node.on_call(cx, READ, call))
     }
 
-    /// Has Raft keep what was decided.
-    pub(super) fn keep(&mut self, cx: &mut Cx<'_, Service>, register: Register) -> Option<Kept> {
+    /// Proposes `register` to Raft.
+    pub(super) fn store(&mut self, cx: &mut Cx<'_, Service>, register: Register) -> Option<Completion> {
         let op = Op::Put { key: KEY.into(), value: Value::from(&register) };
         self.proposed = Some(register);
-        self.step(cx, |node, cx| node.on_call(cx, KEEP, raft::Call::Propose { op }))
+        self.step(cx, |node, cx| node.on_call(cx, STORE, raft::Call::Propose { op }))
     }
 
-    fn on_reply(&mut self, op: OpId, reply: raft::Reply) -> Option<Kept> {
+    fn on_reply(&mut self, op: OpId, reply: raft::Reply) -> Option<Completion> {
         match reply {
             raft::Reply::Done { answer: Answer::Value(value), .. } if op == READ => {
                 self.knows = true;
-                Some(Kept::Known(Register::from_value(&value)))
+                Some(Completion::Known(Register::from_value(&value)))
             }
-            raft::Reply::Done { .. } => self.proposed.take().map(Kept::Stored),
-            _ => None, // it leads no longer
+            raft::Reply::Done { .. } => self.proposed.take().map(Completion::Stored),
+            _ => None, // this node is no longer the leader
         }
     }
 }

@@ -1,19 +1,21 @@
-//! Self-resolution: what participants in doubt do when they hear nothing (Skeen's termination protocol).
+//! Skeen's termination protocol, by which in-doubt participants decide without the coordinator.
 //!
 //! ```text
-//!             silence [on_silence]            nobody has the pre-commit [resolve]
+//!             timeout [on_decision_timeout]   none has the pre-commit [resolve]
 //!  waiting -----------------------> polling --------------------------------------> aborted
 //!     ^                             |     |
-//!     '--a lower one is up ---------'     '--somebody has it [resolve]
+//!     '--a lower id is up ----------'     '--at least one has it [resolve]
 //!        [on_round_over]                      |
 //!                                             v
-//!                                        precommitting --all that are up have it--> committed
+//!                                        precommitting --all live ones have it--> committed
 //!                                                        [on_pre_ack, on_round_over]
 //! ```
-//! Whoever is in doubt asks everybody. Of those who answer, the one with the lowest id that has never been down since
-//! it voted resolves. Nobody commits before everybody who is up has the pre-commit, so that whoever is left after
-//! more crashes comes to the same end. Who has been down may know less than was decided, so it neither resolves nor
-//! counts, unless all participants are up and all have been down.
+//! An in-doubt participant polls all nodes of the transaction. Among those that reply, the participant with
+//! the lowest id that has not crashed since its vote acts as backup coordinator. It commits only after all
+//! live participants have the pre-commit, so that the survivors of further crashes reach the same decision.
+//!
+//! A recovered participant may have missed a decision. It neither coordinates nor counts, unless all
+//! participants are up and all of them have crashed since their votes.
 
 use distlab_components::commitment::{Decision, Open, Participants, Txn, Values};
 use distlab_data::{Deserialize, Serialize};
@@ -21,68 +23,69 @@ use distlab_sim::{Cx, NodeId, SortedMap, SortedSet};
 
 use super::Node;
 use super::config::Mutant;
-use super::coordinator::told;
+use super::coordinator::decision_message;
 use super::message::{Msg, Standing, Timer};
 use super::participant::{Participant, write};
 
-/// A transaction that a participant has voted YES to and knows no decision about.
+/// An in-doubt transaction: the participant has voted YES and does not know the decision.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct Doubt {
-    /// Whether it has been down since it voted.
+    /// Whether the participant has crashed since it voted.
     pub(super) recovered: bool,
-    /// What it does about it.
+    /// The participant's stage in the termination protocol.
     pub(super) stage: Stage,
 }
 
-/// What a participant in doubt does.
+/// The stage of an in-doubt participant in the termination protocol.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) enum Stage {
-    /// Waits to be told.
+    /// Waits for a pre-commit or a decision.
     Waiting,
-    /// Has asked everybody; these have answered.
+    /// Has polled all nodes; holds the replies so far.
     Polling(SortedMap<NodeId, Standing>),
-    /// Has passed on the pre-commit; these have not acknowledged it.
+    /// Has sent the pre-commit as backup coordinator; holds the participants that have not acknowledged it.
     Precommitting(SortedSet<NodeId>),
 }
 
 impl Participant {
-    /// Everybody has voted YES, says the coordinator, or who resolves in its place.
+    /// Handles a pre-commit from the coordinator or the backup coordinator.
     pub(super) fn on_pre_commit(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, txn: Txn) {
         if let Some(decision) = cx.disk().decision(txn) {
-            return cx.send(from, told(txn, decision));
+            return cx.send(from, decision_message(txn, decision));
         }
         let Some(doubt) = self.doubts.get_mut(&txn) else {
             return cx.note("pre-commit of a stranger", txn.number());
         };
-        doubt.stage = Stage::Waiting; // somebody is at work
+        doubt.stage = Stage::Waiting; // another node is coordinating
         cx.disarm(Timer::Round(txn));
-        note_precommit(cx, txn);
+        persist_precommit(cx, txn);
         cx.send(from, Msg::PreAck { txn });
         cx.arm(Timer::Decision(txn), self.config.decision_timeout);
     }
 
-    /// Nothing was heard for long.
-    pub(super) fn on_silence(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
+    /// Starts the termination protocol after the decision timeout.
+    pub(super) fn on_decision_timeout(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         if !self.doubts.contains_key(&txn) {
-            return; // fired by hand out of season
+            return; // fired manually for a transaction that is not in doubt
         }
         if self.breaks(Mutant::ResolveAlone) {
-            return self.guess(cx, txn);
+            return self.decide_alone(cx, txn);
         }
         self.poll(cx, txn);
     }
 
-    /// Asks everybody.
+    /// Polls the coordinator and all other participants.
     pub(super) fn poll(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(doubt) = self.doubts.get_mut(&txn) else { return };
         doubt.stage = Stage::Polling(SortedMap::new());
         cx.note("poll", txn.number());
-        self.tell_everybody(cx, txn, &Msg::Poll { txn });
+        self.broadcast(cx, txn, &Msg::Poll { txn });
         cx.disarm(Timer::Decision(txn));
         cx.arm(Timer::Round(txn), self.config.poll_timeout);
     }
 
-    /// Somebody is in doubt. Who has not voted can still abort, and so end the other's doubt.
+    /// Replies to a poll with this participant's state or decision. If it has not voted yet, it aborts, which
+    /// ends the sender's doubt.
     pub(super) fn on_poll(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, txn: Txn) {
         if let Some(standing) = self.standing(cx, txn) {
             return cx.send(from, Msg::State { txn, standing });
@@ -91,38 +94,39 @@ impl Participant {
             self.settle(cx, txn, Decision::Abort);
         }
         if let Some(decision) = cx.disk().decision(txn) {
-            cx.send(from, told(txn, decision));
+            cx.send(from, decision_message(txn, decision));
         }
     }
 
     pub(super) fn on_state(&mut self, from: NodeId, txn: Txn, standing: Standing) {
-        if let Some(Doubt { stage: Stage::Polling(heard), .. }) = self.doubts.get_mut(&txn) {
-            heard.insert(from, standing);
+        if let Some(Doubt { stage: Stage::Polling(replies), .. }) = self.doubts.get_mut(&txn) {
+            replies.insert(from, standing);
         }
     }
 
-    /// Who has not answered by now is down.
+    /// Ends a round of polls or pre-commits. Nodes that have not replied are assumed to have crashed.
     pub(super) fn on_round_over(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(own) = self.standing(cx, txn) else { return };
         match self.doubts.get(&txn).map(|it| &it.stage) {
-            Some(Stage::Polling(heard)) => {
-                let mut standings = heard.clone();
+            Some(Stage::Polling(replies)) => {
+                let mut standings = replies.clone();
                 standings.insert(cx.id, own);
                 self.on_standings(cx, txn, standings);
             }
-            Some(Stage::Precommitting(_)) => self.end(cx, txn, Decision::Commit),
-            Some(Stage::Waiting) | None => {} // fired by hand out of season
+            Some(Stage::Precommitting(_)) => self.decide(cx, txn, Decision::Commit),
+            Some(Stage::Waiting) | None => {} // fired manually outside a round
         }
     }
 
-    /// All that are up and in doubt, this participant among them. One of them resolves.
+    /// Elects the backup coordinator among the live in-doubt participants in `standings`, which include this
+    /// one.
     fn on_standings(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, standings: SortedMap<NodeId, Standing>) {
-        let all_there = standings.len() == participants(cx, txn).len();
+        let all_replied = standings.len() == participants(cx, txn).len();
         let mut counted = standings.clone();
         if !self.breaks(Mutant::CountRecovered) {
             counted.retain(|_, standing| !standing.recovered);
         }
-        if counted.is_empty() && all_there {
+        if counted.is_empty() && all_replied {
             counted = standings;
         }
         if counted.first_key_value().map(|(id, _)| *id) == Some(cx.id) {
@@ -134,20 +138,20 @@ impl Participant {
         }
     }
 
-    /// Decides in the coordinator's place: aborts if nobody can have committed, else makes sure that all who are up
-    /// can, and commits.
+    /// Decides as backup coordinator. Aborts if no counted participant has the pre-commit. Otherwise sends it
+    /// to those that lack it, and then commits.
     fn resolve(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, counted: &SortedMap<NodeId, Standing>) {
         cx.note("resolve", txn.number());
         if counted.values().all(|it| !it.precommitted) {
-            return self.end(cx, txn, Decision::Abort);
+            return self.decide(cx, txn, Decision::Abort);
         }
         let this = cx.id;
         let lacking = |(id, it): (&NodeId, &Standing)| (!it.precommitted && *id != this).then_some(*id);
         let waiting: SortedSet<NodeId> = counted.iter().filter_map(lacking).collect();
         if waiting.is_empty() || self.breaks(Mutant::SkipPrecommit) {
-            return self.end(cx, txn, Decision::Commit);
+            return self.decide(cx, txn, Decision::Commit);
         }
-        note_precommit(cx, txn);
+        persist_precommit(cx, txn);
         for node in &waiting {
             cx.send(*node, Msg::PreCommit { txn });
         }
@@ -163,21 +167,21 @@ impl Participant {
         };
         waiting.remove(&from);
         if waiting.is_empty() {
-            self.end(cx, txn, Decision::Commit);
+            self.decide(cx, txn, Decision::Commit);
         }
     }
 
-    /// Settles a transaction and tells everybody.
-    fn end(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, decision: Decision) {
-        let everybody = others(cx, txn);
+    /// Applies the decision, and sends it to the coordinator and all other participants.
+    fn decide(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, decision: Decision) {
+        let recipients = others(cx, txn);
         self.settle(cx, txn, decision);
-        for node in everybody {
-            cx.send(node, told(txn, decision));
+        for node in recipients {
+            cx.send(node, decision_message(txn, decision));
         }
     }
 
-    /// What a mutant does instead of asking.
-    pub(super) fn guess(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
+    /// Decides unilaterally. Used only by mutants.
+    pub(super) fn decide_alone(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let precommitted = self.standing(cx, txn).is_some_and(|it| it.precommitted);
         self.settle(cx, txn, if precommitted { Decision::Commit } else { Decision::Abort });
     }
@@ -192,15 +196,15 @@ impl Participant {
         }
     }
 
-    fn tell_everybody(&self, cx: &mut Cx<'_, Node>, txn: Txn, msg: &Msg) {
+    fn broadcast(&self, cx: &mut Cx<'_, Node>, txn: Txn, msg: &Msg) {
         for node in others(cx, txn) {
             cx.send(node, msg.clone());
         }
     }
 }
 
-/// Puts down that everybody has voted YES.
-fn note_precommit(cx: &mut Cx<'_, Node>, txn: Txn) {
+/// Persists the pre-commit.
+fn persist_precommit(cx: &mut Cx<'_, Node>, txn: Txn) {
     let Some(Open::Prepared { coordinator, participants, staged, precommitted: false }) =
         cx.disk().open.get(&txn).cloned()
     else {
@@ -211,7 +215,7 @@ fn note_precommit(cx: &mut Cx<'_, Node>, txn: Txn) {
     cx.note("precommitted", txn.number());
 }
 
-/// Who takes part in a transaction that this participant is in doubt about.
+/// Returns the participants of an in-doubt transaction.
 fn participants(cx: &Cx<'_, Node>, txn: Txn) -> Participants {
     match cx.disk().open.get(&txn) {
         Some(Open::Prepared { participants, .. }) => participants.clone(),
@@ -219,7 +223,7 @@ fn participants(cx: &Cx<'_, Node>, txn: Txn) -> Participants {
     }
 }
 
-/// The coordinator, and the other participants.
+/// Returns the coordinator and the other participants of an in-doubt transaction.
 fn others(cx: &Cx<'_, Node>, txn: Txn) -> Vec<NodeId> {
     match cx.disk().open.get(&txn) {
         Some(Open::Prepared { coordinator, participants, .. }) => {

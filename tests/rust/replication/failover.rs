@@ -1,7 +1,9 @@
-//! A write is sent at 0, a server stops at some time, and the configuration service is told 10 delays later.
+//! Failover timing: a write is sent at time 0, a server crashes, and the configuration service is notified 10
+//! delays later.
 use super::*;
 
-/// Who stops and when; when the write is answered and by whom; who serves then.
+/// The crashed server and crash time, the response time and responding server, and the serving members
+/// afterwards.
 type Row = (u32, f64, f64, u32, &'static [u32]);
 
 fn check(scheme: Scheme, rows: &[Row]) {
@@ -51,7 +53,7 @@ fn a_write_survives_the_loss_of_any_server_of_a_chain() {
     );
 }
 
-/// Active replicas are asked by clients, who learn of a lost one from the service.
+/// With active replication the client sends to every server, and learns of a crash from the service.
 #[test]
 fn a_write_survives_the_loss_of_an_active_replica() {
     for stops in 0..3 {
@@ -65,9 +67,9 @@ fn a_write_survives_the_loss_of_an_active_replica() {
     }
 }
 
-/// Rule 4 of the notes' fail-over, seen from the other end: who is left out asks to join, and comes to have everything.
+/// Rule 4 of the notes' failover, from the removed server's side: it asks to join, and catches up.
 #[test]
-fn whoever_returns_joins_and_has_everything() {
+fn a_recovered_server_rejoins_and_catches_up() {
     for scheme in [Scheme::PrimaryBackup, Scheme::Chain, Scheme::Active] {
         for stops in 0..3 {
             let mut cluster = Cluster::new(calm(0), config(scheme, 3), None, 1);
@@ -78,12 +80,12 @@ fn whoever_returns_joins_and_has_everything() {
             assert!(cluster.answered(op).is_some());
             assert!(cluster.agreed(), "{scheme:?} {stops}\n{}", cluster.describe());
             assert_eq!(list(&cluster, NodeId(stops)), [1.into(), 2.into()]);
-            assert_eq!(cluster.serving().last(), Some(&stops), "it is the last now");
+            assert_eq!(cluster.serving().last(), Some(&stops), "the rejoined server is last");
         }
     }
 }
 
-/// A suspicion that would leave nobody is not acted on, and a wrong one costs nothing but the time to join again.
+/// A suspicion that would remove all servers is ignored. A false suspicion costs only the time to rejoin.
 #[test]
 fn a_wrong_suspicion_costs_an_epoch_and_no_write() {
     for scheme in [Scheme::PrimaryBackup, Scheme::Chain, Scheme::Active] {
@@ -92,7 +94,7 @@ fn a_wrong_suspicion_costs_an_epoch_and_no_write() {
         let op = cluster.ask(0, push(1));
         cluster.until(1_000.0);
         assert!(cluster.answered(op).is_some(), "{scheme:?}\n{}", cluster.describe());
-        assert_eq!(cluster.serving(), [1, 0], "it has joined again");
+        assert_eq!(cluster.serving(), [1, 0], "the suspected server has rejoined");
         cluster.crash(0).until(1_100.0);
         cluster.suspect(1);
         let op = cluster.ask(0, push(2));

@@ -1,13 +1,14 @@
-//! Crashes, returns, cuts, weather and wrong suspicions at random, and then the question whether anything came of it.
+//! Random fault runs with crashes, restarts, cut links, degraded networks and false suspicions, followed by a
+//! consistency check.
 use super::*;
 use crate::shared::lists::{Seen, judge_list};
 use crate::shared::{calm_down, dice, each_seed};
 use distlab::protocols::replicas::Mutant;
 use distlab::sim::{DiskModel, Rng};
 
-/// What a storm is like.
+/// The parameters of a random fault run.
 #[derive(Clone, Copy, Debug)]
-pub struct Storm {
+pub struct FaultRun {
     pub scheme: Scheme,
     pub servers: u32,
     pub rounds: u32,
@@ -15,15 +16,15 @@ pub struct Storm {
     pub readers: Readers,
     pub replicate: Replicate,
     pub acks: Acks,
-    /// Whether crashes are told, or guessed from silence.
+    /// Whether the failure detector is perfect (`Told`) or based on timeouts.
     pub told: bool,
-    /// Whether servers are suspected that are up: then reads need more than trust.
+    /// Whether live servers are suspected. Reads then need a lease or a confirmation.
     pub suspicions: bool,
     pub mutant: Option<Mutant>,
     pub service_mutant: Option<configuration::Mutant>,
 }
 
-impl Default for Storm {
+impl Default for FaultRun {
     fn default() -> Self {
         Self {
             scheme: Scheme::PrimaryBackup,
@@ -41,24 +42,24 @@ impl Default for Storm {
     }
 }
 
-impl Storm {
-    /// Lets it rage, then calm down. Afterwards all servers serve and are alike, every client has its answers, and they are
-    /// those of one list that all share; or the first thing that is not so.
-    pub fn play(self, seed: u64) -> Result<Cluster, String> {
+impl FaultRun {
+    /// Injects faults and then repairs them. Returns an error unless all servers serve with equal replicas,
+    /// every request completes, and the results are consistent with one shared list.
+    pub fn run_seed(self, seed: u64) -> Result<Cluster, String> {
         let mut dice = dice(seed);
         let mut cluster = self.cluster(seed, &mut dice);
-        self.rage(&mut cluster, &mut dice)?;
+        self.inject_faults(&mut cluster, &mut dice)?;
         Ok(cluster)
     }
 
-    pub fn rage(self, cluster: &mut Cluster, dice: &mut Rng) -> Result<(), String> {
+    pub fn inject_faults(self, cluster: &mut Cluster, dice: &mut Rng) -> Result<(), String> {
         let mut value = 0;
-        run(cluster, 30 * MS)?; // everybody has come up, and its disk knows
+        run(cluster, 30 * MS)?; // all nodes have started and synced their disks
         for _ in 0..self.rounds {
             if self.suspicions && dice.below(5) == 0 {
                 cluster.suspect(dice.below(self.servers.into()) as u32);
             } else {
-                let fault = strike(cluster, dice);
+                let fault = random_fault(cluster, dice);
                 cluster.world.apply(&fault).map_err(|error| error.to_string())?;
             }
             for _ in 0..dice.below(5) {
@@ -82,7 +83,7 @@ impl Storm {
                 Reply::Executed { answer: Answer::Value(value), .. } => {
                     seen.push(Seen::new(op.called_at, *at, asked, value));
                 }
-                other => return Err(format!("{asked:?} gave {other:?}")), // nobody asks twice at once
+                other => return Err(format!("{asked:?} gave {other:?}")), // impossible with one request at a time
             }
         }
         judge_list(seen, &final_list)
@@ -119,7 +120,7 @@ fn run(cluster: &mut Cluster, time: Time) -> Result<(), String> {
     cluster.world.run_until(until).map(drop).map_err(|error| error.to_string())
 }
 
-/// Waits until everybody serves and nothing is open.
+/// Runs until all servers are serving and no request is pending.
 fn settle(cluster: &mut Cluster) -> Result<(), String> {
     for _ in 0..100 {
         run(cluster, 100 * MS)?;
@@ -129,28 +130,28 @@ fn settle(cluster: &mut Cluster) -> Result<(), String> {
         }
     }
     let open = cluster.world.history().ops().iter().filter(|op| op.answer.is_none()).count();
-    Err(format!("10 s after the storm {open} questions are open\n{}", cluster.describe()))
+    Err(format!("{open} requests are pending 10 s after the last fault\n{}", cluster.describe()))
 }
 
-/// Something goes wrong, or right again.
-fn strike(cluster: &Cluster, dice: &mut Rng) -> Fault {
+/// Picks a random fault or repair.
+fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
     let victim = match dice.below(8) {
-        0 => cluster.service.unwrap(), // not a client: what it was asked would be lost with it
+        0 => cluster.service.unwrap(), // never a client, whose pending requests would be lost
         1 | 2 => cluster.configuration().serving[0].node,
         _ => cluster.servers[dice.below(cluster.servers.len() as u64) as usize],
     };
     crate::shared::strike(&cluster.world, victim, dice)
 }
 
-/// All ways in which a cluster may be set up and must hold.
-pub fn ways() -> Vec<Storm> {
-    let usual = Storm::default();
-    let chain = Storm { scheme: Scheme::Chain, servers: 4, ..usual };
-    let active = Storm { scheme: Scheme::Active, ..usual };
-    let confirm = |it: Storm| Storm { authority: Authority::Confirm, suspicions: true, ..it };
-    let lease = |it: Storm| Storm { authority: Authority::Lease, suspicions: true, ..it };
-    let silence = |it: Storm| Storm { told: false, ..it };
-    let any = |it: Storm| Storm { readers: Readers::Any, ..it };
+/// Returns all combinations of settings that must be safe.
+pub fn safe_settings() -> Vec<FaultRun> {
+    let usual = FaultRun::default();
+    let chain = FaultRun { scheme: Scheme::Chain, servers: 4, ..usual };
+    let active = FaultRun { scheme: Scheme::Active, ..usual };
+    let confirm = |it: FaultRun| FaultRun { authority: Authority::Confirm, suspicions: true, ..it };
+    let lease = |it: FaultRun| FaultRun { authority: Authority::Lease, suspicions: true, ..it };
+    let silence = |it: FaultRun| FaultRun { told: false, ..it };
+    let any = |it: FaultRun| FaultRun { readers: Readers::Any, ..it };
     vec![
         usual,
         chain,
@@ -158,35 +159,35 @@ pub fn ways() -> Vec<Storm> {
         any(chain),
         confirm(usual),
         silence(confirm(usual)),
-        lease(Storm { servers: 2, ..usual }),
+        lease(FaultRun { servers: 2, ..usual }),
         silence(lease(usual)),
         confirm(chain),
         silence(confirm(any(chain))),
         lease(any(chain)),
         silence(lease(chain)),
-        silence(Storm { suspicions: true, ..active }),
-        Storm { replicate: Replicate::State, ..usual },
-        confirm(Storm { replicate: Replicate::State, ..chain }),
+        silence(FaultRun { suspicions: true, ..active }),
+        FaultRun { replicate: Replicate::State, ..usual },
+        confirm(FaultRun { replicate: Replicate::State, ..chain }),
     ]
 }
 
 #[test]
-fn no_write_is_lost_or_doubled_in_any_storm() {
-    // Each seed in a third of them.
+fn no_write_is_lost_or_duplicated_under_random_faults() {
+    // Each seed runs a third of the combinations.
     each_seed(24, |seed| {
-        for storm in ways().iter().skip(seed as usize % 3).step_by(3) {
-            storm.play(seed).unwrap_or_else(|error| panic!("{storm:?}: {error}"));
+        for fault_run in safe_settings().iter().skip(seed as usize % 3).step_by(3) {
+            fault_run.run_seed(seed).unwrap_or_else(|error| panic!("{fault_run:?}: {error}"));
         }
     });
 }
 
-/// A storm in which nobody is ever lost, joins or leads anew would show nothing.
+/// The fault runs would test nothing without removals, joins and failovers.
 #[test]
-fn storms_reach_what_they_should() {
+fn fault_runs_cover_the_interesting_events() {
     let mut noted = std::collections::BTreeMap::<String, u64>::new();
     for seed in 0..4 {
-        for storm in ways() {
-            for (note, count) in &storm.play(seed).unwrap().world.metrics().notes {
+        for fault_run in safe_settings() {
+            for (note, count) in &fault_run.run_seed(seed).unwrap().world.metrics().notes {
                 *noted.entry(note.to_string()).or_default() += count;
             }
         }

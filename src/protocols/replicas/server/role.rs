@@ -1,75 +1,79 @@
-//! A server's place in the configuration, and how it comes to another one.
+//! A server's role in the current configuration: epoch changes, fencing, forwarding and retransmission.
 //!
-//! Servers heed each other only within one epoch, so everybody begins it with a message upwards that says how far its log
-//! goes. What was on its way is refused, and sent again; what comes from an epoch that a server does not know yet waits until
-//! it does ([`Server::put_off`]).
+//! Servers accept each other's messages only within one epoch, so each starts an epoch by reporting its log
+//! length upstream. Messages of earlier epochs are rejected, and their content is retransmitted. Messages of
+//! a later epoch are buffered until its configuration arrives ([`Server::defer`]).
 //!
-//! Whoever takes a place knows those below it: how far each is, and up to where everybody has everything. That moves on as
-//! they acknowledge ([`Office::settle`]), in a star by the slowest, in a chain by what the tail has said.
+//! A server tracks the progress of its downstream servers. The *settled* index, up to which all of them have
+//! the log, advances with their acknowledgements ([`RoleState::settle`]): with the slowest backup in a star, and
+//! with the tail in a chain.
 use super::*;
 use crate::replicas::config::Replicate;
-use crate::replicas::shape::Place;
 use crate::replicas::state::Snapshot;
+use crate::replicas::topology::Position;
 
-/// How far a server sends ahead of what is settled; less where every entry is a state.
+/// Maximum number of entries forwarded beyond the settled index. The limit is lower if each entry is a whole
+/// state.
 const WINDOW: u64 = 4_096;
 const WINDOW_OF_STATES: u64 = 64;
 
-/// A server's place, as long as the configuration lasts.
+/// A server's role and replication state during one epoch.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Office {
-    /// The configuration.
-    pub told: Arc<Told>,
-    /// Where it stands among those who serve; none: it joins.
+#[serde(rename = "Office")]
+pub struct RoleState {
+    /// The configuration, as it was announced.
+    pub told: Arc<Announcement>,
+    /// The index among the serving members, or `None` for a joining server.
     pub at: Option<usize>,
-    /// Who hands requests on to it.
+    /// The upstream server, which forwards requests to this one.
     pub above: Option<NodeId>,
-    /// To whom it hands them on.
+    /// The downstream servers, with their progress.
     pub below: Vec<Link>,
-    /// Up to which number everybody below has everything.
+    /// The index up to which all downstream servers have the log.
     pub settled: u64,
-    /// Of a tail that has stepped down: up to where it has answered.
+    /// For a tail that has stepped down for a joining server, the last index that it responded to.
     pub retired: Option<u64>,
-    /// Of one who joins: whether it waits for the state.
+    /// Whether this is a joining server that still waits for the state.
     pub blank: bool,
 }
 
-/// Somebody to whom a server hands requests on.
+/// The replication progress of one downstream server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Link {
-    /// Who.
+    /// The downstream server.
     pub member: Member,
-    /// Whether it only joins.
+    /// Whether the server is still joining.
     pub joins: bool,
-    /// Up to which number it was sent everything.
+    /// The highest index that has been sent to the server.
     pub sent: u64,
-    /// Up to which number it has everything; none: it has not said yet.
+    /// The length of the server's log, or `None` until it has been reported.
     pub stored: Option<u64>,
-    /// Up to which number it, and everybody below it, has everything.
+    /// The index up to which the server and all its own downstream servers have the log.
     pub acked: u64,
-    /// Of one who joins: what it needs before it can serve. Nothing after that is settled without it.
+    /// For a joining server, the index that it must reach before it can serve. No later entry is settled
+    /// without it.
     pub goal: Option<u64>,
-    /// What it had acknowledged when somebody last looked whether it comes along.
+    /// The value of `acked` when the retransmission timer was armed.
     seen: u64,
 }
 
-impl Office {
-    /// The configuration's epoch.
+impl RoleState {
+    /// Returns the configuration's epoch.
     pub fn epoch(&self) -> u32 {
         self.told.config.epoch
     }
 
-    /// Whether it is the first of those who serve.
+    /// Returns `true` if this is the first serving member: the primary, head or sequencer.
     pub fn is_first(&self) -> bool {
         self.at == Some(0)
     }
 
-    /// Whether it is the last of those who serve.
+    /// Returns `true` if this is the last serving member.
     pub fn is_last(&self) -> bool {
         self.at.is_some_and(|at| at + 1 == self.told.config.serving.len())
     }
 
-    /// What it is called.
+    /// Returns the name of the role, such as `"primary"` or `"tail"`.
     pub fn role(&self, scheme: Scheme) -> &'static str {
         match scheme {
             _ if self.at.is_none() => "joining",
@@ -84,7 +88,8 @@ impl Office {
         }
     }
 
-    /// Up to which number everybody below has everything, as far as they have said; `last`: what it has itself.
+    /// Computes the settled index from the downstream acknowledgements. `last` is the length of this server's
+    /// log.
     #[inline]
     pub(super) fn settle(&self, scheme: Scheme, last: u64) -> u64 {
         match (scheme, self.at) {
@@ -103,73 +108,76 @@ impl Office {
 }
 
 impl Link {
-    /// What is known of somebody below: how long its log is, if the service has asked it, or what it said before.
+    /// Creates the progress of a downstream server from the `length` that it reported when sealed, or else
+    /// from the previous epoch.
     fn new((member, joins): (Member, bool), length: Option<u64>, known: Option<&Self>, settled: u64) -> Self {
         let stored = length.or_else(|| known.and_then(|it| it.stored));
         let acked = known.map_or(settled, |it| it.acked);
         Self { member, joins, sent: stored.unwrap_or(0), stored, acked, goal: None, seen: acked }
     }
 
-    /// Of one who joins: whether it has all that may be settled without it.
+    /// Returns `true` if this is a joining server that has reached its goal.
     pub(super) fn is_complete(&self) -> bool {
         self.joins && self.goal.is_some_and(|goal| self.stored >= Some(goal))
     }
 }
 
 impl Server {
-    /// The service, or a server for it, says who belongs.
-    pub(super) fn on_config(&mut self, cx: &mut Cx<'_, Node>, told: Arc<Told>) {
+    /// Handles a configuration from the service or from another member.
+    pub(super) fn on_config(&mut self, cx: &mut Cx<'_, Node>, told: Arc<Announcement>) {
         let epoch = told.config.epoch;
         if epoch < cx.disk().own().promise {
             return;
         }
-        if self.office.as_ref().map(Office::epoch) != Some(epoch) {
-            self.take_office(cx, told);
+        if self.office.as_ref().map(RoleState::epoch) != Some(epoch) {
+            self.install_config(cx, told);
         } else {
-            self.acknowledge(cx); // somebody has waited for it to say something
+            self.acknowledge(cx); // a retransmission: the upstream server may have missed the acknowledgement
         }
-        if self.office.is_some() && self.is_governed() {
-            self.tell_service(cx, configuration::Msg::Ready { epoch });
+        if self.office.is_some() && self.uses_epochs() {
+            self.send_to_service(cx, configuration::Msg::Ready { epoch });
         }
     }
 
-    /// Acts by a configuration from now on.
-    pub(super) fn take_office(&mut self, cx: &mut Cx<'_, Node>, told: Arc<Told>) {
+    /// Installs a configuration, and takes this server's role in it.
+    pub(super) fn install_config(&mut self, cx: &mut Cx<'_, Node>, told: Arc<Announcement>) {
         let scheme = self.config.scheme;
         let member = Member { node: cx.id, incarnation: cx.disk().own().incarnation };
-        let place = Place::of(member, scheme, &told.config);
-        if place.is_none() && self.breaks(Mutant::NoFencing) {
+        let position = Position::of(member, scheme, &told.config);
+        if position.is_none() && self.breaks(Mutant::NoFencing) {
             return;
         }
         let epoch = told.config.epoch;
         self.promise(cx, epoch);
-        let Some(place) = place else { return self.leave_office(cx) };
-        if place.at.is_some() {
+        let Some(position) = position else { return self.leave(cx) };
+        if position.at.is_some() {
             cx.disarm(Timer::Join);
         }
         let before = self.office.take();
-        // Who has missed a configuration knows nothing for certain: others may have left and begun anew.
-        let in_step = before.as_ref().filter(|it| it.epoch() + 1 == epoch);
-        let follows = |it: &Office| it.at.is_none() && !it.blank && it.above == place.above;
-        // Of a backup's log nobody knows yet whether all others have it; what a chain has settled stays so.
-        let stays = |it: &&Office| scheme == Scheme::Chain || it.is_first();
+        // Progress is valid only from the directly preceding epoch: in a missed one, others may have left and
+        // rejoined.
+        let previous = before.as_ref().filter(|it| it.epoch() + 1 == epoch);
+        let follows = |it: &RoleState| it.at.is_none() && !it.blank && it.above == position.above;
+        // A backup does not know whether the others have its log, but entries that a chain has settled stay
+        // settled.
+        let stays = |it: &&RoleState| scheme == Scheme::Chain || it.is_first();
         let settled = before.as_ref().filter(stays).map_or(0, |it| it.settled);
         let is_ordered = scheme != Scheme::Active || self.config.ordered;
-        let below = place.below.iter().filter(|(_, joins)| *joins || is_ordered);
-        let below = below.map(|&it| self.link(cx, &told, in_step, it, settled)).collect();
-        let office = Office {
-            at: place.at,
-            above: place.above,
+        let below = position.below.iter().filter(|(_, joins)| *joins || is_ordered);
+        let below = below.map(|&it| self.link(cx, &told, previous, it, settled)).collect();
+        let office = RoleState {
+            at: position.at,
+            above: position.above,
             below,
             settled,
             retired: None,
-            blank: place.at.is_none() && !in_step.is_some_and(follows),
+            blank: position.at.is_none() && !previous.is_some_and(follows),
             told: told.clone(),
         };
         cx.note(office.role(scheme), epoch.into());
-        let next = |it: &Office| it.below.first().filter(|it| !it.joins).map(|it| it.member);
-        let rank = |it: &Office| (it.is_first(), it.is_last(), next(it));
-        let moved = place.at.is_some() && before.as_ref().is_none_or(|it| rank(it) != rank(&office));
+        let next = |it: &RoleState| it.below.first().filter(|it| !it.joins).map(|it| it.member);
+        let rank = |it: &RoleState| (it.is_first(), it.is_last(), next(it));
+        let moved = position.at.is_some() && before.as_ref().is_none_or(|it| rank(it) != rank(&office));
         if scheme == Scheme::Chain && moved {
             for client in told.clients.iter() {
                 cx.send(*client, Msg::Service(configuration::Msg::Config(told.clone())));
@@ -178,22 +186,22 @@ impl Server {
         self.office = Some(office);
         (self.ahead, self.early) = (None, SortedMap::new());
         self.advance(cx);
-        self.hand_on(cx);
-        if before.is_some() || place.at.is_none() {
-            self.acknowledge(cx); // a first configuration begins with empty logs
+        self.forward(cx);
+        if before.is_some() || position.at.is_none() {
+            self.acknowledge(cx); // the initial configuration starts with empty logs
         }
         for (from, msg) in std::mem::take(&mut self.later) {
             self.on_message(cx, from, msg);
         }
-        self.ask_others_anew(cx);
+        self.restart_waiting(cx);
     }
 
-    /// What it knows of somebody below it.
+    /// Creates the progress of a downstream server for a new epoch.
     fn link(
         &self,
         cx: &Cx<'_, Node>,
-        told: &Told,
-        before: Option<&Office>,
+        told: &Announcement,
+        before: Option<&RoleState>,
         (member, joins): (Member, bool),
         settled: u64,
     ) -> Link {
@@ -202,22 +210,23 @@ impl Server {
         if length.is_some() && self.breaks(Mutant::ForgetSent) {
             length = Some(cx.disk().own().log.last());
         }
-        // One who joins may have been given another state since.
+        // A joining server may have received another state in the meantime.
         let known = before.filter(|_| !joins).and_then(|it| it.below.iter().find(|it| it.member == member));
         Link::new((member, joins), length, known, settled)
     }
 
-    /// It does not belong: another one has taken its place, or it was never there.
-    fn leave_office(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Gives up the role after a configuration that excludes this server, and asks to join again.
+    fn leave(&mut self, cx: &mut Cx<'_, Node>) {
         if self.office.take().is_some() {
             cx.note("left out", 0);
             self.waiting.clear();
             self.later.clear();
-            self.ask_to_join(cx);
+            self.request_join(cx);
         }
     }
 
-    /// It is bound to an epoch that begins: it stands still until it knows who belongs to it.
+    /// Promises a new epoch and reports the log length. The server accepts no updates until that epoch's
+    /// configuration arrives.
     pub(super) fn on_seal(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, epoch: u32) {
         let Some(office) = &self.office else { return };
         if epoch >= cx.disk().own().promise && epoch > office.epoch() {
@@ -227,51 +236,52 @@ impl Server {
         }
     }
 
-    /// Obeys nobody of an earlier epoch any more.
+    /// Persists the promise to reject messages of epochs before `epoch`.
     fn promise(&self, cx: &mut Cx<'_, Node>, epoch: u32) {
         if epoch > cx.disk().own().promise {
             cx.write(Write::Promise(epoch));
         }
     }
 
-    /// Whether what servers say to each other in an epoch is for it now.
+    /// Returns `true` if a member's message of `epoch` can be handled now.
     #[inline]
-    pub(super) fn heeds(&self, cx: &Cx<'_, Node>, epoch: u32) -> bool {
-        let is_present = self.office.as_ref().is_some_and(|it| it.epoch() == epoch);
-        is_present && cx.disk().own().promise == epoch || self.breaks(Mutant::NoFencing)
+    pub(super) fn accepts_epoch(&self, cx: &Cx<'_, Node>, epoch: u32) -> bool {
+        let is_current = self.office.as_ref().is_some_and(|it| it.epoch() == epoch);
+        is_current && cx.disk().own().promise == epoch || self.breaks(Mutant::NoFencing)
     }
 
-    /// Keeps what is said in an epoch of which it does not know yet who belongs to it; earlier ones are over.
-    pub(super) fn put_off(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, epoch: u32, msg: Msg) {
-        let is_to_come = self.office.as_ref().is_some_and(|it| epoch > it.epoch());
-        if !is_to_come || epoch < cx.disk().own().promise {
+    /// Buffers a message of a later epoch until its configuration arrives, and rejects one of an earlier
+    /// epoch.
+    pub(super) fn defer(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, epoch: u32, msg: Msg) {
+        let is_future = self.office.as_ref().is_some_and(|it| epoch > it.epoch());
+        if !is_future || epoch < cx.disk().own().promise {
             return cx.remark("refused", epoch.into());
         }
         self.later.retain(|it| it.1.epoch() >= Some(epoch));
         if (self.later.len() as u64) < WINDOW && !self.later.contains(&(from, msg.clone())) {
-            self.later.push((from, msg)); // who hears nothing will say it again
+            self.later.push((from, msg)); // if the buffer is full, the sender will retransmit
         }
     }
 
-    /// How far it sends ahead of what is settled.
+    /// Returns the maximum number of entries to forward beyond the settled index.
     pub(super) fn window(&self) -> u64 {
         if self.config.replicate == Replicate::State { WINDOW_OF_STATES } else { WINDOW }
     }
 
     /// Sends each downstream server the entries that it has not been sent yet.
-    pub(super) fn hand_on(&mut self, cx: &mut Cx<'_, Node>) {
+    pub(super) fn forward(&mut self, cx: &mut Cx<'_, Node>) {
         let Some(office) = self.office.as_ref().filter(|it| !it.below.is_empty()) else { return };
         let last = cx.disk().own().log.last();
         for at in 0..office.below.len() {
-            let lacks = |office: &Office| office.below[at].sent < last;
+            let lacks = |office: &RoleState| office.below[at].sent < last;
             if self.config.scheme == Scheme::Active || self.office.as_ref().is_some_and(lacks) {
-                self.hand_on_to(cx, at);
+                self.forward_to(cx, at);
             }
         }
-        self.mind_others(cx);
+        self.ensure_resend(cx);
     }
 
-    fn hand_on_to(&mut self, cx: &mut Cx<'_, Node>, at: usize) {
+    fn forward_to(&mut self, cx: &mut Cx<'_, Node>, at: usize) {
         let window = self.window();
         let Some(office) = &mut self.office else { return };
         let (epoch, settled, scheme) = (office.epoch(), office.settled, self.config.scheme);
@@ -279,35 +289,36 @@ impl Server {
         let (last, begins) = (log.last(), log.before());
         let link = &mut office.below[at];
         if link.stored.is_none() {
-            return; // it will say how far it is
+            return; // wait until it reports its log length
         }
         if link.sent < begins {
-            return self.hand_over_state(cx, at);
+            return self.send_state(cx, at);
         }
-        // Nobody who serves is ahead of another by more: so the logs of all reach back far enough for whoever leads next.
+        // The window bounds the lag between serving members, so every log reaches back far enough for the
+        // next primary.
         let until = last.min(if link.joins { link.acked } else { settled } + window);
         while link.sent < until {
             let index = link.sent + 1;
             let Some(command) = cx.disk().own().log.get(index).cloned() else { break };
-            let forward = Msg::Forward { epoch, index, command };
-            // A primary's own disk may write at the same time: it answers only when that is done, too. Of a chain nobody
-            // would wait for it.
+            let msg = Msg::Forward { epoch, index, command };
+            // A primary can forward in parallel with its own disk write, because its response waits for that
+            // write. In a chain the tail responds, so each server must write first.
             match scheme {
-                Scheme::Chain => cx.send(link.member.node, forward),
-                _ => cx.send_at_once(link.member.node, forward),
+                Scheme::Chain => cx.send(link.member.node, msg),
+                _ => cx.send_at_once(link.member.node, msg),
             }
             link.sent = index;
         }
         if scheme == Scheme::Active && !link.joins {
-            // Nobody acknowledges: who misses something says so.
+            // Active replicas do not acknowledge. They report only missing entries.
             (link.stored, link.acked) = (Some(link.sent), link.sent);
         }
     }
 
-    /// Sends its copy of the state to one who joins, or has fallen so far behind that the log does not help.
-    pub(super) fn hand_over_state(&mut self, cx: &mut Cx<'_, Node>, at: usize) {
-        if !self.is_levelled() {
-            return; // it will be asked again
+    /// Sends the replicated state to a server that is joining or needs compacted entries.
+    pub(super) fn send_state(&mut self, cx: &mut Cx<'_, Node>, at: usize) {
+        if !self.is_fully_settled() {
+            return; // the receiver will ask again
         }
         let snapshot = Arc::new(Snapshot { index: self.applied, replica: self.replica.clone() });
         let Some(office) = &mut self.office else { return };
@@ -316,26 +327,27 @@ impl Server {
         cx.send(node, Msg::State { epoch, snapshot });
         link.sent = link.sent.max(self.applied);
         if self.breaks(Mutant::JoinAtOnce) {
-            self.tell_service(cx, configuration::Msg::Complete { epoch, node });
+            self.send_to_service(cx, configuration::Msg::Complete { epoch, node });
         }
     }
 
-    /// Whether everything that its copy has seen is settled: of a new primary's, others may not have all.
-    pub(super) fn is_levelled(&self) -> bool {
+    /// Returns `true` if all applied entries are settled. A new primary may have applied entries that its
+    /// backups lack.
+    pub(super) fn is_fully_settled(&self) -> bool {
         self.office.as_ref().is_some_and(|it| it.settled >= self.applied)
             || self.breaks(Mutant::AnswerUnlevelled)
     }
 
-    /// Sees to it that what was not acknowledged is sent again, and what is missing asked for.
+    /// Arms the retransmission timer if entries are unacknowledged or missing.
     #[inline]
-    pub(super) fn mind_others(&mut self, cx: &mut Cx<'_, Node>) {
+    pub(super) fn ensure_resend(&mut self, cx: &mut Cx<'_, Node>) {
         if !self.resends {
-            self.begin_to_mind(cx);
+            self.arm_resend(cx);
         }
     }
 
-    fn begin_to_mind(&mut self, cx: &mut Cx<'_, Node>) {
-        if self.lacks_something() {
+    fn arm_resend(&mut self, cx: &mut Cx<'_, Node>) {
+        if self.needs_resend() {
             self.resends = true;
             let below = self.office.iter_mut().flat_map(|it| &mut it.below);
             below.for_each(|it| it.seen = it.acked);
@@ -343,18 +355,19 @@ impl Server {
         }
     }
 
-    fn lacks_something(&self) -> bool {
+    fn needs_resend(&self) -> bool {
         let lacks = |it: &Link| it.joins || it.stored.is_none() || it.sent > it.acked;
         !self.early.is_empty() || self.office.as_ref().is_some_and(|it| it.below.iter().any(lacks))
     }
 
-    /// Somebody has not answered for long.
+    /// Retransmits to downstream servers that have made no progress, and requests entries that this server is
+    /// missing.
     pub(super) fn resend(&mut self, cx: &mut Cx<'_, Node>) {
         self.resends = false;
         let Some(office) = &mut self.office else { return };
         for link in office.below.iter_mut().filter(|it| it.seen == it.acked) {
             if link.stored.is_none() || link.sent > link.acked {
-                // Perhaps it does not know that it is below; if it does, it says how far it is.
+                // The server may have missed the configuration. If not, it replies with its log length.
                 let told = office.told.clone();
                 cx.send(link.member.node, Msg::Service(configuration::Msg::Config(told)));
             }
@@ -363,7 +376,7 @@ impl Server {
         if !self.early.is_empty() {
             self.acknowledge(cx);
         }
-        self.say_who_has_joined(cx);
-        self.hand_on(cx);
+        self.report_caught_up(cx);
+        self.forward(cx);
     }
 }

@@ -1,8 +1,9 @@
-//! How many messages and how many delays a transaction costs, exactly, for any number of participants.
+//! The exact number of messages and message delays of a transaction, for any number of participants.
 use super::*;
 use distlab::sim::Value;
 
-/// Without faults: `work` and `start` come before the protocol and `result` after it; the rest is the law.
+/// Without faults. `work`, `start` and `result` are client messages, and are not counted as part of the
+/// protocol.
 #[test]
 fn a_commit_costs_three_messages_a_participant_or_four_with_acknowledgements() {
     for presumed_abort in [false, true] {
@@ -16,15 +17,15 @@ fn a_commit_costs_three_messages_a_participant_or_four_with_acknowledgements() {
                 assert_eq!(cluster.world.metrics().sent - u64::from(n) - 2, law, "n = {n}, acks = {acks}");
                 assert_eq!(cluster.latency(op), Some(4 * DELAY), "start, prepare, vote, result");
                 let all_open = cluster.world.nodes().iter().map(|it| it.disk().open.len()).sum::<usize>();
-                assert_eq!(all_open, 0, "nobody is left with work to do");
+                assert_eq!(all_open, 0, "no node has an open record");
             }
         }
     }
 }
 
-/// With one NO everybody else is told; presumed aborts are not acknowledged.
+/// After one NO, all other participants are sent the abort. Presumed aborts are not acknowledged.
 #[test]
-fn an_abort_is_told_to_those_who_do_not_know() {
+fn an_abort_is_not_sent_to_the_participant_that_voted_no() {
     for (acks, presumed_abort, each) in
         [(false, false, 3), (true, false, 4), (false, true, 3), (true, true, 3)]
     {
@@ -44,17 +45,17 @@ fn an_abort_is_told_to_those_who_do_not_know() {
     }
 }
 
-/// Records are on the way to the client: a participant's vote and the decision, and of a coordinator that does not
-/// presume also that it has begun, and the votes that come before the last.
+/// The client waits for two log writes: a participant's vote and the decision. Without presumed abort it also
+/// waits for the coordinator's records of the start and of all votes but the last.
 #[test]
-fn a_commit_waits_for_the_disk_as_often_as_it_must() {
+fn a_commit_waits_for_the_expected_number_of_syncs() {
     let sync = 20 * MS;
     for (presumed_abort, syncs) in [(true, 2), (false, 4)] {
         let disk =
             sim::DiskModel { sync: Distribution::Constant(sync), fsync: true, ..sim::DiskModel::default() };
         let world = sim::Config { disk, ..calm(0) };
         let mut cluster = Cluster::within(world, 3, Config { presumed_abort, ..Config::default() }, |_| {});
-        cluster.run(SECOND); // the client has put down that it is up
+        cluster.run(SECOND); // the client's incarnation is durable
         let op = cluster.put(1);
         cluster.run(SECOND);
         assert_eq!(cluster.latency(op), Some(4 * DELAY + syncs * sync), "presumed_abort = {presumed_abort}");
@@ -62,7 +63,7 @@ fn a_commit_waits_for_the_disk_as_often_as_it_must() {
 }
 
 #[test]
-fn answers_come_with_the_votes() {
+fn votes_carry_the_values_read() {
     let mut cluster = Cluster::new(2, Config::default());
     let add = |by: i64| {
         move |node: NodeId| {
@@ -86,11 +87,11 @@ fn answers_come_with_the_votes() {
 }
 
 #[test]
-fn conflicts_are_refused_and_nothing_waits() {
+fn a_lock_conflict_aborts_without_waiting() {
     let mut cluster = Cluster::new(3, Config::default());
     let [first, second] = [1, 2].map(|value| cluster.put(value));
     cluster.run(SECOND);
-    // The prepares of the first go out first and arrive first: it has all locks.
+    // The first transaction's prepares are sent first and arrive first, so it gets all locks.
     assert_eq!((cluster.committed(first), cluster.committed(second)), (Some(true), Some(false)));
     let third = cluster.put(3);
     cluster.run(SECOND);
@@ -99,7 +100,7 @@ fn conflicts_are_refused_and_nothing_waits() {
 }
 
 #[test]
-fn questions_that_make_no_sense_are_refused() {
+fn invalid_requests_are_refused() {
     let mut cluster = Cluster::new(1, Config::default());
     let part = Part { node: NodeId(1), ops: [].into() };
     for (node, parts) in

@@ -1,4 +1,4 @@
-//! How many messages and how many delays a transaction costs, exactly, for any number of participants.
+//! The exact number of messages and message delays of a transaction, for any number of participants.
 use super::*;
 use distlab::sim::Value;
 
@@ -32,7 +32,7 @@ fn one_no_aborts_after_the_first_phase() {
 }
 
 #[test]
-fn answers_reach_the_client_even_if_the_coordinator_crashes_before_the_commit() {
+fn read_values_reach_the_client_even_if_the_coordinator_crashes_before_the_commit() {
     let mut cluster = Cluster::new(2, Config::default());
     let op = cluster.transact(|node| {
         vec![Op::Add { key: "x".into(), by: node.0.into(), least: None }, Op::Get { key: "x".into() }]

@@ -1,14 +1,13 @@
-//! Crashes at random, and nothing worse: messages and disks keep their bounds. Then the question whether anything
-//! went wrong.
+//! Random fault runs with crashes only: message delays and disk writes stay within their bounds.
 use super::*;
-use crate::commitment::two_phase_commit::storm::judge;
+use crate::commitment::two_phase_commit::fault_runs::check_atomicity;
 use crate::shared::{dice, each_seed};
 use distlab::protocols::three_phase_commit::Mutant;
 use distlab::sim::{DiskModel, Distribution, Network, Rng};
 
-/// What a storm is like.
+/// The parameters of a random fault run.
 #[derive(Clone, Copy)]
-pub struct Storm {
+pub struct FaultRun {
     pub participants: u32,
     pub rounds: u32,
     pub acks: bool,
@@ -16,21 +15,21 @@ pub struct Storm {
     pub mutant: Option<Mutant>,
 }
 
-impl Default for Storm {
+impl Default for FaultRun {
     fn default() -> Self {
         Self { participants: 4, rounds: 60, acks: false, partitions: false, mutant: None }
     }
 }
 
-impl Storm {
-    /// Lets it rage, then calm down. Afterwards nobody is in doubt, every client has its answers, and the data is
-    /// that of the committed transactions; or the first thing that is not so.
-    pub fn play(self, seed: u64) -> Result<Cluster, String> {
+impl FaultRun {
+    /// Injects faults and then repairs them. Returns an error unless no participant is in doubt, every client
+    /// has its results, and the data matches the committed transactions.
+    pub fn run_seed(self, seed: u64) -> Result<Cluster, String> {
         let mut dice = dice(seed);
         let mut cluster = self.cluster(seed, &mut dice);
         for _ in 0..self.rounds {
             for _ in 0..1 + dice.below(2) {
-                self.strike(&mut cluster, &mut dice)?;
+                self.inject_fault(&mut cluster, &mut dice)?;
             }
             for _ in 0..dice.below(3) {
                 transfer(&mut cluster, &mut dice);
@@ -44,7 +43,7 @@ impl Storm {
         }
         cluster.try_run(10 * SECOND)?;
         let ledgers: Vec<_> = cluster.world.nodes().iter().map(|it| it.disk()).collect();
-        judge(&ledgers, cluster.world.history())?;
+        check_atomicity(&ledgers, cluster.world.history())?;
         Ok(cluster)
     }
 
@@ -60,8 +59,8 @@ impl Storm {
         Cluster::within(world, self.participants, config)
     }
 
-    /// A node goes down, some of its last messages with it, or comes up.
-    fn strike(&self, cluster: &mut Cluster, dice: &mut Rng) -> Result<(), String> {
+    /// Crashes a node, dropping some of its last messages, or restarts it.
+    fn inject_fault(&self, cluster: &mut Cluster, dice: &mut Rng) -> Result<(), String> {
         let count = cluster.world.nodes().len() as u64;
         let victim = if dice.below(3) == 0 { TC } else { NodeId(dice.below(count) as u32) };
         if self.partitions && dice.below(4) == 0 {
@@ -78,7 +77,8 @@ impl Storm {
     }
 }
 
-/// Moves two from some account to two other participants', and counts at all how often that was done.
+/// Starts a transfer of 2 from one account to accounts at two other participants. Each participant also
+/// counts its executions.
 fn transfer(cluster: &mut Cluster, dice: &mut Rng) {
     let n = cluster.participants.len() as u64;
     let stamp = cluster.world.history().ops().len();
@@ -96,24 +96,24 @@ fn transfer(cluster: &mut Cluster, dice: &mut Rng) {
 }
 
 #[test]
-fn it_is_atomic_in_every_storm_of_crashes() {
+fn transactions_are_atomic_under_random_crashes() {
     each_seed(60, |seed| {
         for acks in [false, true] {
-            Storm { acks, ..Storm::default() }.play(seed).unwrap_or_else(|error| panic!("{error}"));
+            FaultRun { acks, ..FaultRun::default() }.run_seed(seed).unwrap_or_else(|error| panic!("{error}"));
         }
     });
 }
 
 #[test]
-fn storms_reach_what_they_should() {
+fn fault_runs_cover_the_interesting_events() {
     let mut noted = std::collections::BTreeMap::<String, u64>::new();
     for seed in 0..30 {
-        let cluster = Storm::default().play(seed).unwrap();
+        let cluster = FaultRun::default().run_seed(seed).unwrap();
         for (note, count) in &cluster.world.metrics().notes {
             *noted.entry(note.to_string()).or_default() += count;
         }
     }
     for note in ["vote timeout", "missing ack", "gave up", "voted no", "resolve", "poll", "commit", "abort"] {
-        assert!(noted.get(note).is_some_and(|it| *it > 2), "hardly ever: {note}; {noted:?}");
+        assert!(noted.get(note).is_some_and(|it| *it > 2), "too rare: {note}; {noted:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! Everything that may go wrong, at random, and then the question whether anything did.
+//! Random fault runs with all kinds of faults, followed by checks of convergence and linearizability.
 use distlab::components::store::{Answer, Op};
 use distlab::protocols::raft::{Call, Compaction, Mutant, Node, ReadMode, Reply};
 use distlab::sim::{self, DiskModel, Distribution, Fault, History, NodeId, Rng, Time, Value, Weather};
@@ -6,9 +6,9 @@ use distlab::sim::{self, DiskModel, Distribution, Fault, History, NodeId, Rng, T
 use super::{Cluster, MS, dice, push};
 use crate::shared::lists::{Seen, judge_list};
 
-/// What a storm is like.
+/// The parameters of a random fault run.
 #[derive(Clone, Copy)]
-pub struct Storm {
+pub struct FaultRun {
     pub servers: u32,
     pub clients: u32,
     pub rounds: u32,
@@ -17,17 +17,17 @@ pub struct Storm {
     pub fsync: bool,
     pub noop: bool,
     pub max_entries: u32,
-    /// Whether the servers draw lots for what they do beyond the paper, and leaders are asked to hand over.
+    /// Whether the servers enable random extensions, and leadership transfers are requested.
     pub extras: bool,
-    /// Whether logs are compacted all the time, each server's in its own way, and snapshots go in small pieces.
+    /// Whether logs are compacted frequently, with a different policy on each server and small chunks.
     pub compaction: bool,
-    /// Whether now and then one of the disks loses its last record for good.
+    /// Whether a crash sometimes corrupts the last entry on a disk.
     pub corrupt: bool,
-    /// How many sessions the servers remember.
+    /// The servers' limit on the number of sessions.
     pub session_limit: Option<u32>,
 }
 
-impl Default for Storm {
+impl Default for FaultRun {
     fn default() -> Self {
         Self {
             servers: 5,
@@ -46,18 +46,18 @@ impl Default for Storm {
     }
 }
 
-impl Storm {
-    /// Lets it rage, then calm down. Afterwards the servers agree, every client has its answers, and the
-    /// answers are those of one list that all of them share; or the first thing that is not so.
-    pub fn play(self, seed: u64) -> Result<Cluster, String> {
+impl FaultRun {
+    /// Injects faults and then repairs them. Returns an error unless the servers converge, every request
+    /// completes, and the results are consistent with one shared list.
+    pub fn run_seed(self, seed: u64) -> Result<Cluster, String> {
         let mut dice = dice(seed);
         let mut cluster = self.cluster(seed, &mut dice);
         let mut value = 0;
         for _ in 0..self.rounds {
-            let fault = match strike(&cluster, &mut dice) {
-                // As long as one disk only is damaged, and each recovers before the next, a majority has everything.
+            let fault = match random_fault(&cluster, &mut dice) {
+                // Corrupt at most one disk at a time, so that a majority always has every committed entry.
                 Fault::Crash { node, lose_unsynced: true, torn, .. }
-                    if self.corrupt && cluster.servers.iter().all(|it| whole(&cluster, *it)) =>
+                    if self.corrupt && cluster.servers.iter().all(|it| is_intact(&cluster, *it)) =>
                 {
                     Fault::Crash { node, lose_unsynced: true, torn, corrupt: true }
                 }
@@ -65,9 +65,9 @@ impl Storm {
             };
             cluster.world.apply(&fault).map_err(|error| error.to_string())?;
             if self.extras {
-                // A leader that is forgotten has no lease.
+                // `ForgetLeader` would invalidate the leader's lease.
                 let forget = self.read_mode != ReadMode::Lease;
-                ask_for_a_change_of_leader(&mut cluster, &mut dice, forget);
+                request_leader_change(&mut cluster, &mut dice, forget);
             }
             for _ in 0..dice.below(4) {
                 let client = cluster.clients[dice.below(u64::from(self.clients)) as usize];
@@ -79,11 +79,11 @@ impl Storm {
             let until = cluster.world.now() + pause;
             cluster.world.run_until(until).map_err(|error| error.to_string())?;
         }
-        cluster.calm();
+        cluster.repair_all();
         self.settle(&mut cluster)?;
         match self.read_mode {
-            ReadMode::Session => judge_sessions(cluster.world.history(), &final_list(&cluster))?,
-            _ => judge(cluster.world.history(), &final_list(&cluster))?,
+            ReadMode::Session => check_sessions(cluster.world.history(), &final_list(&cluster))?,
+            _ => check_linearizable(cluster.world.history(), &final_list(&cluster))?,
         }
         Ok(cluster)
     }
@@ -111,7 +111,7 @@ impl Storm {
                     config.compaction = compaction(seed + u64::from(id.0));
                 }
                 if self.read_mode == ReadMode::Lease {
-                    // The clocks of a storm run at half to double speed.
+                    // In a fault run, clocks run at half to double speed.
                     (config.leader_liveness, config.lease_drift_ppm) = (true, Some(600_000));
                     config.heartbeat = 10 * MS;
                 }
@@ -128,7 +128,7 @@ impl Storm {
     fn settle(&self, cluster: &mut Cluster) -> Result<(), String> {
         for tenth in 0..200 {
             if !self.noop && tenth % 10 == 0 {
-                // Without a no-op only a new command commits the old ones.
+                // Without a no-op, only a new command commits the old ones.
                 let op = Op::Get { key: "log".into() };
                 cluster.world.call(cluster.clients[0], Call::Execute { op }).unwrap();
             }
@@ -141,24 +141,24 @@ impl Storm {
                 return Ok(());
             }
             if cluster.world.metrics().events > 200_000 {
-                return Err("it does not come to rest".into());
+                return Err("the cluster does not converge".into());
             }
         }
         let open = cluster.world.history().ops().iter().filter(|op| op.answer.is_none()).count();
-        Err(format!("20 s after the storm {open} questions are open{}", cluster.describe()))
+        Err(format!("{open} requests are pending 20 s after the last fault{}", cluster.describe()))
     }
 }
 
-/// Whether a server has all that it ever vouched for.
-fn whole(cluster: &Cluster, id: NodeId) -> bool {
+/// Returns `true` if the server's log is not missing a corrupted entry.
+fn is_intact(cluster: &Cluster, id: NodeId) -> bool {
     let disk = cluster.disk(id);
     disk.last() == (disk.log.last_term(), disk.log.last_index())
 }
 
-/// Ways to compact a log, some of them all the time.
-pub fn compaction(lot: u64) -> Compaction {
+/// Returns one of five compaction policies, some of which compact after almost every entry.
+pub fn compaction(choice: u64) -> Compaction {
     let base = Compaction { chunk: 16, ..Compaction::default() };
-    match lot % 5 {
+    match choice % 5 {
         0 => Compaction { entries: Some(1), chunk: 7, ..base },
         1 => Compaction { entries: Some(5), keep: 2, ..base },
         2 => Compaction { bytes: Some(100), chunk: 1 << 20, ..base },
@@ -167,8 +167,8 @@ pub fn compaction(lot: u64) -> Compaction {
     }
 }
 
-/// Now and then somebody is asked to hand over its office, or to forget who holds it.
-fn ask_for_a_change_of_leader(cluster: &mut Cluster, dice: &mut Rng, forget: bool) {
+/// Occasionally requests a leadership transfer, or makes a server forget its leader.
+fn request_leader_change(cluster: &mut Cluster, dice: &mut Rng, forget: bool) {
     let any = |dice: &mut Rng| cluster.servers[dice.below(cluster.servers.len() as u64) as usize];
     let (asked, to) = (cluster.leader().unwrap_or(any(dice)), any(dice));
     match dice.below(6) {
@@ -182,8 +182,8 @@ fn ask_for_a_change_of_leader(cluster: &mut Cluster, dice: &mut Rng, forget: boo
     }
 }
 
-/// Something goes wrong, or right again.
-fn strike(cluster: &Cluster, dice: &mut Rng) -> Fault {
+/// Picks a random fault or repair.
+fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
     let any = |dice: &mut Rng, list: &[NodeId]| list[dice.below(list.len() as u64) as usize];
     let servers = cluster.servers.clone();
     let everybody: Vec<NodeId> = servers.iter().chain(&cluster.clients).copied().collect();
@@ -237,7 +237,7 @@ fn other(dice: &mut Rng, all: &[NodeId], than: NodeId) -> NodeId {
     others[dice.below(others.len() as u64) as usize]
 }
 
-/// The list that all operations were about, as it is in the end.
+/// Returns the final contents of the list that all operations access.
 pub fn final_list(cluster: &Cluster) -> Vec<Value> {
     match cluster.server(cluster.servers[0]).unwrap().replica.machine.query(&Op::Get { key: "log".into() }) {
         Answer::Value(Value::List(items)) => items.to_vec(),
@@ -246,8 +246,8 @@ pub fn final_list(cluster: &Cluster) -> Vec<Value> {
     }
 }
 
-/// Whether every client sees its own appends, and never less than before: what [`ReadMode::Session`] promises.
-fn judge_sessions(history: &History<Node>, list: &[Value]) -> Result<(), String> {
+/// Checks the guarantees of [`ReadMode::Session`]: read-your-writes and monotonic reads.
+fn check_sessions(history: &History<Node>, list: &[Value]) -> Result<(), String> {
     let mut points: Vec<(NodeId, Time, Time, usize)> = Vec::new();
     for op in history.ops().iter() {
         let Some((at, Reply::Executed { answer: Answer::Value(seen) })) = &op.answer else { continue };
@@ -268,8 +268,8 @@ fn judge_sessions(history: &History<Node>, list: &[Value]) -> Result<(), String>
     Ok(())
 }
 
-/// Whether a history of appends to one list, and reads of it, is linearizable.
-pub fn judge(history: &History<Node>, list: &[Value]) -> Result<(), String> {
+/// Checks that a history of appends to and reads of one list is linearizable.
+pub fn check_linearizable(history: &History<Node>, list: &[Value]) -> Result<(), String> {
     let mut seen = Vec::new();
     for op in history.ops().iter() {
         let Some((at, Reply::Executed { answer: Answer::Value(value) })) = &op.answer else { continue };

@@ -1,22 +1,22 @@
-//! How servers hang together: who hands requests on to whom, and whose word is the answer.
+//! The replication topology: each server's upstream and downstream neighbors in a configuration.
 use distlab_components::configuration::{Configuration, Member};
 use distlab_sim::NodeId;
 
 use crate::configuration::Scheme;
 
-/// A server's place in a configuration.
+/// A server's position in the topology.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Place {
-    /// Where it stands among those who serve; none: it joins.
+pub(super) struct Position {
+    /// The index among the serving members, or `None` for a joining server.
     pub at: Option<usize>,
-    /// Who hands requests on to it.
+    /// The upstream server, which forwards requests to this one.
     pub above: Option<NodeId>,
-    /// To whom it hands them on, and whether they only join.
+    /// The downstream servers, each with whether it is still joining.
     pub below: Vec<(Member, bool)>,
 }
 
-impl Place {
-    /// Where a member stands; none if it does not belong.
+impl Position {
+    /// Returns the position of `member`, or `None` if it is not in the configuration.
     pub fn of(member: Member, scheme: Scheme, config: &Configuration) -> Option<Self> {
         let Configuration { serving, joining, .. } = config;
         let find = |members: &[Member]| members.iter().position(|it| *it == member);
@@ -48,20 +48,20 @@ mod tests {
         Member { node: NodeId(node), incarnation: 1 }
     }
 
-    /// Of nodes 0 to 2 that serve and 3 and 4 that join: who stands above each, and who below.
-    fn places(scheme: Scheme) -> Vec<(Option<u32>, Vec<u32>)> {
+    /// Returns each node's upstream and downstream neighbors when nodes 0 to 2 serve and nodes 3 and 4 join.
+    fn neighbors(scheme: Scheme) -> Vec<(Option<u32>, Vec<u32>)> {
         let config = Configuration {
             epoch: 1,
             serving: [0, 1, 2].map(member).to_vec(),
             joining: [3, 4].map(member).to_vec(),
         };
-        let place = |node| Place::of(member(node), scheme, &config).unwrap();
-        let below = |it: &Place| it.below.iter().map(|(it, _)| it.node.0).collect();
-        (0..5).map(place).map(|it| (it.above.map(|it| it.0), below(&it))).collect()
+        let position = |node| Position::of(member(node), scheme, &config).unwrap();
+        let below = |it: &Position| it.below.iter().map(|(it, _)| it.node.0).collect();
+        (0..5).map(position).map(|it| (it.above.map(|it| it.0), below(&it))).collect()
     }
 
     #[test]
-    fn a_primary_has_all_below_it_and_a_server_of_a_chain_the_next() {
+    fn a_primary_feeds_all_backups_and_a_chain_server_its_successor() {
         let star = [
             (None, vec![1, 2, 3, 4]),
             (Some(0), vec![]),
@@ -69,17 +69,17 @@ mod tests {
             (Some(0), vec![]),
             (Some(0), vec![]),
         ];
-        assert_eq!(places(Scheme::PrimaryBackup), star);
-        assert_eq!(places(Scheme::Active), star);
+        assert_eq!(neighbors(Scheme::PrimaryBackup), star);
+        assert_eq!(neighbors(Scheme::Active), star);
         let line =
             [(None, vec![1]), (Some(0), vec![2]), (Some(1), vec![3]), (Some(2), vec![]), (None, vec![])];
-        assert_eq!(places(Scheme::Chain), line);
+        assert_eq!(neighbors(Scheme::Chain), line);
     }
 
     #[test]
-    fn an_earlier_life_does_not_belong() {
+    fn another_incarnation_is_not_a_member() {
         let config = Configuration { epoch: 1, serving: vec![member(0)], joining: vec![] };
         let again = Member { node: NodeId(0), incarnation: 2 };
-        assert_eq!(Place::of(again, Scheme::Chain, &config), None);
+        assert_eq!(Position::of(again, Scheme::Chain, &config), None);
     }
 }
