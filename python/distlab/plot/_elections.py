@@ -1,4 +1,4 @@
-"""Plot of how long a cluster is without a leader, with the measurements of the Raft paper."""
+"""Plot of the time without a leader after a failure, compared with the measurements of the Raft paper."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from ._text import literal_text
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-#: The extended Raft paper's Figure 16, top: the range of the election timeout, then at which percentage of
-#: the trials how many seconds without a leader. Read off the vector graphic; 100 is the longest trial.
+#: Figure 16 (top) of the extended Raft paper. For each range of the election timeout, the time without a leader in
+#: seconds, by percentile of the trials. Read off the vector graphic; percentile 100 is the longest trial.
 RAFT_FIGURE_16_RANDOMNESS: Mapping[str, Mapping[float, float]] = {
     "150-150 ms": {0: 9.9, 50: 41.0},
     "150-151 ms": {10: 0.435, 50: 1.199, 90: 3.131, 100: 8.217},
@@ -27,7 +27,7 @@ RAFT_FIGURE_16_RANDOMNESS: Mapping[str, Mapping[float, float]] = {
     "150-300 ms": {10: 0.125, 50: 0.171, 90: 0.244, 100: 0.603},
 }
 
-#: Figure 16, bottom: smaller timeouts, with twice as long as the shortest for the longest.
+#: Figure 16 (bottom): shorter timeouts, each ranging from a minimum to twice that minimum.
 RAFT_FIGURE_16_TIMEOUT: Mapping[str, Mapping[float, float]] = {
     "12-24 ms": {50: 0.0301, 90: 0.053, 100: 0.152},
     "50-100 ms": {50: 0.0667, 90: 0.0957},
@@ -45,14 +45,14 @@ def election_figure(
     scale: Literal["log", "linear"] = "log",
     seed: int | None = None,
 ) -> Axes:
-    """Plot the share of trials in which a new leader was elected within a given time: figure 16 of the Raft paper.
+    """Plot the cumulative distribution of the time to elect a new leader, as in figure 16 of the Raft paper.
 
     Parameters
     ----------
     curves : mapping of str to array
         For each setting, the time without a leader in each trial, in seconds; nan or infinity if none was elected.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     published : mapping, optional
         For each setting, the published times in seconds, by percentage of trials; drawn as circles in the colour of the
         curve of the same name. See :data:`RAFT_FIGURE_16_RANDOMNESS`, :data:`RAFT_FIGURE_16_TIMEOUT`.
@@ -120,9 +120,9 @@ def election_figure(
 def _curve(ax: Axes, name: str, trials: Floats, colour: str) -> None:
     if not len(trials):
         raise ParameterError(f"curves[{name!r}]", trials, "at least one trial")
-    over = np.sort(trials[np.isfinite(trials)])
-    percent = 100 * np.arange(1, len(over) + 1) / len(trials)
-    ax.step(over, percent, where="post", color=colour, linewidth=1.6, label=name)
+    finite = np.sort(trials[np.isfinite(trials)])
+    percent = 100 * np.arange(1, len(finite) + 1) / len(trials)
+    ax.step(finite, percent, where="post", color=colour, linewidth=1.6, label=name)
 
 
 def _trials(curves: Iterable[ArrayLike]) -> str | None:

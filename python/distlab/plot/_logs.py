@@ -16,11 +16,11 @@ from ._text import literal_text
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-#: Colours of groups of entries, such as terms; neighbours differ much, also to colour-blind readers.
+#: Colours for groups of entries, such as terms. Adjacent colours are distinct, also for colour-blind readers.
 GROUPS = ("#8C8C8C", "#2BB389", "#CC79A7", "#56B4E9", "#D9C22E", "#5B4DB2", "#E08A5B")
 
-MOST = 400
-"""How many entries of one log are drawn at most."""
+MAX_ENTRIES = 400
+"""Maximum number of entries of one log that are drawn by default."""
 
 
 @literal_text
@@ -44,7 +44,7 @@ def logs(
         A cluster whose nodes have logs; or logs by the name of their row. A log may also be given as just the terms of
         its entries, which are then drawn as committed.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     first, last : int, optional
         The first and the last index to draw. By default the end of the longest log, at most 400 entries.
     words : bool
@@ -76,7 +76,7 @@ def logs(
     given.check_common(ax, seed)
     found = _logs_of(source)
     end = max(it.last for it in found.values()) if last is None else units.count(last, "last")
-    begin = max(1, end - MOST + 1) if first is None else units.count(first, "first")
+    begin = max(1, end - MAX_ENTRIES + 1) if first is None else units.count(first, "first")
     if begin > max(end, 1):
         raise ParameterError("first", first, f"an index up to {end}")
     columns = max(end - begin + 1, 1)
@@ -85,7 +85,7 @@ def logs(
         draw_boxes(ax, log, -row - 0.4, 0.8, (begin, end), lambda index: index - 0.5, words)
         if begin <= log.applied <= end:
             ax.plot([log.applied], [-row - 0.49], "^", color=style.GREY, markersize=4, clip_on=False)
-    ax.set(xlim=(begin - 0.6, max(end, begin) + 0.6), ylim=(0.5 - len(found), 0.5), xlabel="index of the entry")
+    ax.set(xlim=(begin - 0.6, max(end, begin) + 0.6), ylim=(0.5 - len(found), 0.5), xlabel="log index")
     ax.set_yticks([-row for row in range(len(found))], list(found))
     ax.set_xticks(range(begin, end + 1, max(1, columns // 20)))
     ax.tick_params(length=0)
@@ -96,8 +96,8 @@ def logs(
 
 def _logs_of(source: Any) -> dict[str, LogPortrait]:
     if callable(getattr(source, "portrait", None)):
-        faces = {name: source.portrait(name).log for name in source.nodes}
-        found = {name: log for name, log in faces.items() if log is not None}
+        portraits = {name: source.portrait(name).log for name in source.nodes}
+        found = {name: log for name, log in portraits.items() if log is not None}
     elif isinstance(source, Mapping):
         found = {str(name): _log_of(it) for name, it in source.items()}
     else:
@@ -125,7 +125,7 @@ def draw_boxes(
     x: Callable[[int], float],
     words: bool = False,
 ) -> None:
-    """One log as boxes, from ``y`` up; ``x`` says where the box of an index begins."""
+    """Draw one log as a row of boxes with its lower edge at ``y``. ``x`` maps an index to its box's left edge."""
     from matplotlib.patches import Rectangle
 
     first, last = window
@@ -134,12 +134,16 @@ def draw_boxes(
         width = x(min(log.first, last + 1)) - x(first)
         ax.add_patch(Rectangle((x(first), y), width, size, facecolor="white", edgecolor=style.GREY, hatch="////"))
     for index in range(max(log.first, first), min(log.last, last) + 1):
-        group, holds = log.entries[index - log.first]
+        group, content = log.entries[index - log.first]
         colour, committed = GROUPS[group % len(GROUPS)], index <= log.committed
-        look: dict[str, Any] = {"facecolor": colour if committed else "white", "edgecolor": colour, "linewidth": 1.3}
+        appearance: dict[str, Any] = {
+            "facecolor": colour if committed else "white",
+            "edgecolor": colour,
+            "linewidth": 1.3,
+        }
         dashes: dict[str, Any] = {} if committed else {"linestyle": (0, (2, 1.5))}
-        ax.add_patch(Rectangle((x(index) + 0.06 * pitch, y), 0.88 * pitch, size, zorder=3, **look, **dashes))
+        ax.add_patch(Rectangle((x(index) + 0.06 * pitch, y), 0.88 * pitch, size, zorder=3, **appearance, **dashes))
         middle, text = (x(index) + pitch / 2, y + size / 2), str(group)
         if words:
-            text = f"{text}\n{log.words(holds)}"
+            text = f"{text}\n{log.words(content)}"
         ax.text(*middle, text, ha="center", va="center", fontsize=5.5 if words else style.SMALL - 1, zorder=4)

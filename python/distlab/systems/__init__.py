@@ -1,3 +1,3 @@
-"""The systems: a module or package for each, with the terms of its paper."""
+"""The built-in systems, one module or package each. They use the terms of their papers."""
 
 from ._discovery import import_all as import_all

@@ -1,4 +1,4 @@
-"""Set-up that several systems share: sizes that fit into memory, and the time to recover from faults."""
+"""Setup that several systems share: limits on cluster sizes, and the time allowed for recovery from faults."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ..errors import ParameterError
 __all__ = ["MOST_NODES", "allow_recovery", "identical", "limited_names", "loss_of", "narrow"]
 
 MOST_NODES = 100_000
-"""The most nodes of one kind. The simulator needs a few kilobytes for each."""
+"""Maximum number of nodes of one kind. The simulator needs a few kilobytes for each."""
 
 LONGEST_RECOVERY = 10 * 365 * 86_400 * units.SECOND
 """Upper limit of a derived ``heals``, so that deadlines stay within the range of simulated time."""
@@ -32,18 +32,18 @@ def limited_names(value: int | Sequence[str], parameter: str, most: int = MOST_N
 
 
 def identical(names: Sequence[str], node: Any) -> dict[str, Any]:
-    """Return equal nodes by name. They are one object, so the simulator reads their configuration once."""
+    """Map each name to the same node object, so that the simulator parses its configuration only once."""
     return dict.fromkeys(names, node)
 
 
 def narrow(cluster: Cluster, **changes: Any) -> None:
-    """Change fields of a cluster's tolerance. If none differs, the cluster keeps the tolerance of its class."""
+    """Change fields of a cluster's fault model. If none differs, the cluster keeps the ``tolerance`` of its class."""
     if (changed := replace(cluster.tolerance, **changes)) != cluster.tolerance:
         cluster.tolerance = changed
 
 
 def allow_recovery(cluster: Cluster, needed_ns: int) -> None:
-    """Extend ``heals`` of a cluster's tolerance, if its timers need longer than that to recover from faults."""
+    """Extend the recovery deadline ``tolerance.heals`` if the cluster's timers need longer to recover from faults."""
     if needed_ns > units.positive(cluster.tolerance.heals, "heals"):
         narrow(cluster, heals=units.seconds(min(needed_ns, LONGEST_RECOVERY)))
 

@@ -20,7 +20,7 @@ def exempt_from_service(cluster: Cluster, service: Any, kinds: Iterable[str]) ->
 
 
 def call_now(cluster: Cluster, calls: Sequence[tuple[str, Any]]) -> list[int]:
-    """Execute calls, each given with its node, before all other events. Returns the numbers of their operations.
+    """Execute ``(node, call)`` pairs before all other events, and return their operation numbers.
 
     The clock advances only if a node's processor is still busy with earlier inputs.
     """

@@ -1,4 +1,4 @@
-"""What all systems that replicate a state machine have in common: clients, operations and workloads."""
+"""Clients, operations and workloads shared by all systems that replicate a state machine."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ __all__ = ["ClientCluster", "StoreClient", "StoreCluster", "contents", "machine_
 
 MACHINES = ("kv", "counter", "lock", "queue", "list")
 
-MOST_PAIRS = 100_000_000
-"""The most pairs of a client and a server in a workload: every client keeps a list of the servers."""
+MAX_PAIRS = 100_000_000
+"""Maximum of clients times servers in a workload. It bounds memory, since every client stores a list of the servers."""
 
 
 class StoreClient:
-    """A client of a cluster: a node of its own that repeats each request until it is answered.
+    """A client of a cluster. It runs on its own node, and retries each request until it gets a response.
 
-    Its commands have serial numbers, so that each is executed only once, however often it is sent.
+    Its commands have serial numbers, so that each is executed only once, however often it is retried.
 
     Every method returns an operation, which is pending until the cluster has run for long enough.
     """
@@ -36,50 +36,50 @@ class StoreClient:
 
     def execute(self, op: Any) -> Op:
         """Execute any operation: a dict such as ``{"put": {"key": "x", "value": 1}}``, or ``("put", "x", 1)``."""
-        return self._ask(operation(op), "op", "")
+        return self._start(operation(op), "op", "")
 
-    def _ask(self, op: Any, parameter: str, path: str) -> Op:
-        """Has it carried out; what is wrong below a path in the operation is wrong with a parameter."""
+    def _start(self, op: Any, parameter: str, path: str) -> Op:
+        """Start an operation. Report errors in its data below ``path`` as errors of ``parameter``."""
         with units.called(parameter, f"call.{self._cluster._protocol}.execute.op{path}"):
             return self._cluster.call(self.name, {self._cluster._protocol: {"execute": {"op": op}}})
 
-    def _do(self, kind: str, **fields: Any) -> Op:
-        """An operation whose fields are called as the parameters are."""
-        return self._ask({kind: fields}, "", f".{kind}")
+    def _start_kind(self, kind: str, **fields: Any) -> Op:
+        """Start an operation whose fields have the same names as the calling method's parameters."""
+        return self._start({kind: fields}, "", f".{kind}")
 
     def put(self, key: str, value: Any) -> Op:
         """Write a value: None, a bool, an int, a str, or a list of these."""
-        return self._do("put", key=key, value=value)
+        return self._start_kind("put", key=key, value=value)
 
     def get(self, key: str) -> Op:
         """Read a value; None if the key was never written."""
-        return self._do("get", key=key)
+        return self._start_kind("get", key=key)
 
     def cas(self, key: str, expect: Any, value: Any) -> Op:
-        """Write a value if the present one is ``expect`` (compare and swap); the result says whether it did."""
+        """Write a value if the current one is ``expect`` (compare-and-swap). The result is whether it was written."""
         with units.called("expect", "expected"):
-            return self._do("cas", key=key, expected=expect, value=value)
+            return self._start_kind("cas", key=key, expected=expect, value=value)
 
     def append(self, key: str, value: Any) -> Op:
-        """Append a value to a list or a text."""
-        return self._do("append", key=key, value=value)
+        """Append a value to a list or a string."""
+        return self._start_kind("append", key=key, value=value)
 
     def delete(self, key: str) -> Op:
         """Remove a key."""
-        return self._do("delete", key=key)
+        return self._start_kind("delete", key=key)
 
     def swap(self, key: str, value: Any) -> Op:
-        """Write a value; the result is the one before it."""
-        return self._do("swap", key=key, value=value)
+        """Write a value. The result is the previous value."""
+        return self._start_kind("swap", key=key, value=value)
 
     def scan(self, key: str, count: int) -> Op:
         """Read up to ``count`` keys in order, from ``key`` on."""
-        return self._do("scan", key=key, count=count)
+        return self._start_kind("scan", key=key, count=count)
 
     def add(self, amount: int = 1) -> Op:
         """Add to the counter (``machine="counter"``); the result is its new value."""
         with units.called("amount", "by"):
-            return self._do("add", by=amount)
+            return self._start_kind("add", by=amount)
 
     def read(self) -> Op:
         """Read the counter."""
@@ -90,43 +90,43 @@ class StoreClient:
 
         The result is a fencing token, greater than all earlier ones; the status is "fail" if the lock is held.
         """
-        return self._do("acquire", key=key, owner=self.name if owner is None else owner)
+        return self._start_kind("acquire", key=key, owner=self.name if owner is None else owner)
 
     def release(self, key: str, owner: Any = None) -> Op:
         """Release a lock; the status is "fail" if another owner holds it."""
-        return self._do("release", key=key, owner=self.name if owner is None else owner)
+        return self._start_kind("release", key=key, owner=self.name if owner is None else owner)
 
     def holder(self, key: str) -> Op:
         """Read the owner of a lock and its fencing token; None if the lock is free."""
-        return self._do("holder", key=key)
+        return self._start_kind("holder", key=key)
 
     def enqueue(self, key: str, value: Any) -> Op:
-        """Put a value at the end of a queue (``machine="queue"``)."""
-        return self._do("enqueue", key=key, value=value)
+        """Append a value to a queue (``machine="queue"``)."""
+        return self._start_kind("enqueue", key=key, value=value)
 
     def dequeue(self, key: str) -> Op:
         """Remove the first value of a queue and return it as the result; None if the queue is empty."""
-        return self._do("dequeue", key=key)
+        return self._start_kind("dequeue", key=key)
 
     def peek(self, key: str) -> Op:
         """Read the first value of a queue without removing it."""
-        return self._do("peek", key=key)
+        return self._start_kind("peek", key=key)
 
     def apply(self, command: Any) -> Op:
         """Apply a command to your own state machine: None, a bool, an int, a str, or a list of these."""
-        return self._do("apply", command=command)
+        return self._start_kind("apply", command=command)
 
     def query(self, question: Any) -> Op:
         """Query your own state machine, without changing its state."""
         with units.called("question", "command"):
-            return self._do("query", command=question)
+            return self._start_kind("query", command=question)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name} of {self._cluster!r}>"
 
 
 class ClientCluster(Cluster):
-    """Servers of one protocol, and clients that know how to ask them."""
+    """The base class of clusters that have servers and clients of one protocol."""
 
     _servers: list[str]
     _client_config: Any
@@ -147,11 +147,11 @@ class ClientCluster(Cluster):
         return self._servers
 
     def _client_node(self, name: str) -> str:
-        """The node of a client, made when it is first named."""
+        """Return the name of a client's node, adding the node if it does not exist yet."""
         return self._client_nodes([units.name(name, "name", "the name of a client")])[0]
 
     def _client_nodes(self, names: list[str]) -> list[str]:
-        """Add those of the clients that do not exist yet. They share one configuration, which is read once."""
+        """Add the clients that do not exist yet. They share one configuration, which is parsed once."""
         existing = set(filter(self._world.has_node, names))
         if existing and (servers := existing.intersection(self._non_clients())):
             raise ParameterError("name", min(servers), "a name that is not a server's")
@@ -160,7 +160,7 @@ class ClientCluster(Cluster):
         return names
 
     def _new_client(self) -> dict[str, Any]:
-        """The state of a client that joins now."""
+        """Return the initial state of a new client."""
         return {"config": self._client_config}
 
     @workload_method(unused=("width",))
@@ -185,10 +185,9 @@ class ClientCluster(Cluster):
             weights of their operations: ``add, read`` (a counter), ``acquire, release, holder`` (locks, owned by the
             clients), ``enqueue, dequeue, peek`` (queues), or ``append, read`` (lists).
         commands : iterable, or callable
-            For your own state machine: its commands, taken in turn and then from the first again; ``("query",
-            question)`` is a query. A callable is given a ``random.Random`` and returns the commands. If there are
-            endlessly many, the first ``limit`` are used, or 1,000. By default the static method ``commands(rng)`` of
-            the class.
+            For your own state machine: the commands to send, in a cycle; ``("query", question)`` is a query. A callable
+            is given a ``random.Random`` and returns the commands. Of an infinite iterable, the first ``limit`` are
+            used, or 1,000. By default the static method ``commands(rng)`` of the class.
 
         Raises
         ------
@@ -204,12 +203,12 @@ class ClientCluster(Cluster):
         >>> load.counts()
         {'ok': 1000, 'fail': 0, 'info': 0}
         """
-        most = min(MOST_NODES, MOST_PAIRS // max(len(self._servers), 1))
+        most = min(MOST_NODES, MAX_PAIRS // max(len(self._servers), 1))
         names = self._client_nodes(limited_names(1 if clients is None else clients, "clients", most, "c"))
         earlier = len(self._world.outcomes()["called_ns"])
         keys, reads, mix, limit = options["keys"], options["reads"], options["mix"], options["limit"]
-        asked = for_machine(self._spec, keys, reads, mix, commands, limit, f"{self.seed} {earlier} {names}")
-        return self.load(workload_of(self, names, options, first_value=earlier + 1, **asked))
+        requests = for_machine(self._spec, keys, reads, mix, commands, limit, f"{self.seed} {earlier} {names}")
+        return self.load(workload_of(self, names, options, first_value=earlier + 1, **requests))
 
 
 class StoreCluster(ClientCluster):
@@ -239,7 +238,7 @@ def machine_spec(kind: Any) -> str | type | None:
 
 
 def _check_state(machine: type) -> None:
-    """Whether the state of such machines is found again: by two methods, or in their attributes."""
+    """Check that the class's state can be saved: by ``snapshot`` and ``restore``, or from its attributes."""
     methods = [hasattr(machine, name) for name in ("snapshot", "restore")]
     if any(methods):
         if not all(methods):

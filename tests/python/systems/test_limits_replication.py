@@ -1,4 +1,4 @@
-"""Large replicated stores, failure detectors and clock systems: cost follows the work, and sizes are limited."""
+"""Large replicated stores, failure detectors and clock systems: constant cost per event, and size limits."""
 
 import time
 

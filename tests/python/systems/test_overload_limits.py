@@ -3,7 +3,7 @@
 import distlab as dl
 
 
-def unanswered_after_an_outage(**options):
+def pending_after_an_outage(**options):
     raft = dl.Raft(3, seed=2, service="0.5ms", max_inflight=1, **options)
     load = raft.workload(3, rate=40, until="4s")
     raft.crash("n0").crash("n1").at("3s").recover("n0").recover("n1").run(until="15s")
@@ -11,12 +11,12 @@ def unanswered_after_an_outage(**options):
 
 
 def test_a_longer_retry_or_larger_batches_prevent_a_retry_storm_in_raft():
-    assert unanswered_after_an_outage(retry="30ms", max_entries=1) > 100
-    assert unanswered_after_an_outage(retry="0.5s", max_entries=1) == 0
-    assert unanswered_after_an_outage(retry="30ms", max_entries=256) == 0
+    assert pending_after_an_outage(retry="30ms", max_entries=1) > 100
+    assert pending_after_an_outage(retry="0.5s", max_entries=1) == 0
+    assert pending_after_an_outage(retry="30ms", max_entries=256) == 0
 
 
-def answered_in_a_minute(**options):
+def completed_in_a_minute(**options):
     pbft = dl.Pbft(5, seed=1, two_faced=True, network=dl.Network(loss=0.05), **options)
     load = pbft.workload(3, rate=20, limit=100)
     pbft.run(until="60s")
@@ -24,6 +24,6 @@ def answered_in_a_minute(**options):
 
 
 def test_rarer_checkpoints_or_a_shorter_timeout_keep_pbft_fast_on_a_lossy_network():
-    assert answered_in_a_minute(checkpoint=1, timeout="2s") < 60
-    assert answered_in_a_minute(checkpoint=20, timeout="2s") == 100
-    assert answered_in_a_minute(checkpoint=1, timeout="100ms") == 100
+    assert completed_in_a_minute(checkpoint=1, timeout="2s") < 60
+    assert completed_in_a_minute(checkpoint=20, timeout="2s") == 100
+    assert completed_in_a_minute(checkpoint=1, timeout="100ms") == 100

@@ -1,6 +1,7 @@
-"""Swarms of the replicated stores, with sizes, modes, networks, disks and service times drawn from the seed.
+"""Swarm tests of the replicated stores, with sizes, modes, networks, disks and service times drawn from the seed.
 
-Options that are documented as unsafe are left out, since a swarm must find their faults: see the tests of each system.
+Options that are documented as unsafe are left out, because a swarm would find their failures. The tests of each system
+cover them.
 """
 
 import pytest
@@ -78,7 +79,7 @@ def dynamo(seed):
 
 
 def _replicated(draw):
-    """The options that the three schemes with a configuration service share."""
+    """Draw the options that the three schemes with a configuration service share."""
     return {
         "nodes": draw.of(1, 2, 3, 3, 5),
         "machine": draw.of(*MACHINES),
@@ -89,7 +90,7 @@ def _replicated(draw):
 
 
 def _detector(draw, authority):
-    """A detector that may suspect a live server is only safe if reads make sure of their server."""
+    """Draw a detector. One that may suspect a live server is safe only if reads use a lease or a confirmation."""
     told = dl.Told(draw.of("1ms", "10ms", "200ms"))
     if authority == "trust":
         return told

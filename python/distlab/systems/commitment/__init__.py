@@ -1,4 +1,4 @@
-"""What two-phase and three-phase commit have in common: participants, clients, decisions, blocking."""
+"""Atomic commit: two-phase and three-phase commit, and the cluster, clients and operations that they share."""
 
 from ... import _moved
 from .cluster import AtomicCommit, CommitClient, CommitOp

@@ -37,11 +37,11 @@ FIELDS: Mapping[str, tuple[str, ...]] = {
 }
 """The arguments of each operation, by its name; ``least`` may be left out."""
 
-UNCOUNTED = ("work", "start", "result")
+CLIENT_MESSAGES = ("work", "start", "result")
 """Messages to and from clients, which are not part of the commit protocol."""
 
 DAY = 86_400.0
-"""How long a doubt is waited for, in seconds."""
+"""Maximum simulated time to wait for an in-doubt transaction, in seconds."""
 
 
 class CommitOp(Op):
@@ -61,8 +61,8 @@ class CommitOp(Op):
 
     _cluster: AtomicCommit
 
-    def _ended(self) -> tuple[str, Any]:
-        """How it ended, and what the reply says besides."""
+    def _parsed_reply(self) -> tuple[str, Any]:
+        """Return the kind of the reply, such as ``"committed"``, and its fields; empty while there is no reply."""
         if self.reply is None:
             return "", {}
         ((word, fields),) = self.reply[self._cluster._protocol].items()
@@ -70,17 +70,17 @@ class CommitOp(Op):
 
     @property
     def result(self) -> str | None:
-        word, _ = self._ended()
+        word, _ = self._parsed_reply()
         return word or None
 
     @property
     def answers(self) -> list[Any] | None:
-        word, fields = self._ended()
+        word, fields = self._parsed_reply()
         return list(fields["answers"]) if word == "committed" else None
 
     @property
     def txn(self) -> str | None:
-        _, fields = self._ended()
+        _, fields = self._parsed_reply()
         if "txn" in fields:
             return _name(fields["txn"])
         client = self._row["node"]
@@ -92,14 +92,14 @@ class CommitOp(Op):
 
 
 class CommitClient:
-    """A client that runs transactions. It is a node of its own."""
+    """A client that runs transactions. It runs on its own node."""
 
     def __init__(self, cluster: AtomicCommit, name: str) -> None:
         self._cluster = cluster
         self.name = name
 
     def transaction(self, work: Mapping[str, Iterable[Any]]) -> CommitOp:
-        """Run a transaction on several participants. All of its operations happen, or none.
+        """Run a transaction on several participants. Either all of its operations take effect, or none.
 
         Parameters
         ----------
@@ -146,13 +146,13 @@ class CommitClient:
         with ExitStack() as names:
             for at, node in enumerate(work):
                 names.enter_context(units.called(f"work[{node!r}]", f"call.{protocol}.transact.parts[{at}].ops"))
-            asked = self._cluster.call(self.name, {protocol: {"transact": {"parts": parts}}})
-        return CommitOp(self._cluster, asked.number)
+            call = self._cluster.call(self.name, {protocol: {"transact": {"parts": parts}}})
+        return CommitOp(self._cluster, call.number)
 
     def transfer(self, source: str, target: str, key: str, amount: int, least: int | None = 0) -> CommitOp:
         """Move an amount of ``key`` from one participant to another; aborts if less than ``least`` would remain.
 
-        A negative amount goes the other way.
+        A negative amount is moved from ``target`` to ``source``.
         """
         units.whole(amount, "amount", "a whole number", least=1 - 2**63, most=2**63 - 1)
         work: dict[str, list[Any]] = {self._cluster._participant(node): [] for node in (source, target)}
@@ -191,7 +191,7 @@ class AtomicCommit(Cluster):
         timeout: Duration | tuple[Duration, Duration] | None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        """Makes the world: a coordinator and participants that share a configuration."""
+        """Create the world, with a coordinator and participants that share ``config``."""
         names = limited_names(nodes, "nodes", "db", MOST_CLIENTS)
         if "tc" in names:
             raise ParameterError("nodes", names, "names other than tc, which is the coordinator's")
@@ -217,7 +217,7 @@ class AtomicCommit(Cluster):
             load = {"width": min(2, len(self._participants)), **self.tolerance.load}
             self.workload(**load, start=start, until=until)
 
-    # -- who there is ---------------------------------------------------------------------------------
+    # -- nodes ----------------------------------------------------------------------------------------
 
     @property
     def nodes(self) -> list[str]:
@@ -241,7 +241,7 @@ class AtomicCommit(Cluster):
         return str(node)
 
     def _live(self, node: str) -> dict[str, Any] | None:
-        """The live state of a node, whatever its part; None while it is down."""
+        """Return the volatile state of a node of any role, or None while it is down."""
         state, _ = self._world.state(node)
         if state is None:
             return None
@@ -256,7 +256,7 @@ class AtomicCommit(Cluster):
 
     @classmethod
     def _is_saved(cls, cluster: Cluster) -> bool:
-        """Whether a cluster that was read is one of these."""
+        """Return whether a loaded cluster runs this class's protocol."""
         if "tc" not in cluster._world.names or cluster._world.status("tc").get("role") != "coordinator":
             return False
         _, disk = cluster._world.state("tc")
@@ -266,7 +266,7 @@ class AtomicCommit(Cluster):
         if "_client_config" in vars(self):
             self._participants = self._client_config["participants"]
             return
-        # A file of version 0.1.0 says it by the nodes alone.
+        # A file of version 0.1.0 has no client configuration, so derive it from the nodes.
         roles = {name: self._world.status(name).get("role") for name in self._world.names}
         self._participants = [name for name, role in roles.items() if role == "participant"]
         self._client_config = {"coordinator": "tc", "participants": self._participants}
@@ -284,7 +284,7 @@ class AtomicCommit(Cluster):
         return CommitClient(self, name)
 
     def _add_clients(self, names: Sequence[str], width: int) -> None:
-        """Add those of these clients that do not exist yet."""
+        """Add the named clients that do not exist yet."""
         client = {self._protocol: {"client": {"config": {**self._client_config, "width": width}}}}
         if new := new_clients(names, self.nodes, self._world):
             self._join(dict.fromkeys(new, client))
@@ -326,7 +326,7 @@ class AtomicCommit(Cluster):
         mix = {"read_modify_write": 1.0} if options["mix"] is None else options["mix"]
         return self.load(workload_of(self, names, options, mix=mix, width=1, first_value=earlier + 1))
 
-    # -- what they know -------------------------------------------------------------------------------
+    # -- transaction state ----------------------------------------------------------------------------
 
     def transactions(self, node: str) -> dict[str, str]:
         """Return the state of each transaction on a node's disk.
@@ -360,9 +360,9 @@ class AtomicCommit(Cluster):
         Parameters
         ----------
         node : str
-            Which node: ``"tc"`` or a participant.
+            The node: ``"tc"`` or a participant.
         txn : str or CommitOp
-            Its name, such as ``"alice.1"``, or the operation that ``transaction`` returned.
+            The transaction's name, such as ``"alice.1"``, or the operation that ``transaction`` returned.
         """
         name = self._name_of(txn) if isinstance(txn, CommitOp) else txn
         if name is not None and not isinstance(name, str):
@@ -371,7 +371,7 @@ class AtomicCommit(Cluster):
         return words.get(self.transactions(node).get(name, "")) if name else None
 
     def _name_of(self, op: CommitOp) -> str | None:
-        """The name of an operation's transaction; of one that began after a fork, as this cluster has it."""
+        """Return the name of an operation's transaction. If it began only after a fork, look it up in this cluster."""
         if op.txn is not None or op._cluster._kin is not self._kin:
             return op.txn
         here = CommitOp(self, op.number)
@@ -387,7 +387,7 @@ class AtomicCommit(Cluster):
         return dict(self._disk(self._participant(node))["values"])
 
     def in_doubt(self) -> dict[str, list[str]]:
-        """Return for each participant its transactions in doubt: it voted YES and does not know the decision."""
+        """Return each participant's in-doubt transactions: those it has voted YES on without knowing the decision."""
         doubts = ("prepared", "precommitted")
         return {
             node: [txn for txn, state in self.transactions(node).items() if state in doubts]
@@ -402,18 +402,18 @@ class AtomicCommit(Cluster):
             held[node] = {} if state is None else {key: _name(txn) for key, txn in state["locks"].items()}
         return held
 
-    # -- what it costs --------------------------------------------------------------------------------
+    # -- blocking and message costs -------------------------------------------------------------------
 
     def in_doubt_intervals(self) -> dict[str, Any]:
-        """Find in the trace when participants were in doubt: from their vote YES until they knew the decision.
+        """Return the intervals in which participants were in doubt, from a YES vote until the decision.
 
         Returns
         -------
         dict of str to numpy array
-            ``node`` (names), ``txn`` (numbers, equal for one transaction), ``start, end`` (seconds; ``end`` is nan
-            while the doubt lasts), ``outcome`` (``"committed"``, ``"aborted"`` or ``""``). A crash in which
-            the vote is lost ends a doubt without an outcome; one in which the decision is lost begins another.
-            After a wipe it may not show any more what an earlier crash has lost: it counts as having lost nothing.
+            ``node`` (names), ``txn`` (a number that identifies the transaction), ``start, end`` (seconds; ``end`` is
+            nan while the participant is still in doubt), ``outcome`` (``"committed"``, ``"aborted"`` or ``""``). A
+            crash that loses the vote ends the interval without an outcome, and a crash that loses the decision starts a
+            new one. If a wipe hides what an earlier crash lost, that crash is assumed to have lost nothing.
 
         Examples
         --------
@@ -425,17 +425,17 @@ class AtomicCommit(Cluster):
         >>> doubts["node"].tolist(), (doubts["end"] - doubts["start"]).round(6).tolist()
         (['db0', 'db1', 'db2'], [0.01, 0.01, 0.01])
         """
-        found = doubts(self._recorded("doubts", whole=False)._rows_of("note", "crash"), self._doubted())
+        found = doubts(self._recorded("doubts", whole=False)._rows_of("note", "crash"), self._in_doubt_on_disk())
         columns = list(zip(*found, strict=True)) if found else [()] * 5
         kinds = (np.str_, np.uint64, np.float64, np.float64, np.str_)
         names = ("node", "txn", "start", "end", "outcome")
         return {name: np.array(column, kind) for name, column, kind in zip(names, columns, kinds, strict=True)}
 
-    def _doubted(self) -> set[tuple[str, int]]:
-        """What the disks are in doubt about: participants, and transactions by their numbers in the trace."""
-        places = {name: place for place, name in enumerate(self._world.names)}
+    def _in_doubt_on_disk(self) -> set[tuple[str, int]]:
+        """Return the participant and trace number of each transaction that is in doubt according to the disks."""
+        positions = {name: position for position, name in enumerate(self._world.names)}
         return {
-            (node, places[client] << 48 | seq & (1 << 48) - 1)
+            (node, positions[client] << 48 | seq & (1 << 48) - 1)
             for node in self._participants
             for (client, seq), it in self._disk(node)["open"].items()
             if "prepared" in it
@@ -459,7 +459,7 @@ class AtomicCommit(Cluster):
         """
         counts = self.message_counts()
         ended = sum(self._world.outcomes()["replied_ns"] >= 0)
-        protocol = sum(count for kind, count in counts.items() if kind not in UNCOUNTED)
+        protocol = sum(count for kind, count in counts.items() if kind not in CLIENT_MESSAGES)
         return float(protocol / ended) if ended else float("nan")
 
     @classmethod
@@ -475,7 +475,7 @@ class AtomicCommit(Cluster):
         """Measure how long participants are blocked, and hold their locks, while the coordinator is down.
 
         For each duration in ``down``, a new cluster runs one transaction. The coordinator crashes while the last votes
-        are on their way to it, and restarts after that duration.
+        are in flight, and restarts after that duration.
 
         Parameters
         ----------
@@ -494,8 +494,8 @@ class AtomicCommit(Cluster):
         -------
         dict of str to numpy array
             ``down`` and ``window`` (the longest time that a participant was in doubt), in seconds, and ``outcome``
-            (``"committed"``, ``"aborted"``). The window is 0 if all vote NO, and nan if somebody is still in doubt a
-            day after the restart.
+            (``"committed"``, ``"aborted"``). The window is 0 if all vote NO, and nan if a participant is still in doubt
+            a day after the restart.
 
         Examples
         --------
@@ -511,9 +511,11 @@ class AtomicCommit(Cluster):
         times = [nanoseconds(it, "down") for it in down]
         delay = units.seconds(units.positive(latency, "latency"))
         facade: Any = cls
-        found = [facade(nodes, network=Network(latency=delay), **options)._blocked(it, delay) for it in times]
+        found = [facade(nodes, network=Network(latency=delay), **options)._measure_blocking(it, delay) for it in times]
         if None in found:
-            allowed = "a latency short enough, with the time that disks and nodes take, for votes to be asked in time"
+            allowed = (
+                "a latency at which the vote request arrives before the timeouts, including disk and service times"
+            )
             raise ParameterError("latency", latency, allowed)
         return {
             "down": np.array(times, np.float64) / units.SECOND,
@@ -521,11 +523,14 @@ class AtomicCommit(Cluster):
             "outcome": np.array([outcome for _, outcome in found], np.str_),
         }
 
-    def _blocked(self, down_ns: int, delay: float) -> tuple[float, str] | None:
-        """The longest doubt about one transaction whose coordinator crashes, and its outcome; None: nobody voted."""
+    def _measure_blocking(self, down_ns: int, delay: float) -> tuple[float, str] | None:
+        """Crash the coordinator during a transaction; return the longest blocking time and the outcome.
+
+        Return None if no participant voted.
+        """
         self.client("c0").transaction({name: [("put", "x", 1)] for name in self._participants})
         self.run_until(lambda: all(map(self.transactions, self._participants)), timeout=DAY)
-        # The trace is read on the way: a long wait pushes out what was before.
+        # Read the trace now, because a long wait can evict these rows from it.
         trace = self._recorded("doubts", whole=False)
         starts = {row["node"]: row["time"] for row in trace.rows("note", "in doubt")}
         if not starts:
@@ -543,13 +548,13 @@ class AtomicCommit(Cluster):
         return max((row["time"] - starts[row["node"]], row["label"]) for row in ends)
 
 
-def chance(value: float, parameter: str) -> int:
+def parts_per_million(value: float, parameter: str) -> int:
     """Convert a probability to parts per million."""
     return round(units.probability(value, parameter) * 1_000_000)
 
 
 def _operation(op: Any, parameter: str) -> Any:
-    """An operation as data: ``("put", "x", 5)`` is ``{"put": {"key": "x", "value": 5}}``."""
+    """Convert an operation to data: ``("put", "x", 5)`` becomes ``{"put": {"key": "x", "value": 5}}``."""
     allowed = (
         "('get', key), ('put', key, value), ('append', key, item), ('add', key, amount), "
         "('add', key, amount, least) or ('refuse',)"
@@ -564,7 +569,11 @@ def _operation(op: Any, parameter: str) -> Any:
 
 
 def _name(txn: Any) -> str:
-    """The name of a transaction: ``client.count``, or ``client.incarnation.count`` after the client's first crash."""
+    """Format a transaction's name: ``client.count``, or ``client.incarnation.count`` after a crash of the client."""
     client, seq = (txn["client"], txn["seq"]) if isinstance(txn, dict) else txn
     incarnation, count = (seq >> 32) + 1, seq & 0xFFFF_FFFF
     return f"{client}.{count}" if incarnation == 1 else f"{client}.{incarnation}.{count}"
+
+
+# Old names, which released versions exported.
+UNCOUNTED, chance = CLIENT_MESSAGES, parts_per_million

@@ -1,4 +1,4 @@
-"""When participants were in doubt, read from a trace."""
+"""Extract from a trace the intervals in which participants were in doubt."""
 
 from __future__ import annotations
 
@@ -9,52 +9,54 @@ from typing import Any
 __all__ = ["DECIDED", "doubts"]
 
 DECIDED = ("committed", "aborted")
-"""The notes that end a doubt."""
+"""The labels of the trace notes that end an in-doubt interval."""
 
-Whose = tuple[str, int]
-"""A participant, and the number of a transaction."""
+Key = tuple[str, int]
+"""A participant's name and a transaction's number."""
 
 
-def doubts(rows: Iterable[Mapping[str, Any]], lasting: Collection[Whose]) -> list[list[Any]]:
-    """Return node, transaction, start, end and outcome of each doubt, from notes, crashes and the doubts of now.
+def doubts(rows: Iterable[Mapping[str, Any]], lasting: Collection[Key]) -> list[list[Any]]:
+    """Return ``[node, transaction, start, end, outcome]`` for each in-doubt interval.
 
-    No row says what a crash has lost. That shows when a participant votes or decides again, or on its disk in the end.
+    ``rows`` are the notes and crashes key the trace, and ``lasting`` the transactions that are in doubt now. The trace
+    does not record which writes a crash lost. That is inferred from whether the participant votes or decides again, or
+    else from ``lasting``.
     """
     found: list[list[Any]] = []
-    last: dict[Whose, list[Any]] = {}
-    noted: dict[str, set[Whose]] = {}  # since the node's last crash
-    crashed: dict[Whose, float] = {}  # first, after the last note
+    last: dict[Key, list[Any]] = {}
+    noted: dict[str, set[Key]] = {}  # transactions with a note since the node's last crash
+    crashed: dict[Key, float] = {}  # time of the first crash after the transaction's last note
 
-    def begin(of: Whose, time: float) -> None:
-        last[of] = [*of, time, math.nan, ""]
-        found.append(last[of])
+    def begin(key: Key, time: float) -> None:
+        last[key] = [*key, time, math.nan, ""]
+        found.append(last[key])
 
-    def revise(of: Whose, in_doubt: bool) -> None:
-        """It turns out whether it has been in doubt since its crash."""
-        time = crashed.pop(of, None)
-        if time is None or in_doubt == math.isnan(last[of][3]):
+    def revise(key: Key, in_doubt: bool) -> None:
+        """Correct the last interval, now that it is known whether the crash left the transaction in doubt."""
+        time = crashed.pop(key, None)
+        if time is None or in_doubt == math.isnan(last[key][3]):
             return
         if in_doubt:
-            begin(of, time)
+            begin(key, time)
         else:
-            last[of][3] = time
+            last[key][3] = time
 
     for row in rows:
         node, label, time = str(row["node"]), row["label"], row["time"]
-        of = (node, int(row["id"]))
+        key = (node, int(row["id"]))
         if row["kind"] == "crash":
             crashed.update(dict.fromkeys(noted.pop(node, ()), time))
             for lost in (it for it in last if it[0] == node) if label == "wipe" else ():
                 crashed[lost] = time
                 revise(lost, False)
         elif label == "in doubt":
-            revise(of, False)
-            begin(of, time)
-            noted.setdefault(node, set()).add(of)
-        elif label in DECIDED and of in last:
-            revise(of, True)
-            last[of][3:] = time, label
-            noted.setdefault(node, set()).add(of)
-    for of in list(crashed):
-        revise(of, of in lasting)
+            revise(key, False)
+            begin(key, time)
+            noted.setdefault(node, set()).add(key)
+        elif label in DECIDED and key in last:
+            revise(key, True)
+            last[key][3:] = time, label
+            noted.setdefault(node, set()).add(key)
+    for key in list(crashed):
+        revise(key, key in lasting)
     return sorted(found, key=lambda it: it[2])

@@ -14,27 +14,27 @@ from ...cluster.options import ClusterOptions
 from ...cluster.plan import Plan
 from ...cluster.provocation import Limit, Provocation
 from ...units import Duration
-from .cluster import AtomicCommit, chance
+from .cluster import AtomicCommit, parts_per_million
 
 __all__ = ["ThreePhaseCommit"]
 
 
 def crash_telling(cluster: Any) -> None:
-    """Plan crashes of one node after the other while it sends messages, so that only some of these arrive."""
+    """Schedule a series of crashes during broadcasts, so that only some of the messages arrive."""
     cluster.workload(clients=3, rate=100.0, keys=100, width=3, until="5s")
-    dice, at, plan = random.Random(cluster.seed), 0.3, Plan()
+    rng, at, plan = random.Random(cluster.seed), 0.3, Plan()
     free = dict.fromkeys(cluster.nodes, 0.0)
     while at < 4.5:
         up = [name for name, since in free.items() if since < at]
         if up:
-            node = up[int(dice.random() * len(up))]
-            back = at + 0.01 + (0.6 if dice.random() < 0.3 else 0.06) * dice.random()
+            node = up[int(rng.random() * len(up))]
+            back = at + 0.01 + (0.6 if rng.random() < 0.3 else 0.06) * rng.random()
             for peer in cluster.nodes:
-                if peer != node and dice.random() < 0.5:
+                if peer != node and rng.random() < 0.5:
                     plan.at(at).omit(node, send=1.0, peer=peer).at(back).omit(node, peer=peer)
             plan.at(at + 0.004).crash(node).at(back).recover(node)
             free[node] = back
-        at += 0.08 * dice.random()
+        at += 0.08 * rng.random()
     plan.apply(cluster)
 
 
@@ -58,14 +58,14 @@ THREE_CRASHES = ONE_CRASH + Plan(
         *((0.411, {"crash": {"node": name}}) for name in ("db0", "db2")),
     ]
 )
-"""The same; then ``db0`` decides, and crashes together with ``db2`` before it has told any other node."""
+"""Like ``ONE_CRASH``; then ``db0`` decides, and crashes along with ``db2`` before any other node has the decision."""
 
 
 class ThreePhaseCommit(AtomicCommit):
-    """A coordinator and participants that commit in three phases.
+    """Three-phase commit (3PC), with one coordinator and several participants.
 
-    Participants that hear nothing from the coordinator decide among themselves. That is safe only if every silent node
-    has crashed: messages and disks must never be slower than the timeouts, and the network never partitioned.
+    Participants that time out on the coordinator decide among themselves. That is safe only if a timeout implies a
+    crash: messages and disks must never be slower than the timeouts, and the network must never be partitioned.
 
     Parameters
     ----------
@@ -87,17 +87,17 @@ class ThreePhaseCommit(AtomicCommit):
         How long a participant in doubt waits for a message before it asks the other participants. It must exceed
         ``vote_timeout`` and ``ack_timeout`` by a few message delays.
     poll_timeout : duration or (duration, duration)
-        How long it waits for their answers; longer than a round trip.
+        How long it waits for their replies. It must exceed a round trip.
     timeout : duration, (duration, duration) or None
-        How long a client waits for the result before it asks again; None: it never asks again. Then
-        ``tolerance`` has no crashes and no lost messages.
+        How long a client waits for the result before it retries. With None it never retries, and ``tolerance`` then
+        excludes crashes and message loss.
     no_probability : float
         The probability that a participant votes NO although it could commit.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: Agreement, DecisionStable, CommitValid, AppliedOnce,
         LocksHeld.
     mutant : str, optional
-        A rule that every node breaks, for mutation tests: one of ``ThreePhaseCommit.mutants``.
+        A deliberate bug in every node, for mutation testing: one of ``ThreePhaseCommit.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     participants
@@ -175,7 +175,7 @@ class ThreePhaseCommit(AtomicCommit):
             "ack_timeout": units.span(ack_timeout, "ack_timeout"),
             "decision_timeout": units.span(decision_timeout, "decision_timeout"),
             "poll_timeout": units.span(poll_timeout, "poll_timeout"),
-            "no_per_million": chance(no_probability, "no_probability"),
+            "no_per_million": parts_per_million(no_probability, "no_probability"),
             "mutant": mutant,
         }
         self._set_up(nodes, config, timeout, **options)

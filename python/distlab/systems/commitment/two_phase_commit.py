@@ -1,4 +1,4 @@
-"""Two-phase commit: a transaction happens at all of its participants or at none (notes 2.6.2; Gray 1978)."""
+"""Two-phase commit: a transaction takes effect at all of its participants or at none (notes 2.6.2; Gray 1978)."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from ...cluster.options import ClusterOptions
 from ...cluster.provocation import Limit
 from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES
 from ...units import Duration
-from .cluster import AtomicCommit, chance
+from .cluster import AtomicCommit, parts_per_million
 
 __all__ = ["TwoPhaseCommit"]
 
-EVERYTHING = (*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS)
+HAZARDS = (*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS)
 
 
 class TwoPhaseCommit(AtomicCommit):
-    """A coordinator and participants that commit in two phases.
+    """Two-phase commit (2PC), with one coordinator and several participants.
 
     A participant that has voted YES is blocked, and keeps its locks, until it learns the decision.
 
@@ -29,7 +29,7 @@ class TwoPhaseCommit(AtomicCommit):
     nodes : int or list of str
         How many participants (``db0, db1, ...``; at most 100,000), or their names. The coordinator is called ``tc``.
     presumed_abort : bool
-        Whether the coordinator writes a record only when a transaction commits. One without a record was aborted.
+        Whether the coordinator logs only commits, and treats a transaction without a record as aborted.
     acks : bool
         Whether participants acknowledge decisions: four messages per participant instead of three.
     cooperative : bool
@@ -39,19 +39,19 @@ class TwoPhaseCommit(AtomicCommit):
     prepare_timeout : duration or (duration, duration)
         How long a participant that has executed its operations waits for the request to vote before it aborts.
     decision_timeout : duration or (duration, duration)
-        How long a participant that voted YES waits for the decision before it asks for it, each time.
+        The interval at which a participant that voted YES requests the decision.
     ack_timeout : duration or (duration, duration)
-        How long the coordinator waits for acknowledgements before it sends a decision again.
+        How long the coordinator waits for acknowledgements before it retransmits a decision.
     timeout : duration, (duration, duration) or None
-        How long a client waits for the result before it asks again; None: it never asks again. Then
-        ``tolerance`` has no crashes and no lost messages.
+        How long a client waits for the result before it retries. With None it never retries, and ``tolerance`` then
+        excludes crashes and message loss.
     no_probability : float
         The probability that a participant votes NO although it could commit.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: Agreement, DecisionStable, CommitValid, AppliedOnce,
         LocksHeld.
     mutant : str, optional
-        A rule that every node breaks, for mutation tests: one of ``TwoPhaseCommit.mutants``.
+        A deliberate bug in every node, for mutation testing: one of ``TwoPhaseCommit.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     participants
@@ -66,7 +66,7 @@ class TwoPhaseCommit(AtomicCommit):
 
     Examples
     --------
-    The coordinator crashes while the votes are on their way to it, and the participants are blocked:
+    The coordinator crashes while the votes are in flight, and the participants are blocked:
 
     >>> import distlab as dl
     >>> cluster = dl.TwoPhaseCommit(nodes=3, seed=1, network=dl.Network(latency="5ms"))
@@ -81,7 +81,7 @@ class TwoPhaseCommit(AtomicCommit):
     ('committed', {'tc': 'commit', 'db0': 'commit', 'db1': 'commit', 'db2': 'commit'})
     """
 
-    tolerance = replace(AtomicCommit.tolerance, hazards=EVERYTHING)
+    tolerance = replace(AtomicCommit.tolerance, hazards=HAZARDS)
     mutants: ClassVar[tuple[str, ...]] = (
         "forget_vote",
         "forget_decision",
@@ -122,7 +122,7 @@ class TwoPhaseCommit(AtomicCommit):
             "prepare_timeout": units.span(prepare_timeout, "prepare_timeout"),
             "decision_timeout": units.span(decision_timeout, "decision_timeout"),
             "ack_timeout": units.span(ack_timeout, "ack_timeout"),
-            "no_per_million": chance(no_probability, "no_probability"),
+            "no_per_million": parts_per_million(no_probability, "no_probability"),
             "mutant": mutant,
         }
         self._set_up(nodes, config, timeout, **options)

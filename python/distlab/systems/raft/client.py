@@ -15,15 +15,15 @@ __all__ = ["Client", "operation"]
 
 
 class Client(StoreClient):
-    """A client of a Raft cluster. It finds the leader, and repeats requests until they are answered.
+    """A client of a Raft cluster. It finds the leader, and retries each request until it gets a response.
 
-    Its commands have a session and a serial number, so that each is executed only once, however often it is sent.
+    Its commands have a session and a serial number, so that each is executed only once, however often it is retried.
     """
 
     _cluster: Raft
 
     def session(self) -> Session:
-        """Open another session of this client, to send and retry commands by hand.
+        """Open a new session of this client, in which you send and retry commands manually.
 
         Examples
         --------
@@ -35,11 +35,11 @@ class Client(StoreClient):
         return Session(self._cluster, self._cluster._open_session(self.name))
 
     def send(self, server: str, op: Any, *, seq: int, lane: int = 0, retry: bool = False) -> Self:
-        """Send a command to one server by hand, with a session and a serial number of your choice.
+        """Send a command to one server manually, with a session and a serial number of your choice.
 
-        A command sent again with the same session and serial number is a retry, and is executed only once. This method
-        does not wait for the answer, which is in the trace, and in manual mode among the messages. To wait for answers,
-        use :meth:`session`.
+        A command with the same session and serial number as an earlier one is a retry, and is not executed again. This
+        method does not wait for the response, which appears in the trace and, in manual mode, among the pending
+        messages. To wait for responses, use :meth:`session`.
 
         Parameters
         ----------
@@ -52,8 +52,8 @@ class Client(StoreClient):
         lane : int
             The number of the session: a client may have several.
         retry : bool
-            Whether to mark the command as sent before, as a client that retries does. A leader that already has it in
-            its log, not yet committed, then does not append it again.
+            Whether to mark the command as a retry. A leader that already has it in its log, uncommitted, then does not
+            append it again.
 
         Examples
         --------

@@ -26,8 +26,8 @@ from .membership import Membership
 from .options import (
     MUTANTS,
     READ_MODES,
+    checked_session_limit,
     client_config,
-    known_sessions,
     lease_bound,
     listed,
     members,
@@ -47,14 +47,14 @@ ADMINISTRATION = ("transfer", "forget_leader", "change_membership", "compact")
 
 
 class Raft(StoreCluster):
-    """A Raft cluster.
+    """A Raft cluster: servers that elect a leader and replicate a state machine through its log.
 
     Parameters
     ----------
     nodes : int or list of str
         How many servers, or their names.
     election_timeout : duration or (duration, duration)
-        How long a server waits for a leader before it starts an election: a new random time from this range each time.
+        How long a server waits for a leader before it starts an election. Each timeout is drawn from this range.
     heartbeat : duration
         The time between a leader's heartbeats; below the shortest election timeout.
     noop : bool
@@ -68,51 +68,52 @@ class Raft(StoreCluster):
         When a server replaces the beginning of its log by a snapshot. A number means after that many entries; None
         means only when ``compact`` is called.
     max_entries : int
-        The most entries in one AppendEntries message.
+        The maximum number of entries in one AppendEntries message.
     max_inflight : int
-        The most AppendEntries messages with entries that are under way to one server.
+        The maximum number of non-empty AppendEntries messages in flight to one server.
     sessions : bool
-        Whether servers recognize a repeated command of a client, and answer it without executing it again. Without
-        sessions every retry is a new log entry: with a short ``timeout`` and few ``max_entries``, retries can overload
-        the leader for good.
+        Whether servers detect duplicate commands, and return the cached result instead of executing them again. Without
+        sessions every retry is a new log entry: with a short ``timeout`` and a small ``max_entries``, retries can
+        overload the leader permanently.
     session_limit : int, optional
-        How many sessions servers remember, those used last; by default all. A client has a session for each operation
-        that it has pending at the same time. A command of a forgotten session ends with status "info" and is not
-        executed again.
+        The maximum number of sessions, beyond which the least recently used is evicted; by default unlimited. A client
+        uses one session for each of its concurrent operations. A command of an evicted session ends with status "info"
+        and is not executed again.
     read_mode : {"log", "read_index", "local", "lease", "follower", "session"}
-        How clients read. ``"log"``: through the log. ``"read_index"``: from the leader, after a majority has confirmed
-        that it leads. ``"local"``: from any server, possibly stale. ``"lease"``: from the leader at once while it has a
-        lease (see ``lease_drift``). ``"follower"``: from any server, once it has applied what the leader had committed.
-        ``"session"``: from any server, once it has applied what this client has seen; sequentially consistent, unless
-        the client crashes.
+        How clients read. ``"log"``: through the log. ``"read_index"``: at the leader, after a majority has confirmed
+        its leadership. ``"local"``: from the contacted server's state, which may be stale. ``"lease"``: at the leader,
+        immediately while it holds a lease (see ``lease_drift``). ``"follower"``: at any server, once it has applied the
+        leader's commit index. ``"session"``: at any server, once it has applied the last index that this client has
+        seen; sequentially consistent, unless the client crashes.
     timeout : duration or (duration, duration)
-        How long a client waits for an answer before it asks another server. For servers see ``election_timeout``.
+        How long a client waits for a response before it retries. For servers see ``election_timeout``.
     prevote : bool
-        Whether a server begins a new term only after a majority has said that it would vote for it.
+        Whether a server starts a new term only after a majority has indicated that it would vote for it.
     check_quorum : bool
-        Whether a leader steps down if it has not heard from a majority for the shortest election timeout.
+        Whether a leader steps down if no majority has replied within the shortest election timeout.
     leader_liveness : bool
-        Whether a server ignores candidates if it has heard from a leader within the shortest election timeout, so that
-        removed servers do not disrupt the cluster.
+        Leader stickiness: whether a server ignores candidates for the shortest election timeout after a message from
+        the leader, so that removed servers do not disrupt the cluster.
     learners : list of str
         Additional servers that receive the log but do not vote.
     conf_effective : {"append", "apply"}
         When a server adopts a configuration from the log: when it appends it, or when it applies it (as in etcd; unsafe
-        here, since a server that restarts has forgotten what is committed).
+        here, since a server loses its commit index when it restarts).
     catch_up_rounds : int
-        The most rounds in which a new server must catch up with the log before its vote counts; 0: it counts at once.
+        The maximum number of rounds in which a new server must catch up before it becomes a voter; 0 skips catch-up.
     lease_drift : float, optional
         The largest error of any clock's rate, as a fraction. If it is given, leaders have leases of
         ``(1 - lease_drift) / (1 + lease_drift)`` of the shortest election timeout. Needs ``leader_liveness``, and is
         unsafe if clocks drift by more, or jump.
     unsafe_skip_sync : bool
-        Whether servers answer before their writes are durable (``Disk(fsync=False)``), to show what goes wrong then.
+        Whether servers reply before their writes are durable (``Disk(fsync=False)``), to demonstrate the resulting data
+        loss.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: ElectionSafety, LeaderAppendOnly, LogMatching,
         LeaderCompleteness, StateMachineSafety, CommittedOnQuorum, Monotonic, VoteOnce, StateOrdering,
         MaxOneReconfigurationAtATime, ConfigurationInLog, SnapshotSafety.
     mutant : str, optional
-        A rule that every server breaks, for mutation tests: one of ``Raft.mutants``.
+        A deliberate bug in every server, for mutation testing: one of ``Raft.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     retry
@@ -170,7 +171,7 @@ class Raft(StoreCluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        voters, listening = members(nodes, learners)
+        voters, learner_names = members(nodes, learners)
         election, beat = timing(election_timeout, heartbeat)
         flags = {"noop": noop, "sessions": sessions, "prevote": prevote}
         flags |= {"check_quorum": check_quorum, "leader_liveness": leader_liveness}
@@ -183,38 +184,38 @@ class Raft(StoreCluster):
             "compaction": Compaction.of(compaction).to_data(),
             "max_entries": units.count(max_entries, "max_entries"),
             "max_inflight": units.count(max_inflight, "max_inflight"),
-            "session_limit": known_sessions(session_limit, sessions),
+            "session_limit": checked_session_limit(session_limit, sessions),
             "tell_index": read_mode == "session",
             "mutant": None if mutant is None else units.choice(mutant, "mutant", MUTANTS),
-            "learners": listening,
+            "learners": learner_names,
             "conf_effective": units.choice(conf_effective, "conf_effective", ("append", "apply")),
             "catch_up_rounds": units.count(catch_up_rounds, "catch_up_rounds", least=0),
             "lease_drift_ppm": lease_bound(lease_drift, leader_liveness, read_mode),
         }
         if units.flag(unsafe_skip_sync, "unsafe_skip_sync"):
             options["disk"] = Disk(sync=(options.get("disk") or Disk(sync="100ms")).sync, fsync=False)
-        self._servers, self._ticks = (servers := voters + listening), _no_ticks()
+        self._servers, self._ticks = (servers := voters + learner_names), _no_ticks()
         self._server_config: dict[str, Any] = config
         self._client_config = client_config(servers, timeout, read_mode, session_limit is not None)
         server = {"raft": {"server": {"config": config}}}
-        super().__init__(dict.fromkeys(servers, server), **options)  # the same object: it is read once
+        super().__init__(dict.fromkeys(servers, server), **options)  # one shared object is parsed only once
         allow_recovery(self, 30 * (election["max"] + self._client_config["retry"]["max"]))
         if not sessions and max_entries < SMALL_BATCH:
             # Without a no-op, reads wait for the first write of a term, which a closed loop would never send.
             narrow(self, load=CLOSED_LOOP if noop else {**CLOSED_LOOP, "reads": 0.0})
 
-    # -- who there is ---------------------------------------------------------------------------------
+    # -- servers --------------------------------------------------------------------------------------
 
     @property
     def leader(self) -> str | None:
-        """The leader, if one is up; None otherwise. If several servers lead, it is the one with the latest term."""
+        """The leader, or None if no leader is up. If several servers are leaders, the one with the latest term."""
         leading = [(status["term"], name) for name, status in self._live() if status["role"] == "leader"]
         return max(leading)[1] if leading else None
 
     def has_leader(self) -> bool:
-        """Return whether there is a leader in the latest term that any server that is up has seen.
+        """Return whether there is a leader whose term is the latest among the servers that are up.
 
-        Later terms of servers that are not voters of the leader's cluster do not count.
+        Later terms of servers that are not voters in the leader's configuration are ignored.
         """
         live = dict(self._live())
         leading = [(status["term"], name) for name, status in live.items() if status["role"] == "leader"]
@@ -244,13 +245,13 @@ class Raft(StoreCluster):
         names = self._world.names
         self._servers = [name for name in names if self._is_server(self, name)]
         self._ticks = getattr(self, "_ticks", _no_ticks())
-        if "_server_config" not in vars(self):  # in a file of version 0.1.0: as a server says that was up
+        if "_server_config" not in vars(self):  # a file of version 0.1.0: take it from a server that was up
             states = [state for name in self._servers if (state := self._world.state(name)[0]) is not None]
             self._server_config = states[0]["raft"]["server"]["config"] if states else {}
-        self._client_config = {**getattr(self, "_client_config", self._guessed_client()), "servers": self._servers}
+        self._client_config = {**getattr(self, "_client_config", self._infer_client_config()), "servers": self._servers}
 
-    def _guessed_client(self) -> dict[str, Any]:
-        """How clients are, of a file of version 0.1.0: as one that is there, or else as servers expect them."""
+    def _infer_client_config(self) -> dict[str, Any]:
+        """Infer the client settings of a version 0.1.0 file from an existing client, or else from the servers."""
         for name in self.clients:
             state, _ = self._world.state(name)
             if state is not None and "client" in state.get("raft", {}):
@@ -270,7 +271,7 @@ class Raft(StoreCluster):
         return copy
 
     def status(self, node: str) -> dict[str, Any]:
-        """Return a few facts about a server or client: ``role, term, voted_for, leader, commit, ...``."""
+        """Return a summary of a server or client: ``role, term, voted_for, leader, commit, ...``."""
         facts, names = super().status(node), self._world.names
         return {
             key: names[it] if key in ("voted_for", "leader") and it is not None else it for key, it in facts.items()
@@ -282,13 +283,13 @@ class Raft(StoreCluster):
         Returns
         -------
         dict
-            ``role`` ("follower", "pre_candidate", "candidate", "leader", "down"), ``term, voted_for, leader``,
-            ``log`` (a list of :class:`Entry`), ``log_first`` (the index of the first entry), ``commit, applied``,
-            ``next_index`` and ``match_index`` (of a leader: by server), ``progress`` (likewise), ``config``,
+            ``role`` ("follower", "pre_candidate", "candidate", "leader", "down"), ``term, voted_for, leader``, ``log``
+            (a list of :class:`Entry`), ``log_first`` (the index of the first entry), ``commit, applied``,
+            ``next_index``, ``match_index`` and ``progress`` (a leader's values for each server), ``config``,
             ``membership`` (the :class:`Membership` that it uses), ``machine`` (the contents of the state machine),
-            ``snapshot`` (the :class:`LogSnapshot` that replaces the beginning of the log, or None), ``incoming`` (of a
-            snapshot that it is receiving, ``index`` and ``bytes`` so far; or None), ``sessions`` (how many it
-            remembers). For the part of the log that is durable, see :meth:`durable_index`.
+            ``snapshot`` (the :class:`LogSnapshot` that replaces the beginning of the log, or None), ``incoming``
+            (``index`` and ``bytes`` of a partly received snapshot, or None), ``sessions`` (the number of client
+            sessions). For the part of the log that is durable, see :meth:`durable_index`.
 
         Examples
         --------
@@ -332,7 +333,7 @@ class Raft(StoreCluster):
     def durable_index(self, node: str) -> int:
         """Return the index of the last log entry that would survive a power failure now.
 
-        Makes a copy of the cluster, in which the server crashes.
+        This forks the cluster, and crashes the server in the fork.
 
         Examples
         --------
@@ -351,7 +352,7 @@ class Raft(StoreCluster):
         return int(log["first"]) + len(log["entries"]) - 1
 
     def portrait(self, node: str) -> Portrait:
-        """Return what pictures show of a server (its role, term, votes and log) or of a client.
+        """Return the data that plots and widgets show for a server (role, term, votes and log) or a client.
 
         Examples
         --------
@@ -367,8 +368,8 @@ class Raft(StoreCluster):
 
     def _sketch(self, node: str) -> Any:
         facts = self._world.status(node)
-        alone = facts.get("role") == "follower"  # of others, votes and how far their peers are change besides
-        return (self._world.is_up(node), *facts.items()) if alone else None
+        is_follower = facts.get("role") == "follower"  # in other roles, votes and progress change without the status
+        return (self._world.is_up(node), *facts.items()) if is_follower else None
 
     def config(self) -> dict[str, Any]:
         """Return the members: ``voters`` and ``learners``, and in a joint configuration the ``outgoing`` voters."""
@@ -382,7 +383,7 @@ class Raft(StoreCluster):
         Parameters
         ----------
         node : str, optional
-            Which server; by default the leader or, if there is none, the server with the latest term that is up.
+            The server; by default the leader or, if there is none, the server with the latest term that is up.
 
         Raises
         ------
@@ -413,7 +414,7 @@ class Raft(StoreCluster):
         return Client(self, self._client_node(name))
 
     def _open_session(self, client: str) -> str:
-        """A new node for a session of a client; its name."""
+        """Add a node for a new session of a client, and return its name."""
         number = 1
         while self._world.has_node(name := f"{client}{MARK}{number}"):
             number += 1
@@ -423,8 +424,8 @@ class Raft(StoreCluster):
     def propose(self, node: str, command: Any) -> Op:
         """Propose a command to a server directly, without a client: a dict, or a tuple such as ``("put", "x", 5)``.
 
-        A server that is not the leader answers with status ``"fail"`` and the leader that it knows in
-        ``reply["raft"]["not_leader"]["hint"]``. The leader answers once the entry is applied, with its index and term
+        A server that is not the leader responds with status ``"fail"`` and a leader hint in
+        ``reply["raft"]["not_leader"]["hint"]``. The leader responds once the entry is applied, with its index and term
         in ``reply["raft"]["done"]``.
         """
         with units.called("command", "call.raft.propose.op"):
@@ -451,7 +452,7 @@ class Raft(StoreCluster):
             If both a key and a query are given, or the mode is unknown.
         """
         if query is not None and key is not None:
-            raise ParameterError("query", query, "None where a key is read")
+            raise ParameterError("query", query, "None if key is given")
         op = operation(query) if query is not None else "read" if key is None else {"get": {"key": key}}
         mode = units.choice(mode, "mode", READ_MODES)
         with units.called("query" if key is None else "", f"call.raft.read.op{'' if key is None else '.get'}"):
@@ -461,8 +462,8 @@ class Raft(StoreCluster):
     def history(self) -> History:
         """The history of all operations on the state machine. Changes of leader and members are left out."""
         raw = self._world.history()
-        about = np.array([kind in ADMINISTRATION for kind in raw["kinds"]], dtype=bool)
-        chosen = ~about[raw["kind"]]
+        administrative = np.array([kind in ADMINISTRATION for kind in raw["kinds"]], dtype=bool)
+        chosen = ~administrative[raw["kind"]]
         chosen[: self._asked_before] = False
         sessions = [number for number, name in enumerate(raw["nodes"]) if MARK in name and name not in self._servers]
         for row in np.flatnonzero(np.isin(raw["node"], sessions)).tolist():
@@ -476,7 +477,7 @@ class Raft(StoreCluster):
     def _promised(self) -> str | None:
         return CONSISTENCY.get(self._client_config["read_mode"]) if self._server_config.get("sessions") else None
 
-    # -- who leads, and who belongs --------------------------------------------------------------------
+    # -- leadership and membership --------------------------------------------------------------------
 
     @journaled
     def transfer(self, to: str, node: str | None = None) -> Op:
@@ -487,13 +488,13 @@ class Raft(StoreCluster):
         to : str
             The server that is to become leader.
         node : str, optional
-            The server to ask; by default the leader.
+            The server that receives the request; by default the leader.
 
         Returns
         -------
         Op
-            Its status is "ok" once the old leader hears from the new one; "fail" with
-            ``reply["raft"]["refused"]["reason"]`` if that is impossible, or does not happen within the shortest
+            Its status is "ok" once the old leader receives a message from the new one. It is "fail", with
+            ``reply["raft"]["refused"]["reason"]``, if the transfer is impossible or takes longer than the shortest
             election timeout.
 
         Examples
@@ -506,13 +507,13 @@ class Raft(StoreCluster):
         >>> raft.run_until(op), op.status, raft.leader == to
         (True, 'ok', True)
         """
-        return self.call(self._asked(node), {"raft": {"transfer": {"to": self._server(to)}}})
+        return self.call(self._target(node), {"raft": {"transfer": {"to": self._server(to)}}})
 
     def forget_leader(self, node: str) -> Op:
-        """Let a follower forget its leader, as if it had not heard from it for a long time.
+        """Make a follower forget its leader, as if the leader had timed out.
 
-        It may then vote for another candidate at once. Leases rely on that not happening: with ``read_mode="lease"``,
-        later reads may be stale.
+        It can then vote for another candidate immediately. That violates the assumption behind leases: with
+        ``read_mode="lease"``, later reads may be stale.
         """
         return self.call(self._server(node), {"raft": "forget_leader"})
 
@@ -522,7 +523,8 @@ class Raft(StoreCluster):
         if units.name(name, "name", "the name of a server") in self._world.names:
             raise ParameterError("name", name, "a name that is not taken")
         if not self._server_config:
-            raise ParameterError("name", name, "a cluster of which a server was up when it was saved")
+            problem = "the servers' settings are unknown, because none was up when the cluster was saved"
+            raise ParameterError("name", name, "a cluster that was saved with at least one server up", problem)
         self._join({name: {"raft": {"server": {"config": self._server_config}}}})
         self._servers.append(name)
         return self
@@ -548,12 +550,12 @@ class Raft(StoreCluster):
         learners : list of str
             Servers that receive the log but do not vote.
         mode : {"joint", "simple"}
-            Whether to go through a joint configuration, in which majorities of the old and of the new voters decide; or
-            to change at once, which can add or remove only one voter.
+            Whether to use joint consensus, in which decisions need majorities of both the old and the new voters; or a
+            single-server change, which can add or remove only one voter.
         auto_leave : bool
             Whether the joint configuration is left as soon as it is committed; otherwise call :meth:`leave_joint`.
         node : str, optional
-            The server to ask; by default the leader.
+            The server that receives the request; by default the leader.
 
         Returns
         -------
@@ -581,36 +583,36 @@ class Raft(StoreCluster):
             "voters": [self._server(it) for it in listed(voters, "voters")],
             "learners": [self._server(it) for it in listed(learners, "learners")],
         }
-        return self.call(self._asked(node), {"raft": {"change_membership": {**members, "way": way}}})
+        return self.call(self._target(node), {"raft": {"change_membership": {**members, "way": way}}})
 
     def leave_joint(self, node: str | None = None) -> Op:
         """Complete a membership change that was begun with ``auto_leave=False``."""
-        return self.call(self._asked(node), {"raft": "leave_joint"})
+        return self.call(self._target(node), {"raft": "leave_joint"})
 
-    def _asked(self, node: str | None) -> str:
-        """Whom to ask: the leader, or, where there is none, somebody who will say so."""
+    def _target(self, node: str | None) -> str:
+        """Return the server for a request: ``node``, else the leader, else any server (which will refuse it)."""
         if node is not None:
             return self._server(node)
         live = [name for name, _ in self._live()]
         return self.leader or (live or self._servers)[0]
 
     def compact(self, node: str, index: int | None = None) -> Op:
-        """Let a server replace the applied part of its log by a snapshot.
+        """Make a server replace the applied part of its log with a snapshot.
 
         Parameters
         ----------
         node : str
-            Which server.
+            The server.
         index : int, optional
-            Take no new snapshot, but delete the entries up to this index that the present snapshot covers and
-            ``Compaction(keep=...)`` has kept.
+            Instead of taking a snapshot, discard the entries up to this index. They must be covered by the current
+            snapshot, like those that ``Compaction(keep=...)`` retains.
 
         Returns
         -------
         Op
-            Answered once the snapshot is durable, with the last entry that it covers in ``reply["raft"]["done"]``. Its
-            status is "fail", with ``reply["raft"]["refused"]["reason"]``, if no new entry is applied, or no snapshot
-            covers these entries.
+            Completes once the snapshot is durable, with its last index and term in ``reply["raft"]["done"]``. Its
+            status is "fail", with ``reply["raft"]["refused"]["reason"]``, if no new entry has been applied, or no
+            snapshot covers these entries.
 
         Examples
         --------
@@ -625,18 +627,18 @@ class Raft(StoreCluster):
         call = "snapshot" if index is None else {"compact": {"index": units.count(index, "index")}}
         return self.call(self._server(node), {"raft": call})
 
-    # -- by hand --------------------------------------------------------------------------------------
+    # -- manual control -------------------------------------------------------------------------------
 
     def campaign(self, node: str) -> Self:
-        """Let a server's election timer expire now, so that it starts an election."""
+        """Fire a server's election timer now, so that it starts an election."""
         if not self.up(self._server(node)) or self.status(node)["role"] == "leader":
-            raise ParameterError("node", node, "a server that is up and does not lead")
+            raise ParameterError("node", node, "a server that is up and is not the leader")
         if node not in _voters(members := self.membership(node)):
-            raise ParameterError("node", node, f"a server whose vote counts where it is: {members}")
+            raise ParameterError("node", node, f"a server that is a voter in its own configuration, {members}")
         return self.fire(self._server(node), {"raft": "election"})
 
     def tick(self, node: str, count: int = 1) -> Self:
-        """Let ``count`` heartbeat intervals pass for one server, in manual mode.
+        """Advance one server's timers by ``count`` heartbeat intervals, in manual mode.
 
         Examples
         --------
@@ -646,25 +648,25 @@ class Raft(StoreCluster):
         'candidate'
         """
         if not self.manual:
-            raise ParameterError("node", node, "a server of a cluster in manual mode: in this one time passes for all")
+            raise ParameterError("node", node, "a server of a cluster with manual=True; otherwise use run_for()")
         if not self.up(self._server(node)):
             raise ParameterError("node", node, "a server that is up")
         live, _ = self._world.state(node)
         beat = units.seconds(live["raft"]["server"]["config"]["heartbeat"])
         for _ in range(units.count(count, "count")):
-            self._see_timers()
+            self._record_timers()
             clock, due = self._ticks[node]
             clock += beat
             self._ticks[node] = clock, due
             for number in sorted((it for it in due if due[it] <= clock + 1e-9), key=due.__getitem__):
                 for timer in self.pending(kind="timer", dst=node):
-                    if timer["armed"] == number:  # and no earlier one has ended it
+                    if timer["armed"] == number:  # unless an earlier timer has canceled it
                         self.deliver(timer["id"])
-                self._see_timers()  # what was set before time went on, elsewhere too
+                self._record_timers()  # record new timers of all servers before the world's time advances again
         return self
 
-    def _see_timers(self) -> None:
-        """Notes when timers are due by the time of their server: the world's goes on with whichever goes off."""
+    def _record_timers(self) -> None:
+        """Record when new timers are due on their server's tick clock. The world's time jumps to each fired timer."""
         waiting = self.pending(kind="timer")
         for node in self._servers:
             clock, due = self._ticks.setdefault(node, (0.0, {}))
@@ -680,8 +682,8 @@ class Raft(StoreCluster):
     ) -> Self:
         """Change the timeouts of one server until it restarts.
 
-        A running election timer is set again, to a random time from the new range. A leader's next heartbeat is still
-        sent at its old time.
+        A running election timer restarts with a timeout from the new range. A leader's next heartbeat is still sent at
+        its old time.
 
         Examples
         --------
@@ -704,11 +706,13 @@ class Raft(StoreCluster):
             self.arm(node, {"raft": "election"}, timeout)
         return self
 
-    def beat(self, node: str) -> Self:
-        """Let a leader send its heartbeats now."""
+    def send_heartbeats(self, node: str) -> Self:
+        """Make a leader send its heartbeats now. ``beat`` is the old name of this method."""
         if not self.up(self._server(node)) or self.status(node)["role"] != "leader":
-            raise ParameterError("node", node, "a server that leads")
+            raise ParameterError("node", node, "a server that is the leader")
         return self.fire(self._server(node), {"raft": "heartbeat"})
+
+    beat = send_heartbeats
 
     @journaled
     def set_state(
@@ -722,12 +726,12 @@ class Raft(StoreCluster):
         leader: Any = ...,
         snapshot: LogSnapshot | None = None,
     ) -> Self:
-        """Set the state of a server. What is not given stays as it is.
+        """Set the state of a server. Parts that are not given stay unchanged.
 
         Parameters
         ----------
         node : str
-            Which server; it becomes a follower.
+            The server. It becomes a follower.
         term : int
             Its current term. By default it stays the same, or becomes that of the last entry if that is later.
         voted_for, leader : str or None
@@ -763,7 +767,7 @@ class Raft(StoreCluster):
         fresh = follower(server, disk["raft"], commit, leader)
         with self._explained():
             self._world.edit(node, {"raft": {"server": fresh}}, disk)
-        if isinstance(server["role"], dict):  # a leader waits for nobody, and a follower must
+        if isinstance(server["role"], dict):  # a former leader needs an election timer
             timeout = server["config"]["election_timeout"]
             self.disarm(node, {"raft": "heartbeat"})
             self.arm(node, {"raft": "election"}, (timeout["min"] / 1e9, timeout["max"] / 1e9))
@@ -788,7 +792,7 @@ class Raft(StoreCluster):
 
 
 def _command(command: Any) -> tuple[Any, dict[str, Any] | None]:
-    """What an entry tells the state machine (nothing: a no-op), and the client's name for it."""
+    """Return an entry's operation (None for a no-op) and the client session that identifies it."""
     if command == "noop":
         return None, None
     if "register" in command:
@@ -799,17 +803,17 @@ def _command(command: Any) -> tuple[Any, dict[str, Any] | None]:
 
 
 def _no_ticks() -> dict[str, tuple[float, dict[int, float]]]:
-    """For each server that was ticked how far its time has come, and when by that each of its timers is due."""
+    """Return an empty table of each server's tick clock, and of the deadlines of its timers on that clock."""
     return {}
 
 
 def _voters(membership: Membership) -> set[str]:
-    """Everybody whose vote counts."""
+    """Return all voters, including the outgoing ones of a joint configuration."""
     return {*membership.voters, *membership.outgoing}
 
 
 def _progress(progress: Any) -> Any:
-    """How sure a leader is of a server; of a snapshot under way, not its bytes but how many they are."""
+    """Return a follower's progress, with the bytes of a snapshot in transfer replaced by their number."""
     if "snapshot" not in progress:
         return progress
     sent = progress["snapshot"]
@@ -820,7 +824,7 @@ def _membership(server: Mapping[str, Any]) -> Membership:
     """Return the membership configuration that a server uses."""
     config = server["config"]
     applied = config["conf_effective"] == "append" or server["applied"]
-    for adopted in reversed(server["members"]):
-        if applied is True or adopted["index"] <= applied:
-            return Membership(**adopted["membership"])
+    for entry in reversed(server["members"]):
+        if applied is True or entry["index"] <= applied:
+            return Membership(**entry["membership"])
     return Membership(config["voters"], (), config["learners"])

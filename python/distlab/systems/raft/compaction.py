@@ -1,4 +1,4 @@
-"""Log compaction: when it happens, and the snapshots that replace the beginning of a log (notes 3.14 and 3.15)."""
+"""Log compaction: the policy, and the snapshots that replace a prefix of the log (notes 3.14 and 3.15)."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from .membership import Membership
 
 __all__ = ["Compaction", "LogSnapshot"]
 
-MOST = 1_000_000
-"""The greatest index of a snapshot made by hand: the invariant checks store a number for every index."""
+MAX_INDEX = 1_000_000
+"""Maximum index of a manually created snapshot, because the invariant checker stores a hash for every index."""
 
 
 @dataclass(frozen=True)
 class Compaction(Setting):
-    """When servers replace the beginning of their logs by a snapshot.
+    """The log compaction policy: thresholds at which a server replaces a prefix of its log with a snapshot.
 
     A server takes a snapshot as soon as one of the given limits is reached; if none is given, only when
     :meth:`Raft.compact` is called.
@@ -110,8 +110,8 @@ class LogSnapshot(NamedTuple):
     def to_data(self, machine: Any) -> dict[str, Any]:
         """Return the snapshot as data for the simulator, for servers with this state machine."""
         index = units.count(self.index, "snapshot.index")
-        if index > MOST:
-            raise ParameterError("snapshot.index", index, f"an index up to {MOST:,}")
+        if index > MAX_INDEX:
+            raise ParameterError("snapshot.index", index, f"an index up to {MAX_INDEX:,}")
         if self.membership is not None and not isinstance(self.membership, Membership):
             raise ParameterTypeError("snapshot.membership", self.membership, "a Membership or None")
         replica: dict[str, Any] = {"machine": _machine(machine, self.state), "sessions": []}
@@ -140,10 +140,10 @@ class LogSnapshot(NamedTuple):
 
 
 def _machine(kind: Any, state: Any) -> dict[str, Any]:
-    """The other way round; without a state, as before the first command where the machine is not one's own."""
+    """Convert a snapshot's state to simulator data. For a built-in machine, None means its initial state."""
     if not isinstance(kind, str):
         if state is None:
-            raise ParameterError("snapshot.state", state, "what snapshot() of the state machine returns")
+            raise ParameterError("snapshot.state", state, "a value as returned by the state machine's snapshot()")
         return {"custom": [kind["custom"], encode(state)]}
     if kind == "lock":
         try:
@@ -152,3 +152,7 @@ def _machine(kind: Any, state: Any) -> dict[str, Any]:
             raise ParameterTypeError("snapshot.state", state, "a dict of (owner, token) by lock") from None
         return {"lock": {"held": held, "token": max((it["token"] for it in held.values()), default=0)}}
     return {kind: (0 if kind == "counter" else {}) if state is None else state}
+
+
+# The old name, which released versions exported.
+MOST = MAX_INDEX

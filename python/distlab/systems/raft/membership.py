@@ -17,11 +17,11 @@ Member: TypeAlias = str | int
 """A member of a group: a name, or a number."""
 
 CHANGES = ("voter", "learner", "remove")
-_MEMBERS = "names or numbers of members, all of one kind and each once"
+_MEMBERS = "distinct members, either all names or all numbers"
 
 
 def _members(value: Any, parameter: str) -> tuple[Any, ...]:
-    """Members as a sorted tuple."""
+    """Validate members, and return them as a sorted tuple."""
     if isinstance(value, (str, bytes, Mapping)) or not isinstance(value, Iterable):
         raise ParameterTypeError(parameter, value, _MEMBERS)
     items = list(value)
@@ -35,16 +35,16 @@ def _members(value: Any, parameter: str) -> tuple[Any, ...]:
 
 
 def _index(value: Any, parameter: str) -> int:
-    """An index of a log."""
+    """Validate and return a log index."""
     return units.whole(value, parameter, "an index from 0 to 2**64 - 1")
 
 
 def _numbered(*sets: Iterable[Any]) -> dict[Any, int]:
-    """A number for every member, in the order of the members."""
-    everybody = {member for members in sets for member in members}
-    if len({isinstance(member, str) for member in everybody}) > 1:
-        raise ParameterError("members", sorted(map(str, everybody)), "all names, or all numbers")
-    return {member: number for number, member in enumerate(sorted(everybody))}
+    """Assign consecutive numbers to the members of all sets, in sorted order."""
+    all_members = {member for members in sets for member in members}
+    if len({isinstance(member, str) for member in all_members}) > 1:
+        raise ParameterError("members", sorted(map(str, all_members)), "all names, or all numbers")
+    return {member: number for number, member in enumerate(sorted(all_members))}
 
 
 def committed_index(voters: Iterable[Member], acked: Mapping[Any, int], outgoing: Iterable[Member] = ()) -> int | None:
@@ -101,7 +101,7 @@ def vote_result(voters: Iterable[Member], votes: Mapping[Any, bool | None], outg
     voters : iterable of str or int
         The voters; in a joint configuration, the new ones.
     votes : mapping
-        The vote of each member: True, False, or None for no answer yet, as for members that are missing.
+        The vote of each member: True, False, or None for no reply yet. A missing member counts as None.
     outgoing : iterable of str or int
         In a joint configuration, the old voters. Then both majorities are needed.
 
@@ -131,12 +131,12 @@ def vote_result(voters: Iterable[Member], votes: Mapping[Any, bool | None], outg
     if not isinstance(votes, Mapping):
         raise ParameterTypeError("votes", votes, "a mapping of members to votes")
     numbers = _numbered(incoming, before)
-    heard: list[bool | None] = [None] * len(numbers)
+    replies: list[bool | None] = [None] * len(numbers)
     for member, vote in votes.items():
-        said = None if vote is None else units.flag(vote, f"votes[{member!r}]")
+        reply = None if vote is None else units.flag(vote, f"votes[{member!r}]")
         if member in numbers:
-            heard[numbers[member]] = said
-    return _core.quorum_vote([numbers[it] for it in incoming], [numbers[it] for it in before], heard)
+            replies[numbers[member]] = reply
+    return _core.quorum_vote([numbers[it] for it in incoming], [numbers[it] for it in before], replies)
 
 
 @dataclass(frozen=True)
@@ -282,23 +282,23 @@ class Membership(Savable):
         """
         return self._changed("leave_joint", ())
 
-    def _changed(self, how: str, changes: Mapping[Any, str] | Iterable[tuple[Any, str]]) -> Membership:
+    def _changed(self, operation: str, changes: Mapping[Any, str] | Iterable[tuple[Any, str]]) -> Membership:
         steps = list(changes.items() if isinstance(changes, Mapping) else changes)
         for step in steps:
             if not isinstance(step, tuple) or len(step) != 2:
-                raise ParameterTypeError("changes", step, "pairs of a member and what becomes of it")
+                raise ParameterTypeError("changes", step, "pairs of a member and 'voter', 'learner' or 'remove'")
             units.choice(step[1], "changes", CHANGES)
             _members([step[0]], "changes")
         sets = (self.voters, self.outgoing, self.learners, self.learners_next)
         numbers = _numbered(*sets, [member for member, _ in steps])
-        coded = [(what, numbers[member]) for member, what in steps]
+        coded = [(change, numbers[member]) for member, change in steps]
         lists = [[numbers[it] for it in members] for members in sets]
         try:
-            after = _core.membership_change((*lists, self.auto_leave), how, coded)  # type: ignore[arg-type]
+            after = _core.membership_change((*lists, self.auto_leave), operation, coded)  # type: ignore[arg-type]
         except ParameterError as error:
             raise ParameterError("membership", str(self), "another change", error.problem) from None
-        back = list(numbers)
-        voters, outgoing, learners, learners_next = ([back[it] for it in members] for members in after[:4])
+        by_number = list(numbers)
+        voters, outgoing, learners, learners_next = ([by_number[it] for it in members] for members in after[:4])
         return Membership(voters, outgoing, learners, learners_next, after[4])
 
     def __str__(self) -> str:

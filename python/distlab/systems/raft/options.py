@@ -74,17 +74,17 @@ def client_config(
 
 def members(nodes: int | Sequence[str], learners: Sequence[str]) -> tuple[list[str], list[str]]:
     """Return the names of voters and learners."""
-    voters, listening = units.names(nodes, "nodes"), listed(learners, "learners")
-    if set(listening) & set(voters):
-        raise ParameterError("learners", learners, "servers that are no voters")
-    return voters, listening
+    voters, learner_names = units.names(nodes, "nodes"), listed(learners, "learners")
+    if set(learner_names) & set(voters):
+        raise ParameterError("learners", learners, "servers that are not voters")
+    return voters, learner_names
 
 
 def lease_bound(drift: float | None, leader_liveness: bool, read_mode: str) -> int | None:
     """Return the assumed limit on clock drift for leases, in parts per million; None without leases."""
     if drift is None:
         if read_mode == "lease":
-            raise ParameterError("lease_drift", drift, "a bound on the drift of clocks, for leases to read by")
+            raise ParameterError("lease_drift", drift, 'a bound on clock drift, which read_mode="lease" requires')
         return None
     if not leader_liveness:
         raise ParameterError("lease_drift", drift, "None without leader_liveness", "leases need leader_liveness=True")
@@ -97,8 +97,12 @@ def listed(names: Any, parameter: str) -> list[str]:
     return units.names(found, parameter) if found else []
 
 
-def known_sessions(limit: int | None, sessions: bool) -> int | None:
-    """Return how many sessions are remembered."""
+def checked_session_limit(limit: int | None, sessions: bool) -> int | None:
+    """Validate and return the limit on the number of sessions."""
     if limit is not None and not sessions:
         raise ParameterError("session_limit", limit, "None without sessions")
     return None if limit is None else units.count(limit, "session_limit")
+
+
+# The old name, which released versions exported.
+known_sessions = checked_session_limit

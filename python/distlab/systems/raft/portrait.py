@@ -1,4 +1,4 @@
-"""What pictures show of a Raft server, and of a client."""
+"""The data that plots and widgets show for a Raft server or client."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _SERVER = {"role": {"leader": {"peers": {"id": True, "match_index": True, "next_
 )
 _DISK = {"term": True, "voted_for": True, "log": {"first": True}, "snapshot": {"last_included_index": True}}
 PARTS: Mapping[str, Any] = {"state": {"raft": {"server": _SERVER}}, "disk": {"raft": _DISK}}
-"""The parts of a server's state that a portrait needs besides the log; their size does not depend on its length."""
+"""The parts of a server's state that a portrait needs besides the log entries. Their size is independent of the log."""
 
 
 def portrait(raft: Raft, node: str, known: LogPortrait | None = None) -> Portrait:
@@ -71,11 +71,10 @@ def portrait(raft: Raft, node: str, known: LogPortrait | None = None) -> Portrai
 
 
 def _entries(raft: Raft, node: str, first: int, known: LogPortrait | None) -> tuple[int, list[tuple[int, Any]]]:
-    """How many entries of a log are as they are known, and those after them.
+    """Return the number of leading entries that are unchanged since ``known``, and the entries after them.
 
-    A log changes by dropping entries from some place on and adding others, and no entry comes again once it was
-    dropped: where an entry is as it is known, so is all before it. It is looked for from the end, in steps twice as
-    long each.
+    A log changes only by truncation and appending, and a truncated entry never returns. So if one entry is unchanged,
+    all earlier ones are too. The search for such an entry starts at the end and doubles its step.
     """
     known = known if known is not None and known.first <= first else LogPortrait(first=first)
     index, step = known.last + 1, 1
@@ -90,7 +89,7 @@ def _entries(raft: Raft, node: str, first: int, known: LogPortrait | None) -> tu
 
 
 def _votes(raft: Raft, node: str, server: Mapping[str, Any]) -> dict[str, bool | None]:
-    """What each voter has said to a candidate."""
+    """Return each voter's reply to a candidate: True, False, or None if it has not replied."""
     members = raft.membership(node)
     voters = list(dict.fromkeys([*members.voters, *members.outgoing]))
     return dict(zip(voters, server["votes"], strict=False))

@@ -1,4 +1,4 @@
-"""Servers in a given state, with which a scenario can begin."""
+"""Log entries, and the construction of server states for ``Raft.set_state``."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Entry(_Fields):
     session: dict[str, Any] | None = None
 
     def __new__(cls, index: int, term: int, command: Any, session: dict[str, Any] | None = None) -> Self:
-        """An entry."""
+        """Create an entry."""
         entry = super().__new__(cls, index, term, command)
         entry.session = session
         return entry
@@ -50,11 +50,11 @@ def edit_disk(
     if snapshot is not None and not isinstance(snapshot, LogSnapshot):
         raise ParameterTypeError("snapshot", snapshot, "a LogSnapshot")
     if term is not None and units.count(term, "term", least=0) != disk["term"]:
-        disk["term"], disk["voted_for"] = term, None  # nobody yet, in that term
+        disk["term"], disk["voted_for"] = term, None  # a new term has no vote yet
     if voted_for is not ...:
         disk["voted_for"] = voted_for
     if log is not None:
-        log, disk["unreadable"] = _past(log, 1 if snapshot is None else snapshot.index + 1), [0, 0]
+        log, disk["unreadable"] = _checked_log(log, 1 if snapshot is None else snapshot.index + 1), [0, 0]
         disk["log"] = {"first": 1, "before": 0, "entries": [_entry(it, i) for i, it in enumerate(log)]}
         disk["snapshot"] = None
     if snapshot is not None:
@@ -63,7 +63,7 @@ def edit_disk(
         disk["log"] = {"first": snapshot.index + 1, "before": snapshot.term, "entries": entries}
     entries, before = disk["log"]["entries"], disk["log"]["before"]
     if entries and entries[0]["term"] < before:
-        raise ParameterError("log", entries[0]["term"], f"terms from {before} on, that of the snapshot")
+        raise ParameterError("log", entries[0]["term"], f"terms of at least {before}, the term of the snapshot")
     latest = entries[-1]["term"] if entries else before
     if term is None:
         disk["term"] = max(disk["term"], latest)
@@ -73,8 +73,8 @@ def edit_disk(
 
 def follower(server: Mapping[str, Any], disk: Mapping[str, Any], commit: int | None, leader: Any) -> dict[str, Any]:
     """Return the state of a server after it has become a follower with this disk."""
-    first, entries, stands = disk["log"]["first"], disk["log"]["entries"], disk["snapshot"]
-    last, applied = first + len(entries) - 1, 0 if stands is None else stands["last_included_index"]
+    first, entries, snapshot = disk["log"]["first"], disk["log"]["entries"], disk["snapshot"]
+    last, applied = first + len(entries) - 1, 0 if snapshot is None else snapshot["last_included_index"]
     upto = max(min(server["commit"], last), applied) if commit is None else units.count(commit, "commit", least=0)
     if not applied <= upto <= last:
         raise ParameterError("commit", commit, f"an index of the log: from {applied} to {last}")
@@ -84,14 +84,14 @@ def follower(server: Mapping[str, Any], disk: Mapping[str, Any], commit: int | N
         if "configure" in it["command"]
     ]
     fresh = {"config": server["config"], "commit": upto, "leader": server["leader"] if leader is ... else leader}
-    if stands is not None:
-        fresh["replica"] = stands["replica"]
-        members = [stands["members"]] * (stands["members"] is not None) + members
+    if snapshot is not None:
+        fresh["replica"] = snapshot["replica"]
+        members = [snapshot["members"]] * (snapshot["members"] is not None) + members
     return {**fresh, "applied": applied, "members": members}
 
 
 def _following(log: Mapping[str, Any], snapshot: LogSnapshot) -> list[Any]:
-    """What stays of a log behind a snapshot: all, if it has the snapshot's last entry; otherwise nothing."""
+    """Return the entries after a snapshot if the log contains the snapshot's last entry, and otherwise none."""
     beyond = snapshot.index + 1 - log["first"]
     entries: list[Any] = log["entries"]
     if 0 < beyond <= len(entries) and entries[beyond - 1]["term"] == snapshot.term:
@@ -99,8 +99,8 @@ def _following(log: Mapping[str, Any], snapshot: LogSnapshot) -> list[Any]:
     return []
 
 
-def _past(log: Any, first: int) -> list[Any]:
-    """A log as a list, if it can be one that begins at this index."""
+def _checked_log(log: Any, first: int) -> list[Any]:
+    """Validate a log that starts at index ``first``, and return it as a list."""
     if isinstance(log, (str, bytes, Mapping)) or not isinstance(log, Iterable):
         raise ParameterTypeError("log", log, "a sequence of terms or entries")
     entries = list(log)
@@ -110,12 +110,12 @@ def _past(log: Any, first: int) -> list[Any]:
         raise ParameterError("log", log, "terms that never decrease")
     for i, it in enumerate(entries):
         if isinstance(it, Entry) and it.index != first + i:
-            raise ParameterError(f"log[{i}].index", it.index, f"{first + i}, where it stands")
+            raise ParameterError(f"log[{i}].index", it.index, f"{first + i}, the entry's position in the log")
     return entries
 
 
 def _entry(value: Any, position: int) -> dict[str, Any]:
-    """An entry as data, from a term or an :class:`Entry`."""
+    """Convert a term or an :class:`Entry` to simulator data."""
     if isinstance(value, Entry):
         command: Any = value.command
         if command is None:

@@ -1,4 +1,4 @@
-"""The faults that Raft tolerates, and the runs that expose its mutants."""
+"""Raft's fault model, and the scenarios that expose its mutants."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ TOLERANCE = Tolerance(
 )
 
 WITHOUT_JUMPS = under_leases(TOLERANCE)
-"""The faults that it tolerates with leases."""
+"""The fault model with leases, which excludes clock jumps."""
 
 SMALL_BATCH = 16
 CLOSED_LOOP = {"clients": 3, "think": 0.075}
@@ -56,11 +56,11 @@ _LEASES = {
 
 
 def crash_leaders(raft: Any) -> None:
-    """Plan crashes of one leader after the other, often before it has committed anything."""
-    dice, at = random.Random(raft.seed), 0.2
+    """Schedule crashes of successive leaders, often before they have committed anything."""
+    rng, at = random.Random(raft.seed), 0.2
     while at < 4.5:
-        raft.at(at).crash("leader").at(at + 0.06 + 0.3 * dice.random()).recover("leader")
-        at += 0.05 + 0.1 * dice.random()
+        raft.at(at).crash("leader").at(at + 0.06 + 0.3 * rng.random()).recover("leader")
+        at += 0.05 + 0.1 * rng.random()
 
 
 def cut_off_leaders(raft: Any) -> None:
@@ -83,15 +83,15 @@ def _cut_off(raft: Any) -> None:
 
 
 def change_members(raft: Any) -> None:
-    """Plan many changes of members, some of them to new servers."""
+    """Schedule many membership changes, some of which add new servers."""
     raft.add_server("x0").add_server("x1")
     raft.tolerance = CHANGING
-    dice = random.Random(raft.seed)
+    rng = random.Random(raft.seed)
     for turn in range(18):
-        order = sorted(raft.nodes, key=lambda _: dice.random())
-        voters, learners = 1 + int(dice.random() * 4), int(dice.random() * 2)
+        order = sorted(raft.nodes, key=lambda _: rng.random())
+        voters, learners = 1 + int(rng.random() * 4), int(rng.random() * 2)
         members = order[:voters], order[voters : voters + learners]
-        mode = "simple" if dice.random() < 0.3 else "joint"
+        mode = "simple" if rng.random() < 0.3 else "joint"
         raft.at(0.4 + 0.25 * turn).do(partial(_change, members=members, mode=mode))
 
 
@@ -100,14 +100,14 @@ def _change(raft: Any, members: tuple[list[str], list[str]], mode: str) -> None:
 
 
 def change_apart(raft: Any) -> None:
-    """Let two leaders each change one member without knowing of the other's change (Ongaro, raft-dev, 2015).
+    """Make two leaders each change one member without knowing of the other's change (Ongaro, raft-dev, 2015).
 
-    The first adds a server while it is cut off. The second is elected by three of four servers, of which one receives
-    no entries: so it commits nothing. Then it is asked to remove the first leader.
+    The first leader adds a server while it is partitioned. The second is elected by three of four servers, one of which
+    receives no entries, so it commits nothing. It is then asked to remove the first leader.
     """
     raft.tolerance = CHANGING
     raft.add_server("x0")
-    cast: dict[str, str] = {}  # who plays which part in this run
+    cast: dict[str, str] = {}  # the server in each role of this scenario
 
     def add_alone(raft: Any) -> None:
         first = raft.leader or "n0"
@@ -130,12 +130,12 @@ def change_apart(raft: Any) -> None:
 
 
 CHANGING = replace(TOLERANCE, alike=())
-"""The faults that it tolerates while members change. Servers that were removed need not agree with the others."""
+"""The fault model during membership changes. Removed servers need not converge with the others."""
 
 PROVOKED: Mapping[str, Provocation] = {
     "vote_before_sync": Provocation({**_SOON, "nodes": 3, "disk": Disk(sync=("0ms", "30ms"))}, begin=crash_leaders),
     "count_before_sync": Provocation(_SYNCS),
-    # One follower is away, and the other loses what it has acknowledged.
+    # One follower is isolated, and the other loses entries that it has acknowledged.
     "ack_before_sync": Provocation(
         {"nodes": 3, "disk": Disk(sync=("0ms", "30ms"))},
         Plan(
@@ -171,4 +171,4 @@ PROVOKED: Mapping[str, Provocation] = {
         Provocation(_MEMBERS, begin=change_members),
     ),
 }
-"""The runs that expose mutants which show only in some situations."""
+"""Scenarios for the mutants that default fault runs do not expose."""

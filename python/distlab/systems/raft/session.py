@@ -1,4 +1,4 @@
-"""Client sessions controlled by hand: commands with serial numbers, each executed once, however often it is sent."""
+"""Manually controlled client sessions, for experiments with retries and exactly-once execution."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ MARK = "#"
 class Session:
     """A client session (Ongaro's thesis, section 6.3): it sends one command at a time, each with a serial number.
 
-    It is a node of its own, and like any client it finds the leader, and repeats requests until they are answered. In
-    manual mode its methods do not wait for answers: you deliver the messages by hand.
+    It runs on its own node. Like any client, it finds the leader and retries until it gets a response. In manual mode
+    its methods do not wait for responses, because you deliver the messages yourself.
 
     Attributes
     ----------
@@ -42,7 +42,7 @@ class Session:
     >>> session = raft.client("ann").session()
     >>> session.call(("add", 5)).result, session.serial
     (5, 1)
-    >>> session.retry().result  # carried out once, and answered from memory
+    >>> session.retry().result  # the cached result; the command is not executed again
     5
     >>> raft.run_until(op := raft.client("bob").read()), op.result
     (True, 5)
@@ -62,7 +62,7 @@ class Session:
 
     @property
     def expired(self) -> bool:
-        """Whether the last answer was that the servers have forgotten the session (see ``Raft(session_limit=...)``).
+        """Whether the last response reported that the session has expired (see ``Raft(session_limit=...)``).
 
         Then it is unknown whether the last command was executed. The next call opens a new session.
         """
@@ -80,7 +80,7 @@ class Session:
         ParameterError
             If a command is pending.
         """
-        client = self._ready("register")
+        client = self._idle_client("register")
         for lane in client["lanes"]:
             lane["registered"] = False
             lane["seq"] = (lane["seq"] >> SERIAL_BITS) + 1 << SERIAL_BITS
@@ -90,18 +90,17 @@ class Session:
     def call(
         self, command: Any, serial: int | None = None, *, server: str | None = None, timeout: Duration = "60s"
     ) -> Op:
-        """Execute a command, and wait for the answer.
+        """Execute a command, and wait for the response.
 
         Parameters
         ----------
         command : dict or tuple
             The operation, as for :meth:`Client.execute`.
         serial : int, optional
-            Its serial number; by default the one after the last. With the number of the last command it counts as a
-            retry of that one, even if ``command`` differs. With an earlier number it fails, since servers remember only
-            the last answer.
+            Its serial number; by default the next one. With the number of the last command it counts as a retry of that
+            one, even if ``command`` differs. With an earlier number it fails, since servers cache only the last result.
         server : str, optional
-            The server to ask first; by default the one that answered last.
+            The server to try first; by default the one that responded last.
         timeout : duration
             How long to wait, in simulated time. After that the command is still pending.
 
@@ -127,36 +126,36 @@ class Session:
         """
         op = operation(command)
         if serial is not None or server is not None:
-            client = self._ready("command")
-            self._aim(client, server)
+            client = self._idle_client("command")
+            self._set_server(client, server)
             if serial is not None:
-                self._number(client, units.count(serial, "serial"))
+                self._set_serial(client, units.count(serial, "serial"))
             self._edit(client)
         else:
-            self._ready("command")
+            self._idle_client("command")
         with units.called("command", "call.raft.execute.op"):
             self.last = self._cluster.call(self.name, {"raft": {"execute": {"op": op}}})
         self._command = op
-        return self._waited(self.last, timeout)
+        return self._wait(self.last, timeout)
 
     def retry(self, server: str | None = None, *, timeout: Duration = "60s") -> Op:
-        """Send the last command again with the same serial number, and wait until it is answered.
+        """Send the last command again with the same serial number, and wait for the response.
 
-        Servers that remember the session repeat their answer without executing the command again. So the history has
-        the command only once, and it ends with the first answer.
+        Servers that still have the session return the cached result without executing the command again. The history
+        contains the command only once, ending with its first response.
 
         Parameters
         ----------
         server : str, optional
-            The server to send it to; by default the one that answered last. If the command is still pending, the
-            message arrives at once.
+            The server to send it to; by default the one that responded last. If the command is still pending, the
+            message arrives immediately.
         timeout : duration
             As for :meth:`call`.
 
         Returns
         -------
         Op
-            A new operation with the answer to this attempt; or the original one, if it was still pending.
+            A new operation with the response to this attempt; or the original one, if it was still pending.
 
         Raises
         ------
@@ -164,45 +163,47 @@ class Session:
             If no command was called yet.
         """
         if self.last is None:
-            raise ParameterError("retry", None, "a session in which something was called")
+            raise ParameterError("retry", None, "a session that has already sent a command with call()")
         client = self._client()
         lane = client["lanes"][0]
         if lane["asking"] is not None:
-            target = self._cluster._asked(server)
+            target = self._cluster._target(server)
             self._cluster.inject(self.name, target, {"raft": lane["asking"]["msg"]})
-            return self._waited(self.last, timeout)
-        self._aim(client, server)
+            return self._wait(self.last, timeout)
+        self._set_server(client, server)
         lane["seq"] -= 1
-        lane["registered"] = True  # even if it is forgotten, it is that session's command
+        lane["registered"] = True  # a retry belongs to the old session, even if that has expired
         self._edit(client)
         again = self._cluster.call(self.name, {"raft": {"propose": {"op": self._command}}})
-        return self._waited(again, timeout)
+        return self._wait(again, timeout)
 
     def _client(self) -> Any:
-        """The state of its node."""
+        """Return the volatile state of the session's node."""
         live, _ = self._cluster._world.state(self.name)
         if live is None:
             raise ParameterError("session", self.name, "a session whose node is up")
         return live["raft"]["client"]
 
-    def _ready(self, parameter: str) -> Any:
-        """The state of its node, with nothing under way."""
+    def _idle_client(self, parameter: str) -> Any:
+        """Return the state of the session's node, or raise an error if a command is pending."""
         client = self._client()
         if any(lane["asking"] is not None for lane in client["lanes"]):
-            allowed = "something once the command before it is answered: retry() sends that again"
+            allowed = "a session without a pending command; use retry() to send that command again"
             raise ParameterError(parameter, self.name, allowed)
         return client
 
-    def _aim(self, client: Any, server: str | None) -> None:
+    def _set_server(self, client: Any, server: str | None) -> None:
         if server is not None:
             client["leader"] = self._cluster._server(server)
 
-    def _number(self, client: Any, serial: int) -> None:
-        """Makes the next command have this serial number."""
+    def _set_serial(self, client: Any, serial: int) -> None:
+        """Edit ``client`` so that its next command has this serial number."""
         config, lanes = client["config"], client["lanes"]
         if config["register"] and not (lanes and lanes[0]["registered"]):
             if serial != 1:
-                raise ParameterError("serial", serial, "1 for the first command of a session that is to be registered")
+                raise ParameterError(
+                    "serial", serial, "1 for the first command of a session that is not registered yet"
+                )
             return
         if not lanes:
             incarnation = self._cluster._world.state(self.name)[1]["raft"]["incarnation"]
@@ -213,7 +214,7 @@ class Session:
     def _edit(self, client: Any) -> None:
         self._cluster.edit(self.name, state={"raft": {"client": client}})
 
-    def _waited(self, op: Op, timeout: Duration) -> Op:
+    def _wait(self, op: Op, timeout: Duration) -> Op:
         if not self._cluster.manual:
             self._cluster.run_until(op, timeout)
         return op
@@ -223,5 +224,5 @@ class Session:
 
 
 def retried(call: Any) -> bool:
-    """Return whether a call to a session's node is a retry of a command that was answered before."""
+    """Return whether a call to a session's node is a retry of a command that has already completed."""
     return "propose" in call["raft"]

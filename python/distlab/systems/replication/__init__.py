@@ -1,4 +1,4 @@
-"""What primary-backup, chain and active replication have in common: servers, clients, configurations, outages."""
+"""Primary-backup, chain and active replication, and the cluster and client that they share."""
 
 from ... import _moved
 from .cluster import ReplicaClient, ReplicatedCluster

@@ -1,4 +1,4 @@
-"""Active replication: clients send requests to all servers, and wait for all answers (notes 2.2)."""
+"""Active replication: clients send requests to all servers, and wait for all responses (notes 2.2)."""
 
 from __future__ import annotations
 
@@ -16,33 +16,33 @@ __all__ = ["ActiveReplication"]
 
 
 class ActiveReplication(ReplicatedCluster):
-    """Servers that all execute every request.
+    """Active replication: every server executes every request and responds to the client.
 
-    "All requests are processed in the same order", say the lecture notes: the first server, the sequencer, decides
-    it. Without a common order the states of the replicas diverge, which a check of the history shows.
+    All servers must execute requests in the same order, which the first server (the sequencer) decides. Without a
+    common order the replicas diverge, which a consistency check of the history reveals.
 
     Parameters
     ----------
     nodes : int or list of str
         How many servers, or their names; at most 4,000.
     order : {"sequencer"} or None
-        What decides the order of requests: the first server, or nothing.
+        Whether the first server orders the requests, or each server executes them in arrival order.
     machine : {"kv", "counter", "lock", "queue", "list"} or class
         The state machine that is replicated, as for :class:`distlab.Raft`.
     detector : Told, Timeout or Phi
-        How the configuration service notices that a server is down, so that clients stop waiting for it. By default
-        ``Told("10ms")``.
+        The failure detector of the configuration service. Clients stop waiting for a server once it is removed. By
+        default ``Told("10ms")``.
     arbiter : {"epoch", "flag"} or None
-        What decides who replaces a server, as for :class:`distlab.PrimaryBackup`.
+        The mechanism that decides a failover, as for :class:`distlab.PrimaryBackup`.
     timeout : duration or (duration, duration)
-        How long a node waits for an answer before it sends its request again.
+        How long a node waits for a response before it retransmits its request.
     cfg : int
         How many nodes the configuration service has: one, called ``cfg``, or several (``cfg0, cfg1, ...``) that use
         Raft among themselves. Several, at most 1,000, need ``arbiter="epoch"``.
     check_invariants : bool or list of str
         As for :class:`distlab.PrimaryBackup`.
     mutant : str, optional
-        A rule that is broken, for mutation tests: one of ``ActiveReplication.mutants``.
+        A deliberate bug, for mutation testing: one of ``ActiveReplication.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     retry
@@ -103,6 +103,6 @@ class ActiveReplication(ReplicatedCluster):
     def sequencer(self) -> str | None:
         """The server that decides the order of requests, if it is up and knows its role; None otherwise.
 
-        With ``order=None`` it decides nothing, and only hands the state to servers that join.
+        With ``order=None`` it orders nothing, and only transfers the state to joining servers.
         """
         return self._end(first=True)

@@ -1,4 +1,4 @@
-"""Chain replication: writes pass from the head through all servers to the tail, which answers (notes 2.2)."""
+"""Chain replication: writes pass from the head through all servers to the tail, which responds (notes 2.2)."""
 
 from __future__ import annotations
 
@@ -21,11 +21,10 @@ READERS = ("tail", "any", "weak")
 
 
 class Chain(ReplicatedCluster):
-    """Servers that use chain replication.
+    """Chain replication: writes enter at the head, and the tail responds to writes and reads.
 
-    A write goes to the head and down the chain to the tail, which answers it. So the tail has only writes that all
-    servers have, and it answers reads. Every server keeps what it has forwarded until it is acknowledged, in its Sent
-    list (:meth:`sent`).
+    A write passes down the chain from the head, so the tail has only writes that all servers have. Every server keeps
+    the writes that it has forwarded in its Sent list (:meth:`sent`) until they are acknowledged.
 
     Parameters
     ----------
@@ -34,31 +33,31 @@ class Chain(ReplicatedCluster):
     machine : {"kv", "counter", "lock", "queue", "list"} or class
         The state machine that is replicated, as for :class:`distlab.Raft`.
     detector : Told, Timeout or Phi
-        How the configuration service notices that a server is down. By default ``Told("10ms")``.
+        The failure detector of the configuration service. By default ``Told("10ms")``.
     replicate : {"request", "state"}
-        What servers forward: the request, which each server executes, or the whole state that results from it.
+        Whether servers forward the request, which each of them executes, or the whole state that results from it.
     reads : str or (str, str)
-        The first word says which server answers reads: ``"tail"``; ``"any"`` server in turn, where one with
-        unacknowledged writes first asks the tail which are committed (CRAQ); or ``"weak"``, any server without asking.
-        The second says how that server makes sure that it still serves: ``"trust"``, ``"lease"`` or ``"confirm"``, as
-        for :class:`distlab.PrimaryBackup`. The default is ``("tail", "trust")``; a single word replaces one of the two.
-        ``"weak"`` goes with ``"trust"`` only.
+        The first value selects the server that serves reads: the ``"tail"``; ``"any"`` server, round-robin, which first
+        asks the tail if it has unacknowledged writes to the key (CRAQ); or ``"weak"``, any server without asking. The
+        second selects how that server checks that it has not been replaced: ``"trust"``, ``"lease"`` or ``"confirm"``,
+        as for :class:`distlab.PrimaryBackup`. The default is ``("tail", "trust")``, and a single value replaces one of
+        the two. ``"weak"`` can only be combined with ``"trust"``.
     lease : duration, optional
-        With leases: how long a lease is. It must be below the timeout of the detector, if that has one,
-        and longer than the way to the configuration service and back: otherwise no read is answered.
+        The duration of a lease, if reads use leases. It must be below the detector's timeout, if there is one. It must
+        also exceed a round trip to the configuration service, or no read completes.
     arbiter : {"epoch", "flag"} or None
-        What decides who replaces a server, as for :class:`distlab.PrimaryBackup`.
+        The mechanism that decides a failover, as for :class:`distlab.PrimaryBackup`.
     acks : {"all", "early"}
-        When a client is answered: by the tail, or at once by the head, which can lose writes.
+        Whether the tail responds to a write, or the head responds immediately, which can lose writes.
     timeout : duration or (duration, duration)
-        How long a node waits for an answer before it sends its request again.
+        How long a node waits for a response before it retransmits its request.
     cfg : int
         How many nodes the configuration service has: one, called ``cfg``, or several (``cfg0, cfg1, ...``) that use
         Raft among themselves. Several, at most 1,000, need ``arbiter="epoch"``.
     check_invariants : bool or list of str
         As for :class:`distlab.PrimaryBackup`.
     mutant : str, optional
-        A rule that is broken, for mutation tests: one of ``Chain.mutants``.
+        A deliberate bug, for mutation testing: one of ``Chain.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     retry
@@ -135,7 +134,7 @@ class Chain(ReplicatedCluster):
 
 
 def _readers(reads: str | tuple[str, str]) -> tuple[str, str]:
-    """Who answers reads, and why it may."""
+    """Parse ``reads`` into the servers that serve reads and the check that they make first."""
     if isinstance(reads, str):
         units.choice(reads, "reads", (*READERS, *AUTHORITIES))
         return (reads, "trust") if reads in READERS else ("tail", reads)
@@ -146,5 +145,5 @@ def _readers(reads: str | tuple[str, str]) -> tuple[str, str]:
     if readers not in READERS or authority not in AUTHORITIES:
         raise ParameterError("reads", reads, allowed)
     if readers == "weak" and authority != "trust":
-        raise ParameterError("reads", reads, "('weak', 'trust'): a weak read makes sure of nothing")
+        raise ParameterError("reads", reads, "('weak', 'trust'), since weak reads use no lease or confirmation")
     return readers, authority

@@ -26,46 +26,50 @@ __all__ = ["ReplicaClient", "ReplicatedCluster"]
 SERVICE = "cfg"
 """The name of the configuration service."""
 
-MOST_SERVERS = 4_000
-"""Every server keeps the whole configuration."""
+MAX_SERVERS = 4_000
+"""Maximum number of servers. It bounds memory, since every server stores the whole configuration."""
 
-MOST_SERVICES = 1_000
+MAX_SERVICES = 1_000
 
 ADMINISTRATION = ("suspect", "test_and_set")
 """Calls to nodes that are not operations on the replicated state machine."""
 
 SERVICE_MUTANTS = ("first_leads", "blank_returns", "outsider_returns", "lease_ignored")
-"""The rules that the configuration service breaks; all others are broken by the servers."""
+"""The mutants of the configuration service. All others are mutants of the servers."""
 
 COMMON_MUTANTS = ("no_dedup", "no_fencing", "join_at_once", "ack_before_sync", "blank_returns", "outsider_returns")
-"""The rules that all schemes have."""
+"""The mutants that apply to all replication schemes."""
 
-ABOUT_REQUESTS = (
+REQUEST_MESSAGES = (
     *("request", "query", "forward", "ack", "answer", "blank", "state"),
     *("version", "version_is", "confirm", "confirmed"),
 )
-"""The kinds of messages about requests; all others are about the configuration."""
+"""The kinds of messages that process requests. All others concern the configuration."""
 
 
 class ReplicaClient(StoreClient):
-    """A client of replicated servers. If it gets no answer, it asks the configuration service which servers serve."""
+    """A client of replicated servers. On a timeout it retries, and requests the current configuration."""
 
-    def ask(self, server: str, op: Any) -> Op:
-        """Execute an operation, and send it to this server first, whatever its role.
+    def execute_at(self, server: str, op: Any) -> Op:
+        """Execute an operation, sending it to ``server`` first, whatever that server's role.
+
+        ``ask`` is the old name of this method.
 
         Examples
         --------
         >>> import distlab as dl
         >>> chain = dl.Chain(3, reads="weak", network=dl.Network(latency="1ms"))
         >>> ann = chain.client("ann")
-        >>> write, read = ann.put("x", 1), ann.ask("n0", ("get", "x"))
+        >>> write, read = ann.put("x", 1), ann.execute_at("n0", ("get", "x"))
         >>> _ = chain.run_until(write), chain.run_until(read)
-        >>> read.result  # nobody has acknowledged the write yet
+        >>> read.result  # None: the write is not acknowledged yet
         """
         cluster, protocol = cast("ReplicatedCluster", self._cluster), self._cluster._protocol
         with units.called("op", f"call.{protocol}.execute.op"):
             call = {"op": operation(op), "server": cluster._server(server)}
             return cluster.call(self.name, {protocol: {"execute": call}})
+
+    ask = execute_at
 
 
 class ReplicatedCluster(StoreCluster):
@@ -77,9 +81,9 @@ class ReplicatedCluster(StoreCluster):
     _scheme: ClassVar[str]
     _kept = ("_client_config", "_servers")
     tolerance = TOLERANCE
-    _roles_taken: ClassVar[tuple[str, ...]] = (LEFT_OUT, JOINING, *SERVING)  # a server starts in the first
+    _roles_taken: ClassVar[tuple[str, ...]] = (LEFT_OUT, JOINING, *SERVING)  # the first is a server's initial role
     _limit = LIMIT
-    _request_kinds = frozenset(ABOUT_REQUESTS)
+    _request_kinds = frozenset(REQUEST_MESSAGES)
     mutants: ClassVar[tuple[str, ...]] = COMMON_MUTANTS
     _provoked = PROVOKED
 
@@ -97,9 +101,9 @@ class ReplicatedCluster(StoreCluster):
         config: Mapping[str, Any],
         **options: Unpack[ClusterOptions],
     ) -> None:
-        """Makes the world: servers that share a configuration, and their service."""
-        names = limited_names(nodes, "nodes", MOST_SERVERS)
-        count = units.count(cfg, "cfg", most=MOST_SERVICES)
+        """Create the world, with servers that share ``config`` and their configuration service."""
+        names = limited_names(nodes, "nodes", MAX_SERVERS)
+        count = units.count(cfg, "cfg", most=MAX_SERVICES)
         service = [SERVICE] if count == 1 else [f"{SERVICE}{number}" for number in range(count)]
         if arbiter is not None:
             units.choice(arbiter, "arbiter", ("epoch", "flag"))
@@ -115,13 +119,13 @@ class ReplicatedCluster(StoreCluster):
         wait = units.span(timeout, "timeout")
         if wait["min"] == 0:
             raise ParameterError("timeout", timeout, "durations above 0")
-        noticed = detector_data(detector)
+        detector_config = detector_data(detector)
         shared: dict[str, Any] = {
             "servers": names,
             "scheme": self._scheme,
             "arbiter": arbiter or "nobody",
-            "detector": noticed,
-            "lease": _lease(lease, noticed, config.get("authority") == "lease"),
+            "detector": detector_config,
+            "lease": _lease(lease, detector_config, config.get("authority") == "lease"),
             "retry": wait,
         }
         service = service if arbiter is not None else []
@@ -137,7 +141,7 @@ class ReplicatedCluster(StoreCluster):
             self.tolerance = WITHOUT_JUMPS
         allow_recovery(self, 50 * wait["max"] + 5 * (detection_ns(detector) + (shared["lease"] or 0)))
 
-    # -- who there is ---------------------------------------------------------------------------------
+    # -- nodes ----------------------------------------------------------------------------------------
 
     def _non_clients(self) -> Sequence[str]:
         return [*self._servers, *self._client_config["service"]]
@@ -159,8 +163,8 @@ class ReplicatedCluster(StoreCluster):
         -------
         dict
             ``epoch``, the number of the configuration; ``serving``, the names of the servers that have the full state,
-            in order; ``joining``, those that are still receiving it. Without a service, it is the configuration that
-            the server with the latest epoch knows.
+            in order; ``joining``, those that are still receiving it. Without a service, this is the configuration of
+            the primary with the latest epoch.
 
         Examples
         --------
@@ -170,34 +174,38 @@ class ReplicatedCluster(StoreCluster):
         """
         parts = {"disk": {self._protocol: {"service": {"register": {"decided": True}}}}}
         services: list[Any] = [self._world.state(name, parts)[1] for name in self._client_config["service"]]
-        told = [disk[self._protocol]["service"]["register"]["decided"] for disk in services]
+        configs = [disk[self._protocol]["service"]["register"]["decided"] for disk in services]
         if not services:
-            offices = [it for name in self._servers if (it := self._office(name)) is not None]
-            told = [it["told"]["config"] for it in offices if it["at"] == 0]
-        nobody: dict[str, Any] = {"epoch": 0, "serving": [], "joining": []}
-        found = max(told, key=lambda it: it["epoch"], default=nobody)
+            role_states = [it for name in self._servers if (it := self._role_state(name)) is not None]
+            configs = [it["told"]["config"] for it in role_states if it["at"] == 0]
+        empty: dict[str, Any] = {"epoch": 0, "serving": [], "joining": []}
+        found = max(configs, key=lambda it: it["epoch"], default=empty)
         serving, joining = ([it["node"] for it in found[key]] for key in ("serving", "joining"))
         return {"epoch": found["epoch"], "serving": serving, "joining": joining}
 
-    def _office(self, node: str) -> Any:
-        """A server's place in the configuration that it knows; None: it is down, or does not belong."""
+    def _role_state(self, node: str) -> Any:
+        """Return a server's role state in its current configuration, or None if it is down or not a member."""
         state, _ = self._world.state(node, {"state": {self._protocol: {"server": {"office": True}}}})
         return None if state is None else state[self._protocol]["server"]["office"]
 
     def _end(self, first: bool) -> str | None:
-        """The server that is the first, or the last, of the latest epoch, if it is up and knows."""
-        found = [(it["told"]["config"]["epoch"], name) for name in self._servers if (it := self._stands(name, first))]
+        """Return the server that is up and considers itself first (or last) in the latest epoch, if any."""
+        found = [
+            (it["told"]["config"]["epoch"], name)
+            for name in self._servers
+            if (it := self._role_state_at_end(name, first))
+        ]
         return max(found)[1] if found else None
 
-    def _stands(self, node: str, first: bool) -> Any:
-        office = self._office(node)
-        if office is None or office["at"] is None:
+    def _role_state_at_end(self, node: str, first: bool) -> Any:
+        role_state = self._role_state(node)
+        if role_state is None or role_state["at"] is None:
             return None
-        last = len(office["told"]["config"]["serving"]) - 1
-        return office if office["at"] == (0 if first else last) else None
+        last = len(role_state["told"]["config"]["serving"]) - 1
+        return role_state if role_state["at"] == (0 if first else last) else None
 
     def sent(self, node: str) -> list[Any]:
-        """Return the Sent list of a server: what it has forwarded and is not acknowledged yet, oldest first.
+        """Return a server's Sent list: the forwarded requests that are not acknowledged yet, oldest first.
 
         Examples
         --------
@@ -209,8 +217,8 @@ class ReplicatedCluster(StoreCluster):
         >>> chain.run(until="6ms").sent("n0")
         []
         """
-        office = self._office(self._server(node))
-        below = [] if office is None else [it["acked"] for it in office["below"] if not it["joins"]]
+        role_state = self._role_state(self._server(node))
+        below = [] if role_state is None else [it["acked"] for it in role_state["below"] if not it["joins"]]
         if not below:
             return []
         skipped = max(min(below) - self._log(node, {"before": True})["before"], 0)
@@ -218,7 +226,7 @@ class ReplicatedCluster(StoreCluster):
         return [it.get("op", it) for it in effects]
 
     def _log(self, node: str, parts: Mapping[str, Any]) -> Any:
-        """Parts of what a server was told to do."""
+        """Return the selected parts of a server's log."""
         _, disk = self._world.state(node, {"disk": {self._protocol: {"own": {"log": parts}}}})
         return disk[self._protocol]["own"]["log"]
 
@@ -228,10 +236,10 @@ class ReplicatedCluster(StoreCluster):
         Returns
         -------
         dict
-            For a server: ``role`` (also "outside" and "down"), ``epoch``, ``applied`` (how many operations),
-            ``machine`` (the contents of its state machine), ``log`` (its operations, from index ``log_first`` on),
-            ``above`` and ``below`` (the servers that forward requests to it, and to which it forwards them). For other
-            nodes ``state`` and ``disk`` as data.
+            For a server: ``role`` (also "outside" and "down"), ``epoch``, ``applied`` (the number of applied
+            operations), ``machine`` (the contents of its state machine), ``log`` (its operations, from index
+            ``log_first`` on), ``above`` and ``below`` (its upstream server, and the list of its downstream servers).
+            For other nodes, ``state`` and ``disk`` as data.
         """
         if node not in self._servers:
             return super().state(node)
@@ -248,30 +256,31 @@ class ReplicatedCluster(StoreCluster):
         }
         if state is not None:
             server = state[self._protocol]["server"]
-            office = server["office"] or {"above": None, "below": []}
+            role_state = server["office"] or {"above": None, "below": []}
             facts = self.status(node)
             found = {
                 "role": facts["role"],
                 "epoch": facts["epoch"],
                 "applied": server["applied"],
                 "machine": contents(server["replica"]["machine"]),
-                "above": office["above"],
-                "below": [it["member"]["node"] for it in office["below"]],
+                "above": role_state["above"],
+                "below": [it["member"]["node"] for it in role_state["below"]],
             }
         return {**found, "log": entries, "log_first": log["before"] + 1}
 
-    # -- by hand --------------------------------------------------------------------------------------
+    # -- manual control -------------------------------------------------------------------------------
 
     @journaled
     def suspect(self, node: str) -> Self:
         """Make the configuration service suspect a server, whether it has crashed or not.
 
-        Another server takes its place. If it is up, it asks to join again. The last server is never removed.
+        The service removes the server from the configuration. If it is up, it asks to join again. The last server is
+        never removed.
 
         Raises
         ------
         ParameterError
-            Without ``arbiter="epoch"``: no service looks after servers then.
+            Without ``arbiter="epoch"``, since no service monitors the servers then.
 
         Examples
         --------
@@ -289,22 +298,23 @@ class ReplicatedCluster(StoreCluster):
     def test_and_set(self, node: str, value: int) -> Op:
         """Make a server ask the configuration service to replace the primary, as in figure 2.6 of the lecture notes.
 
-        With ``arbiter="flag"`` the winner becomes primary. With epochs it wins a new epoch, in which the service
-        chooses as after a crash: the first of the longest logs leads, of a chain the next server. So the winner need
-        not lead, and nothing is lost. A primary that wins stays. With ``cfg=3`` a call gets no answer if it finds the
-        service without a leader.
+        With ``arbiter="flag"`` the winner becomes primary. With epochs it starts a new epoch, for which the service
+        chooses as after a crash: the first server with the longest log or, in a chain, the next server. So the winner
+        need not become primary, and no write is lost. If the primary itself wins, it stays primary. With ``cfg=3``, a
+        call gets no response while the service has no Raft leader.
 
         Parameters
         ----------
         node : str
-            Which server.
+            The server that sends the request.
         value : int
-            The epoch that the server knows, and wants to succeed; with ``arbiter="flag"`` the new value of the flag.
+            The epoch that the server expects to be current; with ``arbiter="flag"``, the new value of the flag.
 
         Returns
         -------
         Op
-            "ok" if it won, "fail" if another server was first; ``reply`` has the epoch, or the flag, afterwards.
+            Its status is "ok" if the server won, and "fail" if another was first. ``reply`` has the resulting epoch or
+            flag.
 
         Examples
         --------
@@ -316,7 +326,9 @@ class ReplicatedCluster(StoreCluster):
         ('ok', 'fail', {'primary_backup': {'tested': {'won': False, 'value': 2}}})
         """
         self._needs_arbiter("test_and_set", "epoch", "flag")
-        call = {"test_and_set": {"value": units.count(value, "value", least=0, most=2**32 - 2)}}  # an epoch follows
+        call = {
+            "test_and_set": {"value": units.count(value, "value", least=0, most=2**32 - 2)}
+        }  # leaves room for the next epoch
         return self.call(self._server(node), {self._protocol: call})
 
     def _needs_arbiter(self, method: str, *allowed: str) -> None:
@@ -332,8 +344,8 @@ class ReplicatedCluster(StoreCluster):
         Raises
         ------
         ParameterError
-            If the name is taken: servers that were down or removed join again by themselves. Without
-            ``arbiter="epoch"``: no service lets servers in then.
+            If the name is taken (servers that crashed or were removed rejoin automatically), or without
+            ``arbiter="epoch"``, since no service admits servers then.
 
         Examples
         --------
@@ -342,13 +354,13 @@ class ReplicatedCluster(StoreCluster):
         'n2'
         """
         if units.name(name, "name", "the name of a server") in self._world.names:
-            raise ParameterError("name", name, "a name that nobody has: servers that are there join by themselves")
+            raise ParameterError("name", name, "a name that is not taken; existing servers rejoin automatically")
         self._needs_arbiter("join", "epoch")
         self._join({name: {self._protocol: {"server": {"config": self._client_config}}}})
         self._servers = [*self._servers, name]  # forks share the list
         return self
 
-    # -- what came of it ------------------------------------------------------------------------------
+    # -- results --------------------------------------------------------------------------------------
 
     @property
     def _spec(self) -> str | type | None:
@@ -358,31 +370,31 @@ class ReplicatedCluster(StoreCluster):
     def history(self) -> History:
         """The history of all operations on the replicated state machine. Changes of configuration are left out."""
         raw = self._world.history()
-        about = np.array([kind in ADMINISTRATION for kind in raw["kinds"]], dtype=bool)
-        chosen = ~about[raw["kind"]]
+        administrative = np.array([kind in ADMINISTRATION for kind in raw["kinds"]], dtype=bool)
+        chosen = ~administrative[raw["kind"]]
         chosen[: self._asked_before] = False
         return self._told(History._of(raw, chosen, self._spec))
 
     def _promised(self) -> str | None:
-        """Reads on trust are right as long as nobody is suspected wrongly, of which only a perfect detector is sure."""
+        """Return the guaranteed consistency model. ``reads="trust"`` is linearizable only with a perfect detector."""
         config = self._client_config
-        careless = config.get("readers") == "weak" or config.get("acks") == "early" or not config.get("ordered", True)
-        guessed = "told" not in config["detector"] and config.get("authority", "trust") == "trust"
-        return None if careless or guessed or config["arbiter"] != "epoch" else "linearizable"
+        unsafe = config.get("readers") == "weak" or config.get("acks") == "early" or not config.get("ordered", True)
+        unchecked = "told" not in config["detector"] and config.get("authority", "trust") == "trust"
+        return None if unsafe or unchecked or config["arbiter"] != "epoch" else "linearizable"
 
     message_counts = aliases(configuring="all_kinds")(StoreCluster.message_counts)
 
     def outages(self) -> dict[str, Any]:
-        """Return every crash of a server, and when service resumed.
+        """Return every crash of a server, with the times at which it was detected and the failover was complete.
 
         Returns
         -------
         dict of str to numpy array
-            ``node``, and in seconds ``crash`` (the time of the crash), ``told`` (when the configuration service
-            learned of it: from its detector, or from the server's request to join again) and ``served`` (when a client
-            knew the new configuration or, where clients need not know it, when another server did); nan for what has
-            not happened. ``served`` is nan, too, for a server that did not belong when it crashed; and both are nan
-            without ``arbiter="epoch"``, where no service looks after servers.
+            ``node``, and three times in seconds: ``crash``; ``configs``, when the configuration service learned of the
+            crash from its detector or from the server's request to rejoin; and ``served``, when a client received the
+            new configuration or, if clients are not affected, when another server did. An event that has not happened
+            is nan. ``served`` is also nan for a server that was not a member when it crashed. Both are nan without
+            ``arbiter="epoch"``, since no service monitors the servers then.
 
         Examples
         --------
@@ -397,7 +409,7 @@ class ReplicatedCluster(StoreCluster):
 
 
 def _lease(lease: Duration | None, detector: Mapping[str, Any], needed: bool) -> int | None:
-    """How long a lease is, in nanoseconds: shorter than it takes to be suspected."""
+    """Return the lease duration in nanoseconds, which must be below the detector's timeout; None without leases."""
     if not needed:
         if lease is not None:
             raise ParameterError("lease", lease, 'None without reads="lease"')
@@ -409,3 +421,7 @@ def _lease(lease: Duration | None, detector: Mapping[str, Any], needed: bool) ->
     if timeout is not None and found >= timeout:
         raise ParameterError("lease", lease, f"shorter than the detector's timeout ({units.seconds(timeout):g} s)")
     return found
+
+
+# Old names, which released versions exported.
+MOST_SERVERS, MOST_SERVICES, ABOUT_REQUESTS = MAX_SERVERS, MAX_SERVICES, REQUEST_MESSAGES

@@ -1,4 +1,4 @@
-"""Crashes of servers, read from a trace: when each came to be known, and when all went on."""
+"""Extract from a trace when servers crashed, when each crash was detected, and when service resumed."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ...checkers.records import Trace
 __all__ = ["JOINING", "LEFT_OUT", "SERVING", "outages"]
 
 SERVING = ("primary", "backup", "head", "middle", "tail", "head and tail", "sequencer", "replica")
-"""The roles of servers that serve."""
+"""The roles of serving members."""
 
 JOINING, LEFT_OUT = "joining", "left out"
 MEMBERS = (*SERVING, JOINING)
@@ -22,23 +22,23 @@ DECIDED, KNOWN = "configuration", "configuration known"
 
 
 class Row(NamedTuple):
-    """Something that happened to a node; of what the service learns, to the node that it is about."""
+    """An event of the trace. For a crash notice, suspicion or rejoin, ``node`` is the server that it concerns."""
 
-    place: int
+    position: int
     time_ns: int
     node: str
-    what: str
+    event_kind: str
     epoch: int
 
 
 def outages(trace: Trace, servers: Collection[str], clients: Collection[str], notice_ns: int) -> dict[str, Any]:
-    """Return the columns of ``outages()``. ``notice_ns`` is how long after a crash its notice comes, if one does."""
+    """Return the columns of ``outages()``. ``notice_ns`` is the delay of a perfect detector's crash notices."""
     rows = _rows(trace)
-    crashes = [it for it in rows if it.what == "crash" and it.node in servers]
-    told = [_told(rows, it, notice_ns) for it in crashes]
-    served = [notice and _served(rows, it, notice, clients) for it, notice in zip(crashes, told, strict=True)]
+    crashes = [it for it in rows if it.event_kind == "crash" and it.node in servers]
+    detected = [_detection(rows, it, notice_ns) for it in crashes]
+    served = [notice and _served(rows, it, notice, clients) for it, notice in zip(crashes, detected, strict=True)]
     found = {"node": np.array([it.node for it in crashes], dtype=str)}
-    return found | {"crash": _seconds(crashes), "told": _seconds(told), "served": _seconds(served)}
+    return found | {"crash": _seconds(crashes), "told": _seconds(detected), "served": _seconds(served)}
 
 
 def _seconds(rows: Iterable[Row | None]) -> Any:
@@ -46,12 +46,12 @@ def _seconds(rows: Iterable[Row | None]) -> Any:
 
 
 def _rows(trace: Trace) -> list[Row]:
-    """The rows that matter; of crashes, those of nodes that were not down already."""
+    """Return the relevant events of the trace, without crashes of nodes that were already down."""
     columns = trace.columns
     kind, label = (np.asarray(columns[f"{name}s"])[columns[name]] for name in ("kind", "label"))
-    what = np.where(kind == "note", label, kind)
-    wanted = np.isin(what, ("start", "crash", *MEMBERS, LEFT_OUT, NOTICE, SUSPICION, RETURN, DECIDED, KNOWN))
-    chosen = (np.asarray(it)[wanted].tolist() for it in (columns["time"], columns["node"], what, columns["id"]))
+    event_kind = np.where(kind == "note", label, kind)
+    wanted = np.isin(event_kind, ("start", "crash", *MEMBERS, LEFT_OUT, NOTICE, SUSPICION, RETURN, DECIDED, KNOWN))
+    chosen = (np.asarray(it)[wanted].tolist() for it in (columns["time"], columns["node"], event_kind, columns["id"]))
     rows: list[Row] = []
     down: set[str] = set()
     for time, at, event, number in zip(*chosen, strict=True):
@@ -66,39 +66,43 @@ def _rows(trace: Trace) -> list[Row]:
     return rows
 
 
-def _first(rows: Iterable[Row], what: Collection[str], node: str | None = None) -> Row | None:
-    return next((it for it in rows if it.what in what and node in (None, it.node)), None)
+def _first(rows: Iterable[Row], event_kind: Collection[str], node: str | None = None) -> Row | None:
+    return next((it for it in rows if it.event_kind in event_kind and node in (None, it.node)), None)
 
 
-def _told(rows: Sequence[Row], crash: Row, notice_ns: int) -> Row | None:
-    """The row in which the service learned of this crash, and not of another one of the same server."""
-    later = rows[crash.place + 1 :]
+def _detection(rows: Sequence[Row], crash: Row, notice_ns: int) -> Row | None:
+    """Return the event in which the service learned of this crash, as opposed to another of the same server."""
+    later = rows[crash.position + 1 :]
     again = _first(later, ("crash",), crash.node)
-    before_again = later if again is None else rows[crash.place + 1 : again.place]
+    before_again = later if again is None else rows[crash.position + 1 : again.position]
     end_ns = np.inf if again is None else again.time_ns
     due = (it for it in later if crash.time_ns <= it.time_ns - notice_ns < end_ns)
     found = [_first(due, (NOTICE,), crash.node), _first(before_again, (SUSPICION,), crash.node)]
-    # Who asks to join says that its earlier life is over. If that was known, it says so of a later one.
+    # A join request reveals a crash only if the service has not detected it yet.
     back = _first(later, ("start",), crash.node)
-    found.append(back and _first(rows[back.place :], (RETURN,), crash.node))
+    found.append(back and _first(rows[back.position :], (RETURN,), crash.node))
     return min(filter(None, found), default=None)
 
 
-def _served(rows: Sequence[Row], crash: Row, told: Row, clients: Collection[str]) -> Row | None:
-    """The row in which the configuration that followed a crash, or a later one, came to be known."""
-    role, decided = _role(rows, crash), _first(rows[told.place :], (DECIDED,))
+def _served(rows: Sequence[Row], crash: Row, detected: Row, clients: Collection[str]) -> Row | None:
+    """Return the event in which the configuration after a crash, or a later one, reached a client or server."""
+    role, decided = _role(rows, crash), _first(rows[detected.position :], (DECIDED,))
     if role is None or decided is None:
         return None
-    lives = {it.node: it.what for it in rows[: decided.place] if it.what in ("start", "crash") and it.node in clients}
-    concerns_clients = role not in ("backup", JOINING) and "start" in lives.values()
-    later = (it for it in rows[decided.place :] if it.epoch >= decided.epoch)
+    last_events = {
+        it.node: it.event_kind
+        for it in rows[: decided.position]
+        if it.event_kind in ("start", "crash") and it.node in clients
+    }
+    concerns_clients = role not in ("backup", JOINING) and "start" in last_events.values()
+    later = (it for it in rows[decided.position :] if it.epoch >= decided.epoch)
     return _first(later, (KNOWN,) if concerns_clients else SERVING)
 
 
 def _role(rows: Sequence[Row], crash: Row) -> str | None:
-    """The role of a server when it crashed; None: it did not belong, whether it knew that or not."""
-    last = _first(reversed(rows[: crash.place]), ("start", LEFT_OUT, *MEMBERS), crash.node)
-    if last is None or last.what not in MEMBERS:
+    """Return a server's role when it crashed, or None if it had been removed, even without its knowledge."""
+    last = _first(reversed(rows[: crash.position]), ("start", LEFT_OUT, *MEMBERS), crash.node)
+    if last is None or last.event_kind not in MEMBERS:
         return None
-    suspected = _first(rows[last.place : crash.place], (SUSPICION,), crash.node)
-    return None if suspected and _first(rows[suspected.place : crash.place], (DECIDED,)) else last.what
+    suspected = _first(rows[last.position : crash.position], (SUSPICION,), crash.node)
+    return None if suspected and _first(rows[suspected.position : crash.position], (DECIDED,)) else last.event_kind

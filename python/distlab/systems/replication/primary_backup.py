@@ -20,11 +20,11 @@ AUTHORITIES = ("trust", "lease", "confirm")
 
 
 class PrimaryBackup(ReplicatedCluster):
-    """A primary and its backups.
+    """Primary-backup replication with automatic failover.
 
-    A client is answered when all backups have its request: the commit point of the lecture notes. When the primary
-    fails, the configuration service ``cfg`` makes the server with the longest log primary, and clients repeat
-    unanswered requests.
+    A client gets its response when all backups have its request (the commit point). When the primary fails, the
+    configuration service ``cfg`` makes the server with the longest log primary, and clients retry their pending
+    requests.
 
     Parameters
     ----------
@@ -33,24 +33,25 @@ class PrimaryBackup(ReplicatedCluster):
     machine : {"kv", "counter", "lock", "queue", "list"} or class
         The state machine that is replicated, as for :class:`distlab.Raft`.
     detector : Told, Timeout or Phi
-        How the service notices that a server is down. By default ``Told("10ms")``; without an arbiter, where the
+        The failure detector of the configuration service. By default ``Told("10ms")``; without an arbiter, where the
         servers themselves detect failures, ``Timeout("100ms")``.
     replicate : {"request", "state"}
-        What backups receive: the request, which each executes, or the whole state that results from it.
+        Whether backups receive the request, which each of them executes, or the whole state that results from it.
     reads : {"trust", "lease", "confirm"}
-        How the primary makes sure, before it answers a read, that it still is the primary. ``"trust"``: not at all,
-        which is correct only if the detector never suspects a server that is up. ``"lease"``: it has a lease, and the
-        service waits until that has expired before it replaces the primary. ``"confirm"``: it asks all other servers.
+        How the primary checks that it has not been replaced before it serves a read. ``"trust"``: not at all, which is
+        correct only if the detector never suspects a server that is up. ``"lease"``: it holds a lease, and the service
+        replaces it only after that has expired. ``"confirm"``: it asks all other servers.
     lease : duration, optional
-        With ``reads="lease"``: how long the lease is. It must be below the timeout of the detector, if that has one,
-        and longer than the way to the configuration service and back: otherwise no read is answered.
+        The duration of the lease with ``reads="lease"``. It must be below the detector's timeout, if there is one. It
+        must also exceed a round trip to the configuration service, or no read completes.
     arbiter : {"epoch", "flag"} or None
-        What decides on a new primary: the configuration service, with numbered epochs; the flag of the lecture notes,
-        which backups test and set, and which works only once; or nothing, so that there may be two primaries.
+        The mechanism that decides a failover: the configuration service, with numbered epochs; the test-and-set flag of
+        the lecture notes, which works only once; or none, which allows two primaries (split brain).
     acks : {"all", "early"}
-        When a client is answered: when all servers have its request, or when the primary has it, which can lose writes.
+        Whether a client gets its response when all servers have its request, or as soon as the primary has it, which
+        can lose writes.
     timeout : duration or (duration, duration)
-        How long a node waits for an answer before it sends its request again.
+        How long a node waits for a response before it retransmits its request.
     cfg : int
         How many nodes the configuration service has: one, called ``cfg``, or several (``cfg0, cfg1, ...``) that use
         Raft among themselves. Several, at most 1,000, need ``arbiter="epoch"``.
@@ -58,7 +59,7 @@ class PrimaryBackup(ReplicatedCluster):
         Whether to check the invariants after every step: OnePrimary, PrefixLogs, AcknowledgedKept, SentKept,
         CarriedOutOnce.
     mutant : str, optional
-        A rule that is broken, for mutation tests: one of ``PrimaryBackup.mutants``.
+        A deliberate bug, for mutation testing: one of ``PrimaryBackup.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     retry
@@ -136,7 +137,7 @@ class PrimaryBackup(ReplicatedCluster):
 
 
 def replicated(replicate: str, machine: str | type) -> str:
-    """Check what servers forward, and return it."""
+    """Validate and return the option ``replicate``."""
     units.choice(replicate, "replicate", ("request", "state"))
     if replicate == "state" and isinstance(machine, type) and not hasattr(machine, "snapshot"):
         raise ParameterError("machine", machine, 'a class with snapshot() and restore(state) for replicate="state"')

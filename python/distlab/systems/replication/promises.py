@@ -1,4 +1,4 @@
-"""The faults that replicated servers tolerate, and the runs that expose their mutants."""
+"""The fault model of the replication schemes, and the scenarios that expose their mutants."""
 
 from __future__ import annotations
 
@@ -20,34 +20,34 @@ TOLERANCE = Tolerance(
 )
 
 WITHOUT_JUMPS = under_leases(TOLERANCE)
-"""The faults that they tolerate with leases."""
+"""The fault model with leases, which excludes clock jumps."""
 
 LIMIT = Limit(("partition",), weaker={"arbiter": None, "detector": Timeout("0.2s", heartbeat="50ms")})
-"""Nobody says who leads, and a backup that guesses takes a cut for a crash."""
+"""A scenario beyond the fault model: without an arbiter, a backup mistakes a partition for a crash of the primary."""
 
 TURNS = [0.4 + 0.5 * turn for turn in range(8)]
-"""When something happens that is tried several times in a run, in seconds."""
+"""The times at which a scenario repeats its fault, in seconds."""
 
 
 def depose(cluster: Any) -> None:
-    """Let servers be replaced again and again without their knowing, while one client still asks them."""
+    """Repeatedly replace a server without its knowledge, while one client keeps sending requests to it."""
     cluster.workload(clients=4, rate=400.0, reads=0.7, keys=2, until="4.4s")
     for at in TURNS:
         cluster.at(at).do(_replace).at(at + 0.2).heal()
 
 
 def depose_and_forget(cluster: Any) -> None:
-    """The same, and whoever takes the place of such a server restarts at once."""
+    """Like :func:`depose`, and restart the replacement right after each failover."""
     depose(cluster)
     for at in TURNS:
         cluster.at(at + 0.03).do(_restart)
 
 
 def _replace(cluster: Any) -> None:
-    """Suspect the server that answers reads, and let neither it nor a client hear of the others."""
+    """Suspect the server that serves reads, and keep the new configuration from it and from one client."""
     replaced, *others = _answering(cluster)
     cluster.cut("cfg", replaced, oneway=True).cut("cfg", "c0", oneway=True)
-    for other in others:  # the servers of a chain tell clients themselves
+    for other in others:  # in a chain, the servers notify clients
         cluster.cut(other, "c0", oneway=True)
     cluster.suspect(replaced)
 
@@ -58,19 +58,19 @@ def _restart(cluster: Any) -> None:
 
 
 def _answering(cluster: Any) -> list[str]:
-    """The servers that serve; the one that answers reads first."""
+    """Return the serving members, starting with the one that serves reads."""
     serving: list[str] = cluster.config()["serving"]
     return serving[::-1] if "tail" in cluster._roles else serving
 
 
 def _all_down(*then: tuple[float, Any]) -> Plan:
-    """One server after the other crashes, then this happens, and in the end all are up."""
+    """Return a plan that crashes all servers in turn, injects the faults ``then``, and finally restarts all."""
     crashes = [(0.5 + 0.3 * number, {"crash": {"node": f"n{2 - number}"}}) for number in range(3)]
     return Plan([*crashes, *then, *((3.0, {"recover": {"node": f"n{number}"}}) for number in range(3))])
 
 
 def _power_cuts() -> Plan:
-    """Both of two servers lose power at once, soon after one has joined, which is then the first to come back."""
+    """Return a plan of power cuts of both servers, each soon after one has joined. That one restarts first."""
     plan, at = Plan(), 0.4
     for turn in range(12):
         first, second = f"n{turn % 2}", f"n{1 - turn % 2}"
@@ -81,14 +81,14 @@ def _power_cuts() -> Plan:
 
 PROVOKED: Mapping[str, Provocation] = {
     "ack_before_sync": Provocation({"nodes": 2, "disk": Disk(sync=("0ms", "30ms"))}, _power_cuts(), within=()),
-    # The first that returns was left out before the others had their last requests, or has lost its disk.
+    # The first server to restart was removed before the last requests, or has lost its disk.
     "outsider_returns": Provocation({"nodes": 3}, _all_down((2, {"recover": {"node": "n2"}})), within=()),
     "blank_returns": Provocation(
         {"nodes": 3}, _all_down((1.5, {"wipe": {"node": "n0"}}), (2, {"recover": {"node": "n0"}})), within=()
     ),
     "no_fencing": Provocation(begin=depose, within=()),
 }
-"""The runs that expose mutants which show only in some situations."""
+"""Scenarios for the mutants that default fault runs do not expose."""
 
 AUTHORITY: Mapping[str, Provocation] = {
     **PROVOKED,
@@ -96,4 +96,4 @@ AUTHORITY: Mapping[str, Provocation] = {
     "forget_promise": Provocation({"nodes": 2, "reads": "confirm"}, begin=depose_and_forget, within=()),
     "lease_ignored": Provocation({"nodes": 2, "reads": "lease"}, begin=depose, within=()),
 }
-"""The same for servers that answer reads by themselves."""
+"""The scenarios for primary-backup and chain replication, in which one server serves a read alone."""

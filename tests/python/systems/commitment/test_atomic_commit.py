@@ -1,4 +1,4 @@
-"""Two- and three-phase commit: what they cost, how long they block, that they are atomic, and what breaks them."""
+"""Two-phase and three-phase commit: message costs, blocking times, atomicity, and the faults that violate it."""
 
 import numpy as np
 import pytest
@@ -10,8 +10,8 @@ BOTH = [dl.TwoPhaseCommit, dl.ThreePhaseCommit]
 DELAY = 0.005
 
 
-def calm(facade, n=3, **options):
-    return facade(n, network=dl.Network(latency=DELAY), **options)
+def fault_free(system, n=3, **options):
+    return system(n, network=dl.Network(latency=DELAY), **options)
 
 
 def put(cluster, value=1, client="c0"):
@@ -27,9 +27,9 @@ def put(cluster, value=1, client="c0"):
         (dl.ThreePhaseCommit, True, 6, 6),
     ],
 )
-def test_messages_and_delays_follow_the_law(facade, acks, each, delays):
+def test_messages_and_delays_match_the_closed_forms(system, acks, each, delays):
     for n in range(1, 8):
-        cluster = calm(facade, n, acks=acks, trace="full")
+        cluster = fault_free(system, n, acks=acks, trace="full")
         op = put(cluster)
         cluster.run_for("1s")
         assert op.result == "committed"
@@ -42,7 +42,7 @@ def test_two_phase_commit_blocks_for_as_long_as_the_coordinator_is_down():
     table = dl.TwoPhaseCommit.blocking_windows(down)
     slope, constant = np.polyfit(table["down"], table["window"], 1)
     assert slope == pytest.approx(1, abs=1e-6)
-    # The doubt before the crash (a fifth of a delay), and prepare, vote and commit after it.
+    # A fifth of a delay in doubt before the crash, and three delays after the recovery: prepare, vote and commit.
     assert constant == pytest.approx(3.2 * DELAY, abs=1e-6)
     assert set(table["outcome"]) == {"committed"}
 
@@ -54,8 +54,8 @@ def test_three_phase_commit_does_not_block():
 
 
 @pytest.mark.parametrize("facade", BOTH)
-def test_a_fork_knows_what_became_of_an_operation(facade):
-    cluster = calm(facade)
+def test_a_fork_finds_the_decision_of_an_operation(system):
+    cluster = fault_free(system)
     op = put(cluster)
     fork = cluster.fork().run_for("1s")
     later = put(fork)
@@ -63,7 +63,7 @@ def test_a_fork_knows_what_became_of_an_operation(facade):
     assert set(cluster.decisions(op).values()) == set(cluster.decisions(later).values()) == {None}
 
 
-def test_long_doubts_are_measured_to_their_end():
+def test_long_blocking_windows_are_measured_to_their_end():
     table = dl.ThreePhaseCommit.blocking_windows([1.0], decision_timeout="10min")
     assert table["window"][0] > 600 and table["outcome"].tolist() == ["aborted"]
 
@@ -77,25 +77,25 @@ def test_the_coordinator_crashes_after_the_votes_however_long_they_take(slow):
 
 
 @pytest.mark.parametrize("facade", BOTH)
-def test_who_votes_no_is_not_blocked(facade):
-    table = facade.blocking_windows([1.0], no_probability=1.0)
+def test_a_participant_that_votes_no_is_not_blocked(system):
+    table = system.blocking_windows([1.0], no_probability=1.0)
     assert (table["window"].tolist(), table["outcome"].tolist()) == ([0.0], ["aborted"])
     with pytest.raises(dl.ParameterError, match="latency"):
-        facade.blocking_windows([1.0], latency="400ms")
+        system.blocking_windows([1.0], latency="400ms")
 
 
 @pytest.mark.parametrize("facade", BOTH)
-def test_a_window_may_be_longer_than_the_trace(facade):
-    short, whole = facade.blocking_windows([60.0], limits={"trace_rows": 100}), facade.blocking_windows([60.0])
+def test_a_window_may_be_longer_than_the_trace(system):
+    short, whole = system.blocking_windows([60.0], limits={"trace_rows": 100}), system.blocking_windows([60.0])
     assert (short["window"], short["outcome"]) == (whole["window"], whole["outcome"])
 
 
 @pytest.mark.parametrize("facade", BOTH)
 @pytest.mark.parametrize("verb", ["crash", "wipe"])
-def test_doubts_without_an_end_are_those_on_the_disks(facade, verb):
-    """Whenever a participant crashes: its vote, or the decision, may not have been on its disk yet."""
+def test_open_in_doubt_intervals_match_the_disks(system, verb):
+    """Crash a participant at many times, including those at which its vote or the decision is not yet durable."""
     for at in range(10, 60, 3):
-        cluster = calm(facade, 2, disk=dl.Disk(sync="4ms"))
+        cluster = fault_free(system, 2, disk=dl.Disk(sync="4ms"))
         put(cluster)
         getattr(cluster.run(until=f"{at}ms"), verb)("db0")
         for _ in range(2):
@@ -105,17 +105,17 @@ def test_doubts_without_an_end_are_those_on_the_disks(facade, verb):
             cluster.recover("db0").run_for("2s")
 
 
-def test_presuming_and_cooperating_end_doubts_earlier():
+def test_blocking_windows_with_presumed_abort_and_cooperative_termination():
     presumed = dl.TwoPhaseCommit.blocking_windows([2.0], presumed_abort=True)
     assert presumed["outcome"].tolist() == ["aborted"]
-    # All are in doubt: nobody can help anybody.
+    # If all participants are in doubt, cooperative termination does not help.
     together = dl.TwoPhaseCommit.blocking_windows([2.0], cooperative=True)
     assert together["window"][0] > 2.0
 
 
 @pytest.mark.parametrize("facade", BOTH)
-def test_what_a_transaction_reads_comes_back(facade):
-    cluster = calm(facade, 2)
+def test_a_transaction_returns_the_values_that_it_read(system):
+    cluster = fault_free(system, 2)
     client = cluster.client("alice")
     work = {"db0": [("add", "x", 5), ("get", "x")], "db1": [("append", "log", "a"), ("get", "log")]}
     op = client.transaction(work)
@@ -149,8 +149,8 @@ def test_what_a_transaction_reads_comes_back(facade):
         ("db0", "db1", -101, (100, 100)),
     ],
 )
-def test_a_transfer_makes_no_money_and_leaves_no_debts(facade, source, target, amount, left):
-    bank = calm(facade, 2)
+def test_a_transfer_conserves_money_and_never_overdraws(system, source, target, amount, left):
+    bank = fault_free(system, 2)
     put(bank, 100)
     bank.run_for("1s")
     bank.client("alice").transfer(source, target, "x", amount)
@@ -160,8 +160,8 @@ def test_a_transfer_makes_no_money_and_leaves_no_debts(facade, source, target, a
 
 @pytest.mark.parametrize("facade", BOTH)
 @pytest.mark.parametrize("seed", range(6))
-def test_a_sharded_bank_keeps_its_money(facade, seed):
-    bank = facade(5, seed=seed, network=dl.Network(latency=("1ms", "8ms")), check_invariants=True, acks=seed % 2 == 0)
+def test_a_sharded_bank_keeps_its_money(system, seed):
+    bank = system(5, seed=seed, network=dl.Network(latency=("1ms", "8ms")), check_invariants=True, acks=seed % 2 == 0)
     load = bank.workload(clients=4, rate=150, keys=dl.Zipf(40), width=2 + seed % 3, until="4s")
     bank.nemesis("crash", until="4s", most_down=2)
     bank.run(until="10s")
@@ -172,7 +172,7 @@ def test_a_sharded_bank_keeps_its_money(facade, seed):
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_two_phase_commit_is_strict_serializable_under_everything(seed):
+def test_two_phase_commit_is_strict_serializable_under_all_faults(seed):
     cluster = dl.TwoPhaseCommit(
         3,
         seed=seed,
@@ -202,22 +202,22 @@ def test_histories_show_lost_isolation():
 
 
 @pytest.mark.parametrize("facade", BOTH)
-def test_every_mutant_is_known_and_some_are_caught_here(facade):
-    for mutant in facade.mutants:
-        assert put(calm(facade, mutant=mutant)).status == "pending"
-    cluster = calm(facade, mutant="commit_without_all_votes", check_invariants=True)
+def test_every_mutant_is_known_and_some_are_caught_here(system):
+    for mutant in system.mutants:
+        assert put(fault_free(system, mutant=mutant)).status == "pending"
+    cluster = fault_free(system, mutant="commit_without_all_votes", check_invariants=True)
     put(cluster)
     cluster.at("1ms").crash("db2")
     with pytest.raises(dl.InvariantViolation, match="CommitValid"):
         cluster.run_for("1s")
 
 
-def test_the_notes_rule_for_a_missing_acknowledgement_splits():
+def test_aborting_on_a_missing_acknowledgement_violates_agreement():
     for splits in (True, False):
-        cluster = calm(dl.ThreePhaseCommit, abort_on_missing_ack=splits, check_invariants=True)
+        cluster = fault_free(dl.ThreePhaseCommit, abort_on_missing_ack=splits, check_invariants=True)
         put(cluster)
         cluster.run(until="16ms").crash("db2")
-        cluster.cut("tc", "db0").cut("tc", "db1")  # as if it died between its decision and the first message
+        cluster.cut("tc", "db0").cut("tc", "db1")  # as if it crashed after deciding, before sending anything
         cluster.mend("tc", "db0", oneway=True).mend("tc", "db1", oneway=True)
         cluster.run(until="21ms").cut("tc", "db0").cut("tc", "db1")
         if splits:
@@ -228,12 +228,12 @@ def test_the_notes_rule_for_a_missing_acknowledgement_splits():
 
 
 @pytest.mark.parametrize("facade", BOTH)
-def test_a_saved_cluster_is_the_same_again(facade):
-    cluster = calm(facade, seed=3)
+def test_a_cluster_is_unchanged_by_saving_and_loading(system):
+    cluster = fault_free(system, seed=3)
     op = put(cluster)
     cluster.run_for(2.5 * DELAY)
     loaded = dl.load(cluster.save())
-    assert type(loaded) is facade
+    assert type(loaded) is system
     assert loaded.participants == cluster.participants and loaded.clients == ["c0"]
     assert loaded.in_doubt() == cluster.in_doubt()
     assert loaded.run_for("1s").fingerprint == cluster.run_for("1s").fingerprint
@@ -244,8 +244,8 @@ def test_a_saved_cluster_is_the_same_again(facade):
 
 
 @pytest.mark.parametrize("facade", BOTH)
-def test_bad_input_is_named(facade):
-    cluster = facade(2)
+def test_errors_name_the_invalid_parameter(system):
+    cluster = system(2)
     client = cluster.client("c0")
     for work, error, text in [
         ({}, dl.ParameterError, "work: expected at least one participant"),
@@ -268,7 +268,7 @@ def test_bad_input_is_named(facade):
         ({"no_probability": 2}, "no_probability"),
     ]:
         with pytest.raises(dl.ParameterError, match=text):
-            facade(**options)
+            system(**options)
     with pytest.raises(dl.ParameterError, match="width"):
         cluster.workload(width=3)
     with pytest.raises(dl.ParameterError, match="name"):

@@ -1,4 +1,4 @@
-"""Raft's snapshots, sessions that expire, and what the log may drive, from Python."""
+"""Raft's snapshots, session expiry and state machines, through the Python API."""
 
 import copy
 
@@ -10,7 +10,7 @@ from support.tiers import slow
 
 
 def lagging(**options):
-    """Three servers, one of which lags behind what the others have compacted away."""
+    """Return a cluster of three servers, one of which needs entries that the others have compacted."""
     raft = dl.Raft(3, seed=4, check_invariants=True, **options)
     raft.run_until(raft.has_leader)
     behind = next(name for name in raft.nodes if name != raft.leader)
@@ -18,7 +18,7 @@ def lagging(**options):
     return raft, behind
 
 
-def test_who_lags_behind_gets_the_snapshot():
+def test_a_lagging_follower_gets_the_snapshot():
     raft, behind = lagging(compaction=Compaction(entries=50, keep=5, chunk=64))
     alice = raft.client("alice")
     for i in range(200):
@@ -53,12 +53,12 @@ def test_a_run_with_snapshots_is_forked_saved_and_repeated():
     assert one.metrics["notes"]["installed"] > 0
 
 
-def test_compacting_by_hand():
+def test_manual_compaction():
     raft = dl.Raft(3, manual=True)
     raft.campaign("n0").settle()
     raft.propose("n0", ("put", "x", 1))
     raft.settle()
-    raft.beat("n0").settle()
+    raft.send_heartbeats("n0").settle()
     op = raft.compact("n1")
     raft.settle()
     assert op.reply["raft"]["done"]["index"] == 2
@@ -74,7 +74,7 @@ def test_compacting_by_hand():
     assert [operation.kind for operation in raft.history] == ["write"]
 
 
-def test_a_past_with_a_snapshot_is_made_by_hand():
+def test_set_state_accepts_a_snapshot():
     raft = dl.Raft(3, manual=True, check_invariants=True)
     members = dl.Membership(["n0", "n1", "n2"])
     raft.set_state("n0", term=3, snapshot=LogSnapshot(5, 3, {"x": 7}, members), log=[3, 3])
@@ -85,7 +85,7 @@ def test_a_past_with_a_snapshot_is_made_by_hand():
     assert [entry.index for entry in state["log"]] == [6, 7]
     raft.campaign("n0").settle()
     for _ in range(4):
-        raft.beat("n0").settle()
+        raft.send_heartbeats("n0").settle()
     assert raft.state("n2")["snapshot"] == LogSnapshot(5, 3, {"x": 7}, members)
     assert [entry.term for entry in raft.state("n2")["log"]] == [3, 3, 4]
     assert raft.state("n2")["machine"] == {"x": 7}
@@ -95,7 +95,7 @@ def test_a_past_with_a_snapshot_is_made_by_hand():
         raft.set_state("n0", snapshot={"index": 5})
 
 
-def test_time_passes_for_one_server_alone():
+def test_tick_advances_only_one_server():
     raft = dl.Raft(3, manual=True)
     raft.set_timing("n1", election_timeout=("100ms", "100ms"), heartbeat="50ms")
     raft.tick("n2", 1)
@@ -155,7 +155,7 @@ def test_lists_only_grow():
 
 
 class Bank:
-    """Accounts: a state machine of one's own."""
+    """A user-defined state machine with accounts."""
 
     def __init__(self):
         self.accounts = {}
@@ -177,7 +177,7 @@ class Bank:
 
 
 class Tally:
-    """The same without the methods that are not needed."""
+    """A user-defined state machine without the optional methods."""
 
     def __init__(self):
         self.count = 0
@@ -188,7 +188,7 @@ class Tally:
 
 
 @pytest.mark.parametrize("read_mode", ["log", "read_index"])
-def test_a_class_of_ones_own_is_replicated_snapshot_and_all(read_mode):
+def test_a_custom_machine_is_replicated_with_snapshots(read_mode):
     raft, behind = lagging(machine=Bank, compaction=Compaction(entries=10, chunk=16), read_mode=read_mode)
     ann = raft.client("ann")
     for i in range(45):
@@ -210,7 +210,7 @@ def test_a_class_of_ones_own_is_replicated_snapshot_and_all(read_mode):
     assert kinds == {"deposit", "balance"}
 
 
-def test_a_class_without_snapshot_is_its_attributes():
+def test_a_class_without_snapshot_is_saved_by_its_attributes():
     raft, behind = lagging(machine=Tally, compaction=5)
     ann = raft.client("ann")
     for _ in range(12):
@@ -222,7 +222,7 @@ def test_a_class_without_snapshot_is_its_attributes():
     assert op.status == "fail"
 
 
-def test_a_class_of_ones_own_is_explored():
+def test_a_custom_machine_can_be_model_checked():
     raft = dl.Raft(["a"], machine=Tally)
     raft.run_until(raft.has_leader)
     found = raft.explore(calls={"a": [{"raft": {"propose": {"op": {"apply": {"command": 1}}}}}]}, max_states=500)
@@ -239,7 +239,7 @@ class Fractional:
         return 0.5
 
 
-class Needs:
+class NeedsArgument:
     def __init__(self, something):
         pass
 
@@ -247,7 +247,7 @@ class Needs:
         return None
 
 
-def test_exceptions_of_a_machine_reach_whoever_runs_the_cluster():
+def test_exceptions_of_a_machine_reach_the_caller():
     raft = dl.Raft(1, machine=Faulty)
     op = raft.client("ann").apply(1)
     with pytest.raises(RuntimeError, match="this machine is broken"):
@@ -260,8 +260,8 @@ def test_exceptions_of_a_machine_reach_whoever_runs_the_cluster():
         raft.run_until(op)
 
 
-@pytest.mark.parametrize("wrong", [Needs, int, Tally(), 3, None, "bank", [Tally]])
-def test_what_is_no_state_machine_is_refused(wrong):
+@pytest.mark.parametrize("wrong", [NeedsArgument, int, Tally(), 3, None, "bank", [Tally]])
+def test_an_invalid_state_machine_is_refused(wrong):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match="machine"):
         dl.Raft(3, machine=wrong)
 
@@ -280,7 +280,7 @@ def test_what_is_no_state_machine_is_refused(wrong):
         ({"entries": 1.5}, "compaction.entries"),
     ],
 )
-def test_nonsense_about_compaction_is_refused_by_name(options, name):
+def test_errors_name_the_invalid_compaction_option(options, name):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=name):
         dl.Raft(3, compaction=Compaction(**options))
 
@@ -325,13 +325,13 @@ def test_reads_by_session_are_not_linearizable():
     assert any(stale(seed) for seed in range(5))
 
 
-# Scenario R11: as course 6.5840 tests its key-value service, labs 4A and 4B.
+# Scenario R11: the test matrix of the key-value service in MIT 6.5840, labs 4A and 4B.
 @pytest.mark.parametrize("unreliable", [False, True])
 @pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("partitions", [False, True])
 @pytest.mark.parametrize("snapshots", [slow(False), True])
 @pytest.mark.parametrize(("clients", "keys"), [(1, 1), (7, 10)])
-def test_the_matrix_of_the_course(unreliable, restarts, partitions, snapshots, clients, keys):
+def test_the_key_value_matrix_of_mit_6_5840(unreliable, restarts, partitions, snapshots, clients, keys):
     network = dl.Network(latency=("0ms", "27ms"), loss=0.1) if unreliable else dl.Network(latency="1ms")
     limit = 1000 if snapshots else None
     raft = dl.Raft(
@@ -361,7 +361,7 @@ def test_the_matrix_of_the_course(unreliable, restarts, partitions, snapshots, c
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_a_record_that_cannot_be_read_loses_nothing(seed):
+def test_a_corrupted_entry_loses_no_committed_data(seed):
     raft = dl.Raft(3, seed=seed, check_invariants=True)
     alice = raft.client("alice")
     for i in range(10):
@@ -409,7 +409,7 @@ def test_a_class_whose_state_would_get_lost_is_refused(wrong):
         dl.Raft(1, machine=wrong)
 
 
-def test_classes_of_one_name_are_told_apart():
+def test_classes_with_the_same_name_are_distinguished():
     def adder(by):
         class Adder:
             def __init__(self):
@@ -433,7 +433,7 @@ def test_classes_of_one_name_are_told_apart():
     assert first(old) == 2
 
 
-def test_what_is_loaded_serves_clients_as_before():
+def test_a_loaded_cluster_serves_clients_as_before():
     raft = dl.Raft(3, seed=1, session_limit=2, read_mode="session")
     raft.run_until(raft.has_leader)
     again = dl.Raft.load_from(raft.save())
@@ -457,7 +457,7 @@ def test_forks_have_servers_of_their_own():
     assert raft.client("ann")
 
 
-def test_clients_find_servers_that_came_after_them():
+def test_clients_find_servers_that_were_added_later():
     raft = dl.Raft(["a", "b", "c"], seed=1, check_invariants=True)
     ann = raft.client("ann")
     for name in "def":
@@ -469,7 +469,7 @@ def test_clients_find_servers_that_came_after_them():
     assert op.status == "ok"
 
 
-def test_a_server_that_was_removed_does_not_count_for_who_leads():
+def test_has_leader_ignores_removed_servers():
     raft = dl.Raft(["a", "b", "c", "d"], seed=2, leader_liveness=True)
     raft.run_until(raft.has_leader)
     raft.run_for("1s")
@@ -510,20 +510,20 @@ def test_a_server_that_was_removed_does_not_count_for_who_leads():
         ),
     ],
 )
-def test_nonsense_is_refused_by_name(call, name):
+def test_errors_name_the_invalid_parameter(call, name):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=name):
         call(dl.Raft(3, manual=True, check_invariants=True))
 
 
 @pytest.mark.parametrize(("machine", "state"), [("lock", {"l": ("ann", 4)}), ("queue", {"q": [1, 2]}), ("counter", 3)])
-def test_every_machine_can_be_given_a_past(machine, state):
+def test_set_state_accepts_a_snapshot_of_every_machine(machine, state):
     raft = dl.Raft(1, machine=machine, manual=True)
     raft.set_state("n0", snapshot=LogSnapshot(5, 3, state))
     assert raft.state("n0")["machine"] == state
     assert raft.state("n0")["snapshot"].state == state
 
 
-def test_commands_are_sent_and_retried_by_hand():
+def test_commands_are_sent_and_retried_manually():
     raft = dl.Raft(3, machine="counter", manual=True, session_limit=1)
     raft.campaign("n0").settle()
     ann, bob = raft.client("ann"), raft.client("bob")
@@ -561,7 +561,7 @@ def test_commands_are_sent_and_retried_by_hand():
         ann.send("n0", ("add", 1), seq=0)
 
 
-def test_what_a_power_failure_would_leave():
+def test_durable_index_excludes_unsynced_entries():
     raft = dl.Raft(3, seed=1, disk=dl.Disk(sync="20ms"), check_invariants=True)
     raft.run_until(raft.has_leader)
     raft.run_for("300ms")

@@ -1,12 +1,12 @@
-"""Raft's clients before the judge: what it promises holds under faults, and planted bugs are found."""
+"""Consistency checks of Raft's histories: they are linearizable under faults, and deliberate bugs are detected."""
 
 import pytest
 
 import distlab as dl
 
 
-def stormy(seed, **options):
-    """Five servers under partitions and crashes; eight clients."""
+def run_with_faults(seed, **options):
+    """Run five servers and eight clients under partitions and crashes."""
     network = dl.Network(latency=dl.LogNormal("2ms", sigma=0.6), loss=0.02, duplicate=0.05)
     raft = dl.Raft(5, seed=seed, network=network, trace="off", **options)
     raft.workload(clients=8, rate=300, keys=dl.Zipf(15), reads=0.5, until="4s")
@@ -24,8 +24,8 @@ def stormy(seed, **options):
 
 @pytest.mark.parametrize("read_mode", ["log", "read_index"])
 @pytest.mark.parametrize("seed", range(8))
-def test_what_clients_see_of_raft_is_linearizable(seed, read_mode):
-    history = stormy(seed, read_mode=read_mode)
+def test_raft_is_linearizable_under_faults(seed, read_mode):
+    history = run_with_faults(seed, read_mode=read_mode)
     assert len(history) > 800
     verdict = history.check("linearizable").raise_if_bad()
     order = verdict.order
@@ -33,7 +33,7 @@ def test_what_clients_see_of_raft_is_linearizable(seed, read_mode):
     ends = history.columns["completed"][list(order)]
     latest = -1.0
     for begin, end in zip(times, ends, strict=True):
-        assert not end < latest, "the witness keeps real time"
+        assert not end < latest, "the witness respects real-time order"
         latest = max(latest, begin)
 
 
@@ -48,7 +48,7 @@ def test_the_ycsb_workloads_are_linearizable_under_a_crash(mix):
 
 
 def first(histories, spec=None):
-    """The first verdict against one of the histories, and after how many."""
+    """Return the first failing verdict among the histories, and the number of histories checked."""
     for tried, history in enumerate(histories, 1):
         verdict = history.check("linearizable", spec=spec)
         if not verdict:
@@ -57,7 +57,7 @@ def first(histories, spec=None):
 
 
 def test_stale_reads_of_a_deposed_leader_are_found():
-    verdict, _ = first(stormy(seed, read_mode="local") for seed in range(5))
+    verdict, _ = first(run_with_faults(seed, read_mode="local") for seed in range(5))
     assert verdict is not None
     assert verdict.history[verdict.culprits[0]].kind == "read"
     assert 2 <= len(verdict.counterexample) <= 4
@@ -65,13 +65,13 @@ def test_stale_reads_of_a_deposed_leader_are_found():
 
 
 def test_reads_that_are_not_confirmed_are_found():
-    histories = (stormy(seed, read_mode="read_index", mutant="read_without_round") for seed in range(10))
+    histories = (run_with_faults(seed, read_mode="read_index", mutant="read_without_round") for seed in range(10))
     verdict, _ = first(histories)
     assert verdict is not None
 
 
 def counted(seed, **options):
-    """One client counts to twenty through a network that loses answers."""
+    """Let one client increment a counter twenty times over a lossy network."""
     raft = dl.Raft(3, seed=seed, machine="counter", network=dl.Network(latency="2ms", loss=0.2), **options)
     alice = raft.client("alice")
     for _ in range(20):
@@ -88,7 +88,7 @@ def test_commands_executed_twice_are_found():
 
 
 def power_failure(seed, **options):
-    """Alice writes, everything crashes, Bob reads."""
+    """Alice writes, all servers crash, and then Bob reads."""
     raft = dl.Raft(3, seed=seed, disk=dl.Disk(sync=("20ms", "60ms")), **options)
     raft.run_until(raft.has_leader)
     raft.run_until(raft.client("alice").put("x", 1))

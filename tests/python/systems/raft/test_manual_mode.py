@@ -1,4 +1,4 @@
-"""Raft moved by hand: time that passes for one server, servers that begin in a given state, and what is refused."""
+"""Raft in manual mode: ticks of single servers, preset server states, and invalid calls."""
 
 import pickle
 
@@ -23,7 +23,7 @@ def test_a_heartbeat_holds_back_an_election_by_ticks():
 
 
 @pytest.mark.parametrize("prevote", [False, True])
-def test_ticks_all_around_keep_a_leader(prevote):
+def test_ticking_all_servers_keeps_the_leader(prevote):
     raft = leader_of_three(prevote=prevote)
     for _ in range(60):
         for node in raft.nodes:
@@ -32,14 +32,14 @@ def test_ticks_all_around_keep_a_leader(prevote):
     assert raft.leader == "n0" and {raft.status(node)["term"] for node in raft.nodes} == {1}
 
 
-def test_ticks_of_one_server_are_no_time_for_another():
+def test_ticks_of_one_server_do_not_advance_another():
     raft = dl.Raft(3, manual=True, election_timeout=("150ms", "150ms"))
     assert raft.tick("n0", 3).state("n0")["role"] == "candidate"
     assert raft.tick("n1", 2).state("n1")["role"] == "follower"
     assert raft.tick("n1", 1).state("n1")["role"] == "candidate"
 
 
-def test_what_is_given_as_committed_is_applied():
+def test_set_state_applies_the_committed_entries():
     raft = dl.Raft(3, manual=True, noop=False)
     raft.set_state("n0", term=1, log=[dl.Entry(1, 1, ("put", "x", 1)), dl.Entry(2, 1, ("put", "x", 2))], commit=1)
     state = raft.state("n0")
@@ -49,7 +49,7 @@ def test_what_is_given_as_committed_is_applied():
     assert counter.state("n0")["machine"] == 5
 
 
-def test_a_log_goes_back_as_it_was_read():
+def test_a_log_round_trips_through_state_and_set_state():
     raft = dl.Raft(5, seed=1, manual=True, machine="counter", check_invariants=True, session_limit=4)
     raft.campaign("n0").settle()
     session = raft.client("ann").session()
@@ -69,7 +69,7 @@ def test_a_log_goes_back_as_it_was_read():
         assert raft.membership(node) == raft.membership("n0")
 
 
-def test_a_prefabricated_term_is_that_of_the_last_entry_at_least():
+def test_set_state_raises_the_term_to_that_of_the_last_entry():
     raft = dl.Raft(3, manual=True)
     for node in raft.nodes:
         raft.set_state(node, log=[4])
@@ -77,7 +77,7 @@ def test_a_prefabricated_term_is_that_of_the_last_entry_at_least():
     assert [it.term for it in raft.state("n0")["log"]] == [4, 5]
 
 
-def test_what_is_not_given_stays():
+def test_set_state_keeps_omitted_parts():
     raft = dl.Raft(3, manual=True)
     raft.set_state("n0", term=3, voted_for="n1", log=[1, 1, 2, 3])
     raft.set_state("n0", term=3)
@@ -85,7 +85,7 @@ def test_what_is_not_given_stays():
     raft.set_state("n0", snapshot=dl.LogSnapshot(2, 1, {"x": 1}))
     state = raft.state("n0")
     assert ([it.index for it in state["log"]], state["log_first"], state["machine"]) == ([3, 4], 3, {"x": 1})
-    raft.set_state("n0", snapshot=dl.LogSnapshot(3, 1, {}))  # another entry than the log has there
+    raft.set_state("n0", snapshot=dl.LogSnapshot(3, 1, {}))  # conflicts with the log's entry at index 3
     assert raft.state("n0")["log"] == []
 
 
@@ -103,7 +103,7 @@ def test_what_is_not_given_stays():
         ({"snapshot": 3}, "snapshot"),
     ],
 )
-def test_servers_that_cannot_be_are_refused(state, name):
+def test_impossible_states_are_refused(state, name):
     raft = dl.Raft(3, manual=True)
     raft.client("ann")
     before = raft.state("n0")
@@ -120,13 +120,13 @@ def test_a_leader_that_is_made_a_follower_waits_for_a_leader():
     assert raft.run_until(raft.has_leader) and raft.status("n0")["term"] == 8
 
 
-def test_a_server_is_given_another_timeout_at_once():
+def test_set_timing_takes_effect_immediately():
     for node in ("n0", "n1", "n2"):
         raft = dl.Raft(3, seed=5).set_timing(node, election_timeout="100ms", heartbeat="20ms")
         assert raft.run_for("140ms").leader == node
 
 
-def test_a_process_that_dies_loses_nothing_even_without_fsync():
+def test_a_process_crash_loses_nothing_even_without_fsync():
     def term_after(**crash):
         raft = dl.Raft(1, seed=1, disk=dl.Disk(sync="10s"), unsafe_skip_sync=True)
         raft.run_until(raft.has_leader)
@@ -167,12 +167,12 @@ def test_commits_are_in_full_traces():
     assert not list(quiet.trace.rows("remark"))
 
 
-def test_names_of_invariants_choose_what_an_exploration_looks_at():
+def test_invariant_names_select_the_checks_of_an_exploration():
     for names in (["ElectionSafety"], ("ElectionSafety", "LogMatching"), {"LogMatching"}, "ElectionSafety"):
         assert dl.Raft(1).explore(2, invariants=names).violation is None
 
 
-def test_wrong_calls_are_refused_by_name():
+def test_errors_name_the_invalid_parameter():
     raft, other = dl.Raft(3, seed=1), dl.Raft(3, seed=1)
     op = other.propose("n0", ("put", "x", 1))
     raft.propose("n0", ("put", "x", 1))
@@ -192,7 +192,7 @@ def test_wrong_calls_are_refused_by_name():
             dl.Raft(3, check_invariants=wrong)
 
 
-def test_ticks_go_on_after_a_save_of_a_cluster_that_was_down():
+def test_ticks_work_after_saving_a_cluster_that_was_down():
     raft = dl.Raft(1, manual=True).crash("n0")
     again = dl.load(raft.save())
     assert again.recover("n0").tick("n0", 6).status("n0")["role"] == "leader"
@@ -203,7 +203,14 @@ def test_a_leader_appends_a_repeated_command_once():
     client, last = raft.client("ann"), len(raft.state("n0")["log"])
     client.send("n0", ("put", "x", 1), seq=1).send("n0", ("put", "x", 1), seq=1, retry=True)
     assert len(raft.state("n0")["log"]) == last + 1
-    client.send("n0", ("put", "x", 1), seq=1)  # nothing says that it is the same: it is carried out once all the same
+    client.send("n0", ("put", "x", 1), seq=1)  # not marked as a retry, but still executed only once
     assert len(raft.state("n0")["log"]) == last + 2
     with pytest.raises(dl.ParameterTypeError, match="retry"):
         client.send("n0", ("put", "x", 1), seq=1, retry=1)
+
+
+@pytest.mark.parametrize("method", ["send_heartbeats", "beat"])
+def test_heartbeats_are_sent_under_the_new_and_the_old_name(method):
+    raft = dl.Raft(3, manual=True).campaign("n0").settle()
+    getattr(raft, method)("n0")
+    assert len(raft.pending(kind="message", label="append_entries")) == 2

@@ -1,4 +1,4 @@
-"""Configurations of a replicated group: quorums, simple and joint changes, and what is refused."""
+"""Cluster membership: quorums, single-server and joint changes, and invalid changes."""
 
 import itertools
 
@@ -28,7 +28,7 @@ def test_an_index_is_committed_if_either_majority_has_it():
     ("size", "acks", "want"),
     [(1, 0, 1), (3, 0, 0), (3, 1, 1), (3, 2, 1), (5, 0, 0), (5, 1, 0), (5, 2, 1), (5, 3, 1), (5, 4, 1)],
 )
-def test_what_a_leader_commits_by_how_many_followers_have_it(size, acks, want):
+def test_the_commit_index_depends_on_the_number_of_acknowledgements(size, acks, want):
     voters = [f"n{i}" for i in range(size)]
     assert committed_index(voters, dict.fromkeys(voters[: acks + 1], 1)) == want
 
@@ -46,13 +46,13 @@ def test_what_a_leader_commits_by_how_many_followers_have_it(size, acks, want):
         ("123456789", "123", "y__yyyyyy", "open"),
     ],
 )
-def test_whom_two_majorities_elect(voters, outgoing, votes, want):
+def test_a_joint_election_needs_both_majorities(voters, outgoing, votes, want):
     heard = {str(i + 1): {"y": True, "n": False}.get(vote) for i, vote in enumerate(votes)}
     assert vote_result(list(voters), heard, list(outgoing)) == want
-    assert vote_result(list(outgoing), heard, list(voters)) == want, "who comes and who goes makes no difference"
+    assert vote_result(list(outgoing), heard, list(voters)) == want, "the result is symmetric in the two sets"
 
 
-def test_numbers_of_numpy_are_numbers():
+def test_numpy_integers_are_accepted():
     acked = {1: np.int64(7), np.int32(2): np.uint8(9)}
     assert committed_index(np.array([1, 2, 3]), acked) == 7
     assert vote_result([1], {1: np.bool_(True)}) == "won"
@@ -86,7 +86,7 @@ ONE, JOINT = dl.Membership([1, 2]), dl.Membership([1, 2], outgoing=[1])
         (lambda: ONE.simple([(1, "remove"), (2, "remove")]), "removed all voters"),
     ],
 )
-def test_a_change_that_cannot_be_says_why(change, problem):
+def test_an_invalid_change_is_refused_with_a_reason(change, problem):
     with pytest.raises(dl.ParameterError) as caught:
         change()
     assert (caught.value.parameter, caught.value.problem) == ("membership", problem)
@@ -113,7 +113,7 @@ def test_a_change_that_cannot_be_says_why(change, problem):
         (lambda: ONE.simple([3]), dl.ParameterTypeError, "changes"),
     ],
 )
-def test_bad_input_is_named(call, error, parameter):
+def test_errors_name_the_invalid_parameter(call, error, parameter):
     with pytest.raises(error) as caught:
         call()
     assert caught.value.parameter == parameter
@@ -123,9 +123,9 @@ def test_bad_input_is_named(call, error, parameter):
 
 
 def settled(raft, voters):
-    """The leader, once these are the voters, and all of them have applied the same."""
+    """Run until these servers are the voters and have applied the same entries, and return the leader."""
 
-    def so():
+    def converged():
         states = [raft.state(name) for name in voters]
         return (
             raft.leader in voters
@@ -133,7 +133,7 @@ def settled(raft, voters):
             and len({(state["applied"], len(state["log"])) for state in states}) == 1
         )
 
-    assert raft.run_until(so, timeout="20s"), [raft.status(name) for name in raft.nodes]
+    assert raft.run_until(converged, timeout="20s"), [raft.status(name) for name in raft.nodes]
     return raft.leader
 
 
@@ -173,7 +173,7 @@ def test_a_joint_configuration_stays_until_it_is_left():
     assert left.status == "ok" and str(raft.membership()) == "voters=(l n0 n1) learners=(n2)"
 
 
-def test_an_office_is_handed_over_and_a_disturber_is_ignored():
+def test_leadership_is_transferred_and_a_disruptive_server_is_ignored():
     raft = dl.Raft(3, seed=5, prevote=True, check_quorum=True, leader_liveness=True, check_invariants=True).run_for(
         "1s"
     )
@@ -228,7 +228,7 @@ def test_a_saved_cluster_keeps_its_members():
         (lambda: dl.Raft(3).read("n0", mode="guess"), dl.ParameterError, "mode"),
     ],
 )
-def test_what_a_cluster_is_not_told(make, error, parameter):
+def test_invalid_cluster_options_are_refused(make, error, parameter):
     with pytest.raises(error) as caught:
         make()
     assert caught.value.parameter == parameter

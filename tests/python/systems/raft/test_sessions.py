@@ -1,4 +1,4 @@
-"""Sessions by hand: whatever is lost, doubled or sent to another server, a command is carried out once."""
+"""Manual sessions: a command is executed once, even if messages are lost, duplicated or sent to another server."""
 
 import pytest
 
@@ -14,7 +14,7 @@ def total(raft):
     return op.result
 
 
-def test_a_command_is_carried_out_once_however_often_it_is_sent():
+def test_a_command_is_executed_once_however_often_it_is_sent():
     raft = counter()
     session = raft.client("ann").session()
     assert session.name == "ann#1" and session.serial == 0 and session.last is None
@@ -31,11 +31,11 @@ def test_a_command_is_carried_out_once_however_often_it_is_sent():
     assert raft.client("ann").session().name == "ann#2"
 
 
-def test_serial_numbers_of_ones_own():
+def test_explicit_serial_numbers():
     raft = counter()
     session = raft.client("ann").session()
     assert session.call(("add", 5), serial=7).result == 5
-    assert session.call(("add", 5), serial=7).result == 5  # a retry, whatever it says
+    assert session.call(("add", 5), serial=7).result == 5  # the same serial number makes it a retry
     assert session.call(("add", 100), serial=7).result == 5
     old = session.call(("add", 100), serial=3)
     assert (old.status, old.result) == ("fail", None)
@@ -44,7 +44,7 @@ def test_serial_numbers_of_ones_own():
     assert total(raft) == 6
 
 
-def test_an_answer_survives_its_leader():
+def test_a_cached_result_survives_a_leader_change():
     raft = counter()
     session = raft.client("ann").session()
     session.call(("add", 5))
@@ -53,7 +53,7 @@ def test_an_answer_survives_its_leader():
     assert total(raft) == 5
 
 
-def test_a_retry_of_what_is_not_answered_yet_answers_it():
+def test_a_retry_completes_a_pending_command():
     raft = counter(retry="10s")
     session = raft.client("ann").session()
     raft.run_until(raft.has_leader)
@@ -74,7 +74,7 @@ def test_a_retry_of_what_is_not_answered_yet_answers_it():
     assert raft.history.check().ok
 
 
-def test_sessions_that_are_forgotten_say_so():
+def test_an_evicted_session_reports_its_expiry():
     raft = counter(session_limit=1)
     ann, bob = (raft.client(name).session() for name in ("ann", "bob"))
     with pytest.raises(dl.ParameterError, match="serial"):
@@ -102,7 +102,7 @@ def test_an_expired_session_is_followed_by_another():
 
 
 @pytest.mark.parametrize("limit", [None, 3])
-def test_another_session_begins_anew(limit):
+def test_register_restarts_the_serial_numbers(limit):
     raft = counter(session_limit=limit)
     session = raft.client("ann").session()
     session.call(("add", 1))
@@ -115,7 +115,7 @@ def test_another_session_begins_anew(limit):
     assert total(raft) == 3
 
 
-def test_by_hand_nothing_waits():
+def test_calls_do_not_wait_in_manual_mode():
     raft = counter(manual=True)
     raft.campaign("n0").settle()
     session = raft.client("ann").session()
@@ -135,7 +135,7 @@ def test_by_hand_nothing_waits():
     assert len(raft.history) == 1
 
 
-def test_sessions_live_on_in_copies():
+def test_sessions_survive_copying():
     raft = counter()
     session = raft.client("ann").session()
     session.call(("add", 5))
@@ -149,7 +149,7 @@ def test_sessions_live_on_in_copies():
         assert copy.history.counts()["ok"] == 21
 
 
-def test_without_memory_a_retry_is_carried_out_again_and_found():
+def test_without_sessions_a_retry_is_executed_again_and_detected():
     raft = counter(sessions=False)
     session = raft.client("ann").session()
     assert [session.call(("add", 5)).result, session.retry().result] == [5, 10]
@@ -170,6 +170,6 @@ def test_without_memory_a_retry_is_carried_out_again_and_found():
         (lambda session: (session._cluster.crash(session.name), session.call(("add", 1))), "session"),
     ],
 )
-def test_sessions_that_make_no_sense_are_refused_by_name(call, name):
+def test_errors_name_the_invalid_parameter(call, name):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError, dl.UnknownNode), match=name):
         call(counter().client("ann").session())

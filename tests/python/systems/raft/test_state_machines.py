@@ -1,4 +1,4 @@
-"""State machines before the judge: each is its own specification, and each finds what is wrong with a cluster."""
+"""Consistency checks with every state machine: each serves as its own specification, and exposes faulty clusters."""
 
 import pickle
 import random
@@ -12,7 +12,7 @@ MACHINES = ["kv", "counter", "lock", "queue", "list"]
 
 
 class Bank:
-    """Accounts, as a state machine of one's own."""
+    """A user-defined state machine with accounts."""
 
     def __init__(self):
         self.accounts = {}
@@ -53,7 +53,7 @@ class Bank:
 
 
 class Words:
-    """A machine that means something else by words that are the same for keys and values, and by a bare number."""
+    """A machine whose commands reuse the names of key-value operations with other meanings, or are bare numbers."""
 
     def __init__(self):
         self.log = []
@@ -67,7 +67,7 @@ class Words:
 
 
 def chaos(machine, seed, until="2s", clients=4, rate=60, **options):
-    """Five servers, of which some crash, are cut off or lose messages, under a load."""
+    """Run five servers under a workload, with crashes, partitions and message loss."""
     network = dl.Network(latency=dl.LogNormal("3ms", sigma=0.7), loss=0.05, duplicate=0.1)
     raft = dl.Raft(5, seed=seed, machine=machine, network=network, trace="off", **options)
     raft.workload(clients, rate=rate, until=until)
@@ -77,8 +77,8 @@ def chaos(machine, seed, until="2s", clients=4, rate=60, **options):
 
 @pytest.mark.parametrize("machine", [*MACHINES, Bank], ids=str)
 @pytest.mark.parametrize("seed", range(6))
-def test_every_machine_is_linearizable_under_chaos_and_its_history_knows_how(machine, seed):
-    # Nothing is known of which commands of one's own go with which, so that all orders of a few at a time are tried.
+def test_every_machine_is_linearizable_under_faults_and_sets_the_spec(machine, seed):
+    # A custom machine's history cannot be partitioned by key, so the checker tries all orders of concurrent commands.
     rate = 20 if machine is Bank else 60
     history = chaos(machine, seed, rate=rate).history
     assert history.spec == {"lock": "mutex"}.get(machine, machine)
@@ -88,12 +88,12 @@ def test_every_machine_is_linearizable_under_chaos_and_its_history_knows_how(mac
 
 
 def found(histories):
-    """The first bad verdict."""
+    """Return the first failing verdict, or None."""
     return next((verdict for history in histories if (verdict := history.check("linearizable")).ok is False), None)
 
 
 @pytest.mark.parametrize("machine", ["counter", "lock", "queue", "list", Bank], ids=str)
-def test_commands_that_are_carried_out_twice_are_found_with_every_machine(machine):
+def test_commands_executed_twice_are_found_with_every_machine(machine):
     verdict = found(chaos(machine, seed, mutant="no_dedup").history for seed in range(10))
     assert verdict is not None
     assert 1 <= len(verdict.counterexample) < len(verdict.history)
@@ -102,7 +102,7 @@ def test_commands_that_are_carried_out_twice_are_found_with_every_machine(machin
 
 
 def stale(machine, seed, **options):
-    """A leader that is cut off answers from what it has."""
+    """Run a cluster in which a partitioned leader serves local reads."""
     raft = dl.Raft(3, seed=seed, machine=machine, read_mode="local", trace="off", retry="30ms")
     if isinstance(machine, str):
         options = {"reads": 0.5, "keys": None if machine == "counter" else 2}
@@ -120,19 +120,19 @@ def test_the_rules_of_a_lock_service_are_its_specification():
     raft = dl.Raft(3, seed=1, machine="lock")
     ann, bob = raft.client("ann"), raft.client("bob")
 
-    def said(op):
+    def outcome(op):
         raft.run_until(op)
         return op.status, op.result
 
-    assert said(ann.acquire("l")) == ("ok", 1)
-    assert said(ann.acquire("l")) == ("fail", False)  # not even its owner
-    assert said(bob.release("l")) == ("fail", False)
-    assert said(bob.holder("l")) == ("ok", ["ann", 1])
-    assert said(bob.release("l", owner="ann")) == ("ok", None)  # an owner is who says so
-    assert said(bob.acquire("m", owner="team")) == ("ok", 2)
-    assert said(ann.acquire("n", owner="ann")) == ("ok", 3)
-    assert said(ann.execute({"acquire": {"key": "o", "owner": None}})) == ("fail", None)
-    assert said(bob.holder("l")) == ("ok", None)
+    assert outcome(ann.acquire("l")) == ("ok", 1)
+    assert outcome(ann.acquire("l")) == ("fail", False)  # locks are not reentrant
+    assert outcome(bob.release("l")) == ("fail", False)
+    assert outcome(bob.holder("l")) == ("ok", ["ann", 1])
+    assert outcome(bob.release("l", owner="ann")) == ("ok", None)  # any client can name the owner
+    assert outcome(bob.acquire("m", owner="team")) == ("ok", 2)
+    assert outcome(ann.acquire("n", owner="ann")) == ("ok", 3)
+    assert outcome(ann.execute({"acquire": {"key": "o", "owner": None}})) == ("fail", None)
+    assert outcome(bob.holder("l")) == ("ok", None)
     assert raft.history.check().ok
 
 
@@ -160,7 +160,7 @@ LOCKED = [
 @pytest.mark.parametrize(("text", "ok"), LOCKED)
 def test_histories_of_locks(text, ok):
     assert dl.History.parse(text).check("linearizable", spec="mutex").ok is ok
-    assert dl.History.parse(text).check().ok is ok  # as the operations say
+    assert dl.History.parse(text).check().ok is ok  # the specification is inferred from the operations
 
 
 QUEUED = [
@@ -174,13 +174,13 @@ QUEUED = [
 
 
 @pytest.mark.parametrize(("text", "ok"), QUEUED)
-def test_histories_of_queues_with_looks(text, ok):
+def test_histories_of_queues_with_peeks(text, ok):
     assert dl.History.parse(text).check("linearizable").ok is ok
 
 
-def test_a_long_queue_that_is_looked_at_is_judged_without_trying_all_orders():
+def test_a_long_queue_with_peeks_is_checked_without_trying_all_orders():
     ops = []
-    for i in range(400):  # pairs go in at the same time, and come out much later one after the other
+    for i in range(400):  # pairs are enqueued concurrently, and dequeued sequentially much later
         ops += [(f"p{i}", "enqueue", "q", value, None, "ok", 10 * i, 10 * i + 5) for value in (2 * i, 2 * i + 1)]
         ops[-1] = (f"r{i}", *ops[-1][1:])
     start = 10 * 400
@@ -213,7 +213,7 @@ def test_a_class_is_the_specification_of_its_histories():
     assert verdict.counterexample.check(shrink=False).reason == verdict.reason
 
 
-def test_words_of_ones_own_mean_what_the_machine_says():
+def test_custom_commands_may_reuse_built_in_names():
     raft = dl.Raft(3, seed=1, machine=Words)
     ann = raft.client("ann")
     asked = [
@@ -236,7 +236,7 @@ def test_words_of_ones_own_mean_what_the_machine_says():
     assert history.select(range(4)).check().ok
 
 
-def test_commands_in_a_history_made_elsewhere():
+def test_custom_commands_in_an_external_history():
     history = dl.History.parse("A: deposit(a,5)=5 deposit(a,2)=7 | B: deposit(a,1)=8@[4,5]")
     assert history.check("linearizable", spec=Bank).ok
     assert history.check("linearizable", spec=Bank).raise_if_bad().states > 0
@@ -248,19 +248,19 @@ class Broken:
         raise RuntimeError("no such command")
 
 
-def test_what_a_machine_raises_comes_out_of_the_check():
+def test_exceptions_of_a_machine_propagate_from_the_check():
     with pytest.raises(RuntimeError, match="no such command"):
         dl.History.parse("A: deposit(a,5)=5").check(spec=Broken)
-    assert dl.History.parse("A: deposit(a,5)=5").check(spec=Bank).ok  # and is over then
+    assert dl.History.parse("A: deposit(a,5)=5").check(spec=Bank).ok  # the error does not affect later checks
 
 
 @pytest.mark.parametrize("wrong", [int, Bank(), object, 3])
-def test_what_is_no_specification_is_refused(wrong):
+def test_an_invalid_specification_is_refused(wrong):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match="spec|machine"):
         dl.History.parse("A: deposit(a,5)=5").check(spec=wrong)
 
 
-# -- loads ---------------------------------------------------------------------------------------------
+# -- workloads -----------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -277,7 +277,7 @@ def test_what_is_no_specification_is_refused(wrong):
     ],
 )
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_loads_ask_for_what_the_machine_knows(machine, mix, kinds):
+def test_workloads_use_the_operations_of_the_machine(machine, mix, kinds):
     raft = dl.Raft(3, seed=3, machine=machine)
     load = raft.workload(3, mix=mix, think="1ms", limit=150)
     again = raft.fork()
@@ -293,7 +293,7 @@ def test_loads_ask_for_what_the_machine_knows(machine, mix, kinds):
         assert len(set(given)) == len(given)
 
 
-def test_how_much_of_a_load_only_reads():
+def test_reads_sets_the_fraction_of_read_only_operations():
     raft = dl.Raft(3, seed=3, machine="queue")
     load = raft.workload(3, reads=0.9, limit=400)
     raft.run_for("20s")
@@ -301,7 +301,7 @@ def test_how_much_of_a_load_only_reads():
     assert 340 < looks < 385
 
 
-def test_commands_of_ones_own_make_a_load():
+def test_a_workload_of_custom_commands():
     def kinds(commands=None, limit=60):
         raft = dl.Raft(3, seed=3, machine=Bank)
         raft.workload(2, commands=commands, limit=limit)
@@ -309,7 +309,11 @@ def test_commands_of_ones_own_make_a_load():
         assert raft.history.check().ok
         return [(op.kind, op.key) for op in raft.history]
 
-    assert {kind for kind, _ in kinds()} == {"deposit", "apply", "balance"}  # a transfer is shown as a whole
+    assert {kind for kind, _ in kinds()} == {
+        "deposit",
+        "apply",
+        "balance",
+    }  # a transfer is recorded unsplit, as "apply"
     assert kinds() == kinds()
     listed = [["deposit", "x", 1], ("query", ["balance", "x"]), ("apply", ["deposit", "y", 2])]
     assert sorted(set(kinds(listed, 30))) == [("balance", "x"), ("deposit", "x"), ("deposit", "y")]
@@ -343,16 +347,16 @@ def test_commands_of_ones_own_make_a_load():
         (Words, {"commands": [1], "mix": {"read": 1}}, "mix"),
     ],
 )
-def test_loads_that_make_no_sense_are_refused_by_name(machine, options, name):
+def test_errors_name_the_invalid_workload_option(machine, options, name):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=name):
         dl.Raft(3, machine=machine).workload(2, **options)
 
 
-# -- the rules of a machine of one's own -----------------------------------------------------------------
+# -- requirements on user-defined machines -------------------------------------------------------------
 
 
 class Visits:
-    """A counter whose query counts."""
+    """A counter whose query changes its state."""
 
     def __init__(self):
         self.count = 0
@@ -382,7 +386,7 @@ def test_a_query_that_changes_the_state_halts_the_cluster(read_mode):
 
 
 class Dice:
-    """A machine that draws lots."""
+    """A machine that draws random numbers."""
 
     def __init__(self):
         self.sum = 0
@@ -393,7 +397,7 @@ class Dice:
 
 
 class Ordered:
-    """A machine that goes through its state in an order that copies need not share."""
+    """A machine whose state depends on object identity, which differs between replicas."""
 
     def __init__(self):
         self.here, self.first = object(), None

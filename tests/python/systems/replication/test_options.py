@@ -1,4 +1,4 @@
-"""Faults of the replicated stores that show only with options off their defaults."""
+"""Regression tests for the replicated stores with non-default options."""
 
 import pytest
 

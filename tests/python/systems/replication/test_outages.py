@@ -1,4 +1,4 @@
-"""What is said of crashes afterwards: each has its own notice, and its own end."""
+"""``outages()``: each crash is matched with its own detection and its own end."""
 
 from typing import Any
 
@@ -11,7 +11,7 @@ DELAY = dl.Network(latency="1ms")
 
 
 def outages(plan: str, system: Any = dl.PrimaryBackup, **options: Any) -> list[tuple[Any, ...]]:
-    """Node, crash, told and served in ms, after steps such as "5 crash n0"."""
+    """Run steps such as "5 crash n0", and return each outage's node, crash, told and served, in ms."""
     cluster = system(3, network=DELAY, **options)
     cluster.client("ann")
     for at, verb, *nodes in map(str.split, plan.split(",")):
@@ -26,15 +26,15 @@ def outages(plan: str, system: Any = dl.PrimaryBackup, **options: Any) -> list[t
     [
         ("5 crash n0", [("n0", 5, 15, 20)]),
         ("5 crash n0, 50 crash n0, 60 wipe n0", [("n0", 5, 15, 20)]),
-        # It asks to join before the notice comes, which tells the service as well.
+        # The server asks to rejoin before the crash notice arrives, which also informs the service.
         ("5 crash n0, 8 recover n0", [("n0", 5, 9, 14)]),
         ("5 crash n0, 8 recover n0, 500 crash n0", [("n0", 5, 9, 14), ("n0", 500, 510, 511)]),
-        # The service cannot hear it: only the notices come.
+        # The server cannot reach the service, so only the crash notices arrive.
         ("1 cut n0 cfg, 5 crash n0, 6 recover n0, 7 crash n0", [("n0", 5, 15, 20), ("n0", 7, 17, None)]),
         ("2 crash cfg, 5 crash n0, 100 recover cfg", [("n0", 5, 110, 115)]),
-        # Clients need not know of a backup, whenever they come to.
+        # A backup's crash does not affect clients, whenever they learn of it.
         ("5 crash n1, 500 client bob", [("n1", 5, 15, 16)]),
-        # Who no longer belongs is not missed.
+        # The crash of a server that was already removed causes no outage.
         ("1 isolate n1, 2 suspect n1, 50 crash n1, 500 crash n2", [("n1", 50, 60, None), ("n2", 500, 510, 511)]),
     ],
 )
@@ -48,13 +48,13 @@ def test_a_crash_that_is_shorter_than_the_timeout_is_known_when_the_server_retur
     assert 500 < second[2] <= 601 and second[3] == second[2] + 1
 
 
-def test_an_outage_ends_with_a_later_epoch_if_clients_never_heard_of_its_own() -> None:
+def test_an_outage_ends_with_a_later_epoch_if_clients_miss_its_own() -> None:
     assert outages("5 crash n0, 14 crash n1", dl.Chain) == [("n0", 5, 15, 26), ("n1", 14, 24, 26)]
 
 
 @pytest.mark.parametrize("system", [dl.PrimaryBackup, dl.Chain, dl.ActiveReplication])
 @pytest.mark.parametrize("detector", [dl.Told("10ms"), dl.Timeout("100ms")])
-def test_what_happens_later_does_not_change_an_outage(system: Any, detector: Any) -> None:
+def test_later_events_do_not_change_an_outage(system: Any, detector: Any) -> None:
     random = np.random.default_rng(1)
     cluster, known = system(3, network=DELAY, detector=detector), []
     cluster.client("ann")
@@ -65,5 +65,5 @@ def test_what_happens_later_does_not_change_an_outage(system: Any, detector: Any
     assert all(crash < told < served < crash + 0.11 for _, crash, told, served in known)
 
 
-def test_a_request_to_join_tells_of_a_crash_though_its_server_is_down_again() -> None:
+def test_a_join_request_reveals_a_crash_even_if_the_server_is_down_again() -> None:
     assert outages("5 crash n0, 8 recover n0, 9 crash n0")[0][:3] == ("n0", 5, 9)

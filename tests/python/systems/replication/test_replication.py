@@ -1,4 +1,4 @@
-"""Replication: what primary-backup, chains and active replication promise, cost, and lose when they are set up wrong."""
+"""Primary-backup, chain and active replication: guarantees, costs, and data loss with unsafe options."""
 
 import json
 import math
@@ -17,7 +17,7 @@ DELAY = dl.Network(latency="1ms")
 
 
 def ms(time: float) -> str:
-    """A time of the cases, which count in delays of one link."""
+    """Convert a time of the test cases, given in link delays of 1 ms, to a duration."""
     return f"{time}ms"
 
 
@@ -30,12 +30,12 @@ def value(cluster: Any, node: str) -> Any:
 
 
 def by(op: dl.Op) -> Any:
-    """The server that answered."""
+    """Return the server that responded."""
     ((reply,),) = (it.values() for it in [next(iter(op.reply.values()))])
     return reply["server"]
 
 
-# -- one function a kind of case ------------------------------------------------------------------------
+# -- one function for each kind of test case ------------------------------------------------------------
 
 
 def write_cost(given: Any) -> Any:
@@ -177,7 +177,7 @@ def read_anywhere(given: Any) -> Any:
     ann.put("x", 2)
     cluster.run_for(ms(given["sent"]))
     without = cluster.fork().run(until="1s").message_counts()
-    op = bob.ask(given["at"], ("get", "x"))
+    op = bob.execute_at(given["at"], ("get", "x"))
     counts = cluster.run(until="1s").message_counts()
     messages = sum(counts.values()) - sum(without.values())
     return {"version": op.result, "delays": delays(op.latency), "messages": messages}
@@ -195,7 +195,7 @@ def diverge(given: Any) -> Any:
 
 
 class Accounts:
-    """Bob and Alice, and what the bank has paid out."""
+    """The accounts of Bob and Alice, and the total that the bank has paid out."""
 
     def __init__(self) -> None:
         self.bob = self.alice = self.paid_out = 0
@@ -266,20 +266,20 @@ def alike(kind: str, found: Any, expected: Any) -> bool:
     return bool(found == pytest.approx(expected, abs=1e-6) if isinstance(expected, float) else found == expected)
 
 
-# -- what people do with it -----------------------------------------------------------------------------
+# -- typical use ----------------------------------------------------------------------------------------
 
-FACADES = [dl.PrimaryBackup, dl.Chain, dl.ActiveReplication]
+SYSTEMS = [dl.PrimaryBackup, dl.Chain, dl.ActiveReplication]
 
 
-@pytest.mark.parametrize("kind", FACADES)
-def test_whatever_is_promised_is_survived(kind: Any) -> None:
+@pytest.mark.parametrize("kind", SYSTEMS)
+def test_each_scheme_survives_its_fault_model(kind: Any) -> None:
     found = dl.swarm(lambda seed: kind(3, seed=seed), runs=scaled(4, 10))
     assert not found.failures, found.failures[0]
 
 
 @pytest.mark.parametrize("servers", [2, 3, 5, 7])
-def test_a_read_costs_others_nothing_wherever_and_whenever_it_is_asked(servers: int) -> None:
-    """A write is sent at 0: 2 messages, or 4 while the server that is asked does not know whether all have it."""
+def test_a_craq_read_takes_two_or_four_messages(servers: int) -> None:
+    """A write is sent at 0. A read takes 2 messages, or 4 while its server has that write unacknowledged."""
     n = servers
     for place in range(1, n + 1):
         for sent in (number + 0.5 for number in range(2 * n)):
@@ -290,8 +290,8 @@ def test_a_read_costs_others_nothing_wherever_and_whenever_it_is_asked(servers: 
             assert found == {"version": version, "delays": cost, "messages": cost}, (place, sent)
 
 
-@pytest.mark.parametrize("kind", FACADES)
-def test_a_saved_cluster_goes_on(kind: Any) -> None:
+@pytest.mark.parametrize("kind", SYSTEMS)
+def test_a_saved_cluster_continues(kind: Any) -> None:
     cluster = kind(3, seed=2)
     cluster.workload(clients=3, rate=50, until="3s")
     cluster.at("1s").crash("n0").at("1.5s").recover("n0").run(until="1.2s")
@@ -301,8 +301,8 @@ def test_a_saved_cluster_goes_on(kind: Any) -> None:
     assert again.run(until="4s").fingerprint == cluster.run(until="4s").fingerprint
 
 
-@pytest.mark.parametrize("kind", FACADES)
-def test_the_service_may_be_a_raft_of_its_own(kind: Any) -> None:
+@pytest.mark.parametrize("kind", SYSTEMS)
+def test_the_service_can_be_replicated_with_raft(kind: Any) -> None:
     cluster = kind(3, cfg=3, seed=1, check_invariants=True).run(until="2s")
     load = cluster.workload(clients=3, rate=50, until="8s")
     cluster.at("3s").crash("n0").at("4s").recover("n0").at("5s").crash("cfg0").at("6s").crash("n1")
@@ -312,8 +312,8 @@ def test_the_service_may_be_a_raft_of_its_own(kind: Any) -> None:
     cluster.history.check("linearizable").raise_if_bad()
 
 
-def test_a_slow_replica_that_has_missed_much_can_follow() -> None:
-    """It is sent what it lacks as fast as it asks for it: if every repeated request made it ask, it would drown."""
+def test_a_slow_replica_with_a_large_backlog_catches_up() -> None:
+    """Each request for missing entries retransmits the backlog, so one per client retry would overload it."""
     plan = dl.Plan()
     plan.at("1s").cut("n0", "n2", oneway=True).at("3s").slow("n2", extra="1ms")
     plan.at("5s").mend("n0", "n2", oneway=True).at("5.2s").slow("n2")
@@ -322,13 +322,13 @@ def test_a_slow_replica_that_has_missed_much_can_follow() -> None:
     assert counts["forward"] < 2 * counts["request"]
 
 
-@pytest.mark.parametrize("kind", FACADES)
-def test_every_broken_rule_is_found(kind: Any) -> None:
+@pytest.mark.parametrize("kind", SYSTEMS)
+def test_every_mutant_is_found(kind: Any) -> None:
     card = dl.scorecard(kind, runs=60, until="6s")
     assert not card.missed, card
 
 
-def test_everything_at_once_is_linearizable() -> None:
+def test_combined_faults_are_linearizable() -> None:
     chain = dl.Chain(5, reads="any", seed=3, check_invariants=True)
     chain.nemesis("crash", "pause", "lossy", until="6s")
     load = chain.workload(clients=10, reads=0.9, rate=300, until="7s")
@@ -342,12 +342,12 @@ def test_one_crash_and_return_in_any_order_breaks_nothing(kind: Any) -> None:
     assert found.ok and found.complete and found.distinct > 500
 
 
-def test_nobody_who_decides_means_two_primaries() -> None:
+def test_no_arbiter_allows_two_primaries() -> None:
     found = dl.PrimaryBackup(2, arbiter=None).explore(faults=dl.Budget(partitions=1))
     assert found.violation is not None and found.violation.property == "OnePrimary"
 
 
-def test_without_the_service_all_goes_on_and_nobody_takes_over() -> None:
+def test_requests_continue_but_failover_stops_while_the_service_is_down() -> None:
     pair = dl.PrimaryBackup(3, seed=1)
     ann = pair.client("ann")
     pair.run_for("10ms").crash("cfg")
@@ -360,7 +360,7 @@ def test_without_the_service_all_goes_on_and_nobody_takes_over() -> None:
 
 
 def test_latencies_of_van_renesse_and_schneider() -> None:
-    """Their section 4.1: 94 ms for an update of three servers, 7 ms for a query."""
+    """Section 4.1 of their paper: 94 ms for an update of three servers, and 7 ms for a query."""
     service = {"*": {"request": "50ms", "forward": "20ms", "query": "5ms", "*": 0.0}}
     chain = dl.Chain(3, network=DELAY, service=service, retry="10s")
     ann = chain.client("ann")
@@ -370,7 +370,7 @@ def test_latencies_of_van_renesse_and_schneider() -> None:
     assert chain.run_until(read) and delays(read.latency) == 7
 
 
-PUBLISHED = {  # requests a second at each share of updates, read off their figure 4
+PUBLISHED = {  # requests per second at each share of updates, from their figure 4
     "chain": [199.4, 183.5, 169.5, 157.5, 146.5, 133.5, 110.5, 65.5, 40.5],
     "primary_backup": [199.4, 156.5, 129.5, 111.5, 95.5, 85.5, 76.5, 53.5, 36.5],
 }
@@ -379,7 +379,7 @@ PUBLISHED = {  # requests a second at each share of updates, read off their figu
 @pytest.mark.slow
 @pytest.mark.parametrize("scheme", PUBLISHED)
 def test_throughput_of_van_renesse_and_schneider(scheme: str) -> None:
-    """Their figure 4: 25 clients with one request under way each; 3 % for what is drawn by lot, there and here."""
+    """Their figure 4: 25 closed-loop clients. The 3 % tolerance allows for randomness in both simulations."""
     times = {"first": 50, "others": 20, "read": 5}
     for updates, published in zip([0, 0.03, 0.06, 0.09, 0.12, 0.15, 0.18, 0.3, 0.5], PUBLISHED[scheme], strict=True):
         found = throughput({"scheme": scheme, "servers": 3, "updates": updates, "service_ms": times})["per_second"]
@@ -388,7 +388,7 @@ def test_throughput_of_van_renesse_and_schneider(scheme: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("servers", "equal"), [(2, 0.077), (10, 0.13)])
-def test_reads_anywhere_are_worth_it_up_to_some_share_of_updates(servers: int, equal: float) -> None:
+def test_craq_wins_up_to_some_share_of_updates(servers: int, equal: float) -> None:
     times = {"first": 50, "others": 20, "read": 5}
     for updates, gains in ((equal - 0.03, True), (equal + 0.03, False)):
         given = {"servers": servers, "updates": updates, "service_ms": times}
@@ -396,8 +396,8 @@ def test_reads_anywhere_are_worth_it_up_to_some_share_of_updates(servers: int, e
         assert (anywhere > tail) is gains, updates
 
 
-def test_who_reads_anywhere_without_asking_reads_the_past() -> None:
-    """Without any fault."""
+def test_weak_reads_can_be_stale() -> None:
+    """Stale reads occur even without faults."""
 
     def stale(reads: str, seed: int) -> bool:
         chain = dl.Chain(4, reads=reads, seed=seed)
@@ -410,10 +410,10 @@ def test_who_reads_anywhere_without_asking_reads_the_past() -> None:
 
 @pytest.mark.parametrize("servers", [3, 4, 6])
 @pytest.mark.parametrize("notice", [5, 12])
-def test_when_a_write_is_answered_whoever_is_lost(servers: int, notice: int) -> None:
-    """The laws behind the cases: a server stops before it has the write, or after, and the service is told later."""
+def test_the_latency_of_a_write_for_each_crashed_server(servers: int, notice: int) -> None:
+    """Check the closed forms for a server that crashes before or after it has the write."""
     n, told = servers, notice
-    laws = {  # by scheme: who stops, when, and when the client has its answer
+    formulas = {  # by scheme: the crashed server, the crash time, and the response time
         "primary_backup": [
             *((0, c, c + told + 9) for c in (0.25, 0.75)),
             *((0, c, c + told + 7) for c in (1.25, 2.75)),
@@ -427,7 +427,7 @@ def test_when_a_write_is_answered_whoever_is_lost(servers: int, notice: int) -> 
         ],
     }
     clients_told = {"primary_backup": [5] + [1] * (n - 1), "chain": [2] + [4] * (n - 2) + [2]}
-    for scheme, rows in laws.items():
+    for scheme, rows in formulas.items():
         for stops, at, answered in rows:
             given = {"scheme": scheme, "servers": n, "stops": f"n{stops}", "at": at, "notice": told}
             found = crash(given)
@@ -436,7 +436,7 @@ def test_when_a_write_is_answered_whoever_is_lost(servers: int, notice: int) -> 
 
 
 class Dice:
-    """Every server throws for itself."""
+    """A nondeterministic machine: every server draws its own numbers."""
 
     thrown = 0
 
@@ -456,7 +456,7 @@ class Dice:
 
 
 @pytest.mark.parametrize("kind", [dl.PrimaryBackup, dl.Chain])
-def test_who_throws_dice_must_hand_on_the_state(kind: Any) -> None:
+def test_a_nondeterministic_machine_needs_state_transfer(kind: Any) -> None:
     for replicate, alike in (("request", False), ("state", True)):
         cluster = kind(3, machine=Dice, replicate=replicate, network=DELAY)
         assert cluster.run_until(cluster.client("ann").apply("throw"))
@@ -464,7 +464,7 @@ def test_who_throws_dice_must_hand_on_the_state(kind: Any) -> None:
         assert (len({str(value(cluster, node)) for node in cluster.nodes}) == 1) is alike
 
 
-@pytest.mark.parametrize("kind", FACADES)
+@pytest.mark.parametrize("kind", SYSTEMS)
 def test_without_any_server_operations_stay_pending(kind: Any) -> None:
     cluster = kind(2, network=DELAY)
     ann = cluster.client("ann")
@@ -473,8 +473,8 @@ def test_without_any_server_operations_stay_pending(kind: Any) -> None:
     assert not cluster.run_until(op, timeout="10s") and op.status == "pending"
 
 
-def test_a_disk_that_lies_loses_what_was_acknowledged() -> None:
-    """The last replica comes back without it, and leads (Kafka's KIP-966)."""
+def test_a_disk_that_drops_synced_writes_loses_acknowledged_data() -> None:
+    """The last replica restarts without the write and becomes primary (Kafka's KIP-966)."""
     pair = dl.PrimaryBackup(2, network=DELAY, check_invariants=True, disk=dl.Disk(sync="50ms"))
     pair.run_for("1s").disk_lies("n0").disk_lies("n1")
     assert pair.run_until(pair.client("ann").put("x", 1))
@@ -501,13 +501,13 @@ def test_a_disk_that_lies_loses_what_was_acknowledged() -> None:
         ({"cfg": 0}, "cfg"),
     ],
 )
-def test_what_makes_no_sense_is_refused_by_name(given: Any, parameter: str) -> None:
+def test_errors_name_the_invalid_parameter(given: Any, parameter: str) -> None:
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as refused:
         dl.PrimaryBackup(**given)
     assert refused.value.parameter == parameter
 
 
-def test_who_is_there_cannot_join_and_a_client_cannot_be_suspected() -> None:
+def test_an_existing_node_cannot_join_and_a_client_cannot_be_suspected() -> None:
     pair = dl.PrimaryBackup(2)
     pair.client("ann")
     with pytest.raises(dl.ParameterError, match="name"):
@@ -518,13 +518,13 @@ def test_who_is_there_cannot_join_and_a_client_cannot_be_suspected() -> None:
         dl.PrimaryBackup(2, arbiter=None).suspect("n0")
 
 
-@pytest.mark.parametrize("kind", FACADES)
+@pytest.mark.parametrize("kind", SYSTEMS)
 def test_outages_are_read_from_a_trace(kind: Any) -> None:
     with pytest.raises(dl.ParameterError, match="crashes are read from the trace"):
         kind(3, trace="off").crash("n0").run(until="1s").outages()
 
 
-def test_a_chain_whose_members_nobody_numbers_has_two_heads() -> None:
+def test_a_chain_without_epochs_can_have_two_heads() -> None:
     guess = dl.Timeout("200ms", every="50ms")
     found = dl.swarm(
         lambda seed: dl.Chain(seed=seed, arbiter=None, detector=guess), within=[], beyond=["partition"], enough=1
@@ -533,7 +533,7 @@ def test_a_chain_whose_members_nobody_numbers_has_two_heads() -> None:
 
 
 @pytest.mark.parametrize("kind", [dl.PrimaryBackup, dl.Chain])
-def test_who_is_answered_early_may_lose_what_was_written(kind: Any) -> None:
+def test_early_acknowledgements_can_lose_writes(kind: Any) -> None:
     cluster = kind(3, acks="early", network=DELAY).cut("n0", "n1", oneway=True).cut("n0", "n2", oneway=True)
     ann = cluster.client("ann")
     write = ann.put("x", 1)
@@ -543,7 +543,7 @@ def test_who_is_answered_early_may_lose_what_was_written(kind: Any) -> None:
     assert not cluster.history.check("linearizable").ok
 
 
-def test_the_flag_of_the_notes_decides_once_in_a_lifetime() -> None:
+def test_the_flag_of_the_notes_decides_only_one_failover() -> None:
     pair = dl.PrimaryBackup(3, arbiter="flag", network=DELAY, detector=dl.Timeout("50ms"))
     ann = pair.client("ann")
     assert pair.crash("n0").run_until(ann.put("x", 1), timeout="5s") and pair.primary == "n1"
@@ -558,9 +558,9 @@ def test_a_caller_with_0_lets_two_win_the_flag_of_the_notes() -> None:
         pair.run(until="1s")
 
 
-@pytest.mark.parametrize("kind", FACADES)
+@pytest.mark.parametrize("kind", SYSTEMS)
 @pytest.mark.parametrize("arbiter", ["flag", None])
-def test_what_needs_epochs_is_refused_without_them(kind: Any, arbiter: str | None) -> None:
+def test_methods_that_need_epochs_are_refused_without_them(kind: Any, arbiter: str | None) -> None:
     cluster = kind(3, arbiter=arbiter)
     for wrong in (lambda: cluster.suspect("n0"), lambda: cluster.join("n3")):
         with pytest.raises(dl.ParameterError, match=f'arbiter: expected "epoch".*got {arbiter!r}'):
@@ -571,7 +571,7 @@ def test_what_needs_epochs_is_refused_without_them(kind: Any, arbiter: str | Non
 
 
 @pytest.mark.parametrize("authority", ["lease", "confirm"])
-def test_weak_reads_make_sure_of_nothing(authority: str) -> None:
+def test_weak_reads_refuse_a_lease_or_confirmation(authority: str) -> None:
     with pytest.raises(dl.ParameterError, match=r"reads: expected .*trust"):
         dl.Chain(3, reads=("weak", authority))
 
@@ -582,7 +582,7 @@ def test_a_flag_leaves_room_for_the_epoch_that_follows() -> None:
 
 
 @pytest.mark.parametrize(("missed_by", "primary"), [(None, "n1"), ("n1", "n2"), ("n2", "n1")])
-def test_who_wins_an_epoch_deposes_the_primary_and_the_longest_log_leads(missed_by: str | None, primary: str) -> None:
+def test_winning_an_epoch_replaces_the_primary_with_the_longest_log(missed_by: str | None, primary: str) -> None:
     pair = dl.PrimaryBackup(3, network=DELAY, check_invariants=True)
     if missed_by is not None:
         pair.cut("n0", missed_by, oneway=True)
@@ -604,3 +604,11 @@ def test_the_largest_flag_is_followed_by_the_largest_epoch() -> None:
     pair = dl.PrimaryBackup(3, arbiter="flag")
     pair.call("n1", {"primary_backup": {"test_and_set": {"value": 2**32 - 1}}})
     assert pair.run_for("1s").primary == "n1"
+
+
+@pytest.mark.parametrize("method", ["execute_at", "ask"])
+def test_a_client_chooses_its_server_under_the_new_and_the_old_name(method: str) -> None:
+    chain = dl.Chain(3, reads="weak", network=DELAY)
+    read = getattr(chain.client("ann"), method)("n1", ("get", "x"))
+    assert chain.run_until(read)
+    assert by(read) == "n1"
