@@ -15,9 +15,9 @@
 //!     answered.once(0, &session, Memory::All, || { sum += 5; sum })
 //! };
 //! assert_eq!(add(1), Once::Answer(5));
-//! assert_eq!(add(1), Once::Answer(5)); // sent again
+//! assert_eq!(add(1), Once::Answer(5)); // a retry gets the cached result
 //! assert_eq!(add(2), Once::Answer(10));
-//! assert_eq!(add(1), Once::Superseded); // late
+//! assert_eq!(add(1), Once::Superseded); // a delayed duplicate
 //! ```
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::NodeId;

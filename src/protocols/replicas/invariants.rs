@@ -254,8 +254,8 @@ fn member_state<'a>(view: &View<'a, Node>, member: Member) -> Option<&'a Persist
     (own.incarnation == member.incarnation && own.since != NEVER).then_some(own)
 }
 
-/// Checks that the logs of members agree as far as both go. The log of `changed` is new from index `from` on; pairs without it are
-/// compared only with `all_pairs`.
+/// Checks that each pair of members' logs agrees up to the length of the shorter one. The log of `changed` is
+/// new from index `from` on. Pairs without it are compared only if `all_pairs` is set.
 fn check_logs(
     view: &View<'_, Node>,
     members: &[Member],

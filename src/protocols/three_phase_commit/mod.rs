@@ -73,7 +73,7 @@ pub use super::two_phase_commit::{Call, Client, ClientConfig, Reply};
 pub enum Node {
     /// The transaction coordinator (TC).
     Coordinator(Coordinator),
-    /// A database (DB).
+    /// A participant, which stores part of the data (DB in the lecture notes).
     Participant(Participant),
     /// A client, which submits transactions. It is the same as in two-phase commit.
     Client(Client),

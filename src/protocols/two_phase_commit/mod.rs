@@ -79,7 +79,7 @@ pub use participant::Participant;
 pub enum Node {
     /// The transaction coordinator (TC).
     Coordinator(Coordinator),
-    /// A database (DB).
+    /// A participant, which stores part of the data (DB in the lecture notes).
     Participant(Participant),
     /// A client, which submits transactions.
     Client(Client),

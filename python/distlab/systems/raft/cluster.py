@@ -439,7 +439,7 @@ class Raft(StoreCluster):
         node : str
             The server to read from.
         mode : {"log", "read_index", "local", "lease", "follower", "session"}
-            How to read, as for ``Raft(read_mode=...)``. Without a client there is no session, so ``"session"`` is the
+            The read mode, as for ``Raft(read_mode=...)``. Without a client there is no session, so ``"session"`` is the
             same as ``"local"``.
         key : str, optional
             The key to read, from a key-value store.
