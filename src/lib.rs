@@ -20,7 +20,7 @@ pub use distlab_memory as memory;
 pub use distlab_protocols as protocols;
 pub use distlab_sim as sim;
 
-/// The earlier path of [`components`], [`hashing`] and [`memory`].
+/// The former path of [`components`], [`hashing`] and [`memory`], kept for compatibility.
 pub mod machines {
     pub use distlab_components::*;
     pub use distlab_hashing as hashing;

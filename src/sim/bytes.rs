@@ -1,4 +1,4 @@
-//! Bytes that messages and disks hold as they are.
+//! Immutable byte strings for messages and disks.
 use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::de::{SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Bytes that are shared by whoever holds them.
+/// An immutable, reference-counted byte string. Clones share the data.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Bytes(Arc<[u8]>);
 
@@ -38,8 +38,8 @@ impl Serialize for Bytes {
 }
 impl<'de> Deserialize<'de> for Bytes {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Any;
-        impl<'de> Visitor<'de> for Any {
+        struct BytesVisitor;
+        impl<'de> Visitor<'de> for BytesVisitor {
             type Value = Bytes;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("bytes")
@@ -55,7 +55,7 @@ impl<'de> Deserialize<'de> for Bytes {
                 Ok(bytes.into())
             }
         }
-        deserializer.deserialize_bytes(Any)
+        deserializer.deserialize_bytes(BytesVisitor)
     }
 }
 
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_are_read_as_they_were_written_and_from_lists() {
+    fn bytes_round_trip_and_deserialize_from_lists() {
         let bytes = Bytes::from(&[1, 2, 255][..]);
         let written = postcard::to_stdvec(&bytes).unwrap();
         assert_eq!(written, [3, 1, 2, 255]);

@@ -1,15 +1,16 @@
-//! A list that is cheap to copy however long it is.
+//! A copy-on-write list that is cheap to clone even when it is long.
 use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
 use triomphe::Arc;
 
-/// How many items share one allocation: a copy costs a reference count for each so many, and the first write
-/// to a copy's end costs so many copies of an item.
+/// The number of items per allocation. A clone increments one reference count per chunk, and the first write
+/// to a shared chunk copies up to this many items.
 const CHUNK: usize = 256;
 
-/// A list in chunks, all full but the last. Copies share their chunks until one of them writes.
+/// A list stored in chunks, all of which are full except the last. Clones share a chunk until one of them
+/// modifies it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(from = "Vec<T>", bound(deserialize = "T: Clone + Deserialize<'de>"))]
 pub struct Chunked<T> {
@@ -30,56 +31,56 @@ impl<T> Default for Chunked<T> {
 }
 
 impl<T> Chunked<T> {
-    /// An empty one.
+    /// Creates an empty list.
     pub const fn new() -> Self {
         Self { chunks: Vec::new(), len: 0 }
     }
 }
 
 impl<T: Clone> Chunked<T> {
-    /// How many items there are.
+    /// Returns the number of items.
     pub fn len(&self) -> usize {
         self.len
     }
-    /// Whether there are none.
+    /// Returns `true` if the list has no items.
     pub fn is_empty(&self) -> bool {
         self.chunks.is_empty()
     }
-    /// The item at `index`, counted from 0.
+    /// Returns the item at `index`, or `None` if it is out of bounds.
     pub fn get(&self, index: usize) -> Option<&T> {
         self.chunks.get(index / CHUNK)?.get(index % CHUNK)
     }
-    /// The last item.
+    /// Returns the last item, or `None` if the list is empty.
     pub fn last(&self) -> Option<&T> {
         self.chunks.last()?.last()
     }
-    /// The item at `index`, to be changed.
+    /// Returns a mutable reference to the item at `index`. Copies its chunk first if that is shared.
     pub fn get_mut(&mut self, index: usize) -> Option<&mut T> {
-        own(self.chunks.get_mut(index / CHUNK)?).get_mut(index % CHUNK)
+        make_mut(self.chunks.get_mut(index / CHUNK)?).get_mut(index % CHUNK)
     }
-    /// Puts `item` at the end.
+    /// Appends `item` to the list.
     #[inline]
     pub fn push(&mut self, item: T) {
         self.len += 1;
         match self.chunks.last_mut().and_then(Arc::get_mut) {
             Some(tail) if tail.len() < CHUNK => tail.push(item),
-            _ => self.push_elsewhere(item),
+            _ => self.push_slow(item),
         }
     }
-    /// The last chunk is full, or shared with a copy.
+    /// Appends `item` when the last chunk is missing, full or shared with a clone.
     #[cold]
-    fn push_elsewhere(&mut self, item: T) {
+    fn push_slow(&mut self, item: T) {
         match self.chunks.last_mut() {
             Some(tail) if tail.len() < CHUNK => Arc::make_mut(tail).push(item),
             _ => {
-                // A short list takes little room; one that has filled a chunk will fill the next.
+                // The first chunk starts small to keep short lists small. Later chunks are likely to fill up.
                 let mut chunk = Vec::with_capacity(if self.chunks.is_empty() { 1 } else { CHUNK });
                 chunk.push(item);
                 self.chunks.push(Arc::new(chunk));
             }
         }
     }
-    /// Forgets everything from `len` on.
+    /// Keeps the first `len` items and drops the rest.
     pub fn truncate(&mut self, len: usize) {
         self.len = self.len.min(len);
         self.chunks.truncate(len.div_ceil(CHUNK));
@@ -89,26 +90,28 @@ impl<T: Clone> Chunked<T> {
             Arc::make_mut(tail).truncate(keep);
         }
     }
-    /// A list of the items from `index` on. If a chunk begins there, it shares all its chunks with this one.
+    /// Returns a list of the items from `index` on. If `index` is at a chunk boundary, the two lists share
+    /// their chunks.
     pub fn tail(&self, index: usize) -> Self {
         match self.chunks.get(index / CHUNK..).filter(|_| index.is_multiple_of(CHUNK)) {
             Some(chunks) => Self { chunks: chunks.to_vec(), len: self.len.saturating_sub(index) },
             None => self.iter_from(index).cloned().collect::<Vec<_>>().into(),
         }
     }
-    /// All items.
+    /// Iterates over all items.
     pub fn iter(&self) -> impl Iterator<Item = &T> {
         self.chunks.iter().flat_map(|chunk| chunk.iter())
     }
-    /// The items from `index` on.
+    /// Iterates over the items from `index` on.
     pub fn iter_from(&self, index: usize) -> impl Iterator<Item = &T> {
         self.chunks.iter().skip(index / CHUNK).flat_map(|chunk| chunk.iter()).skip(index % CHUNK)
     }
 }
 
-/// What is shared, to be changed: as [`Arc::make_mut`], but without a call where nobody else has it.
+/// Returns a mutable reference to the value, cloning it first if it is shared. Like [`Arc::make_mut`], but
+/// the case of a unique owner is inlined.
 #[inline]
-pub fn own<T: Clone>(shared: &mut Arc<T>) -> &mut T {
+pub fn make_mut<T: Clone>(shared: &mut Arc<T>) -> &mut T {
     #[cold]
     fn copy<T: Clone>(shared: &mut Arc<T>) {
         Arc::make_mut(shared);
@@ -116,7 +119,7 @@ pub fn own<T: Clone>(shared: &mut Arc<T>) -> &mut T {
     if !shared.is_unique() {
         copy(shared);
     }
-    Arc::get_mut(shared).expect("nobody else has it")
+    Arc::get_mut(shared).expect("the value is no longer shared")
 }
 
 impl<T: Clone> From<Vec<T>> for Chunked<T> {
@@ -142,7 +145,8 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// Whatever is done to it, it is the list that `Vec` would be, and equal lists are equal.
+        /// After any sequence of operations, the list has the same items as a `Vec`, and lists with equal
+        /// items are equal.
         #[test]
         fn behaves_like_a_vec(steps in prop::collection::vec((0u8..4, 0usize..700), 1..40)) {
             let (mut chunked, mut plain, mut copies) = (Chunked::default(), Vec::new(), Vec::new());

@@ -1,4 +1,4 @@
-//! A node's hardware clock: a counter that runs at its own rate, and an offset that makes it a reading.
+//! A node's hardware clock: a counter that runs at its own rate, plus an offset.
 use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::{Reading, Span, Time};
@@ -6,28 +6,29 @@ use super::rng::Rng;
 
 const BILLION: i128 = 1_000_000_000;
 
-/// Timers run on the counter, so a jump of the reading does not move them; a change of rate does.
+/// A hardware clock with drift and offset. Timers run on the counter, so a change of rate affects them but a
+/// clock jump does not.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clock {
-    /// World time of the last change of rate.
+    /// The world time of the last change of rate.
     since: Time,
-    /// What the counter showed then.
+    /// The value of the counter at `since`, in nanoseconds.
     counter: i64,
-    /// How far the reading is ahead of the counter.
+    /// The reading minus the counter, in nanoseconds.
     offset: i64,
-    /// Parts per billion fast.
+    /// The drift in parts per billion. Positive values mean that the clock runs fast.
     ppb: i64,
     frozen: bool,
 }
 
 impl Clock {
-    /// What the clock shows at world time `now`.
+    /// Returns the clock's reading at world time `now`.
     #[inline]
     pub fn reading(&self, now: Time) -> Reading {
         self.counter_at(now).saturating_add(self.offset)
     }
 
-    /// The counter at world time `now`.
+    /// Returns the value of the counter at world time `now`.
     #[inline]
     pub fn counter_at(&self, now: Time) -> i64 {
         let passed = now.saturating_sub(self.since);
@@ -41,14 +42,15 @@ impl Clock {
         i64::try_from(i128::from(self.counter) + counted).unwrap_or(i64::MAX)
     }
 
-    /// The first world time at which the counter shows at least `due`; `None`: never, as things are.
+    /// Returns the first world time at which the counter is at least `due`, or `None` if it never gets there
+    /// at the current rate.
     #[inline]
     pub fn time_of(&self, due: i64) -> Option<Time> {
         if self.ppb == 0
             && !self.frozen
             && let Some(ahead) = due.checked_sub(self.counter)
         {
-            // Nearly always: no need for wide numbers.
+            // The common case needs no 128-bit arithmetic.
             return self.since.checked_add(ahead.max(0) as u64);
         }
         let ahead = i128::from(due) - i128::from(self.counter);
@@ -63,29 +65,29 @@ impl Clock {
         Time::try_from(i128::from(self.since) + passed).ok()
     }
 
-    /// How many parts per billion it runs fast.
+    /// Returns the drift in parts per billion. Positive values mean that the clock runs fast.
     pub fn drift(&self) -> i64 {
         self.ppb
     }
 
-    /// Whether it stands still.
+    /// Returns `true` if the clock is stopped.
     #[inline]
     pub fn is_frozen(&self) -> bool {
         self.frozen
     }
 
-    /// The reading jumps; the counter does not.
+    /// Moves the reading by `by` nanoseconds, without changing the counter.
     pub fn jump(&mut self, by: i64) {
         self.offset = self.offset.saturating_add(by);
     }
 
-    /// From `now` on, the clock runs `ppb` parts per billion fast.
+    /// Sets the drift to `ppb` parts per billion from `now` on.
     pub fn set_drift(&mut self, now: Time, ppb: i64) {
         self.restart(now);
         self.ppb = ppb;
     }
 
-    /// From `now` on, the clock stands still, or goes on.
+    /// Stops or restarts the clock at `now`.
     pub fn set_frozen(&mut self, now: Time, frozen: bool) {
         self.restart(now);
         self.frozen = frozen;
@@ -97,22 +99,23 @@ impl Clock {
     }
 }
 
-/// How the rate of a clock changes by itself: a random walk in steps of equal length.
+/// Clock wander: a bounded random walk of the drift, with steps at regular intervals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Wander {
-    /// From one change to the next, in world time; 0: it does not change.
+    /// The interval between steps in world time, or 0 if the drift does not wander.
     pub(super) every: Time,
-    /// The most that one step changes, in parts per billion.
+    /// The maximum change per step, in parts per billion.
     pub(super) step_ppb: u32,
-    /// How far from the right rate it may get, in parts per billion.
+    /// The maximum absolute drift, in parts per billion.
     pub(super) most_ppb: u32,
-    /// How often the walk has been changed: steps that were planned before that do not happen.
+    /// A generation number, incremented whenever these parameters change. Steps scheduled in an earlier
+    /// generation are ignored.
     pub(super) turn: u32,
 }
 
 impl Wander {
-    /// The next rate after `ppb`. A step that would lead too far away goes the other way instead, so that a rate set
-    /// from outside the walk's range finds back into it.
+    /// Returns the drift after one step from `ppb`. A step that would end outside the range goes towards zero
+    /// instead, so a drift that was set outside the range returns to it.
     pub(super) fn next(&self, ppb: i64, rng: &mut Rng) -> i64 {
         let width = u64::from(self.step_ppb) * 2;
         let step = rng.within(Span { min: 0, max: width }) as i64 - i64::from(self.step_ppb);
@@ -129,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_walk_stays_within_its_range_and_finds_back_into_it() {
+    fn wander_stays_within_its_range_and_returns_to_it() {
         let wander = Wander { every: 1, step_ppb: 700, most_ppb: 1_000, turn: 0 };
         let mut rng = Rng::stream(3, Purpose::Clock, 0, 0);
         let (mut ppb, mut seen) = (0, (0, 0));
@@ -139,11 +142,11 @@ mod tests {
             ppb = next;
             seen = (seen.0.min(ppb), seen.1.max(ppb));
         }
-        assert!(seen.0 < -900 && seen.1 > 900, "it goes everywhere: {seen:?}");
+        assert!(seen.0 < -900 && seen.1 > 900, "the walk must cover its range: {seen:?}");
         let mut ppb = -900_000;
         for _ in 0..100_000 {
             let next = wander.next(ppb, &mut rng);
-            assert!(ppb.abs() <= 1_000 || next >= ppb, "towards the right rate");
+            assert!(ppb.abs() <= 1_000 || next >= ppb, "the drift must move towards zero");
             ppb = next;
         }
         assert!(ppb.abs() <= 1_000);
@@ -167,7 +170,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn time_of_is_the_first_time_that_shows_it(ppb in -999_999_999i64..5_000_000_000, since in 0u64..1 << 40, ahead in 1i64..1 << 40) {
+        fn time_of_returns_the_earliest_matching_time(ppb in -999_999_999i64..5_000_000_000, since in 0u64..1 << 40, ahead in 1i64..1 << 40) {
             let mut clock = Clock::default();
             clock.set_drift(since, ppb);
             let due = clock.counter_at(since) + ahead;

@@ -1,85 +1,90 @@
-//! Stable storage as the engine sees it: which writes are durable yet, and what waits for them.
+//! The simulated disk: tracks which writes are durable, and holds back the messages and replies that wait for
+//! them.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
 
 use super::distribution::Distribution;
 use super::error::Error;
-use super::passing::takes;
 use super::protocol::{NodeId, OpId, Protocol, Storage, Time};
 use super::rng::{Probability, Rng};
+use super::transfer::transfer_time;
 
-/// How disks behave.
+/// The timing and durability parameters of all disks.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DiskModel {
-    /// How long a sync takes. Writes made while one is under way share the next one (group commit).
+    /// The duration of a sync. Writes made while a sync is in progress share the next one (group commit).
     pub sync: Distribution,
-    /// Whether effects wait for the sync at all. Without it a write is taken for durable at once and becomes
-    /// so a sync later: what skipping fsync means.
+    /// Whether messages and replies wait for the sync. If `false`, a write is acknowledged immediately but
+    /// becomes durable only after a sync, as when a program skips fsync.
     pub fsync: bool,
-    /// Bytes a second, for what protocols have it do ([`Cx::work`](super::Cx::work)); syncs wait their turn among
-    /// that. None: no limit.
+    /// The throughput in bytes per second for [`Cx::work`](super::Cx::work), or `None` for no limit. With a
+    /// limit, syncs wait in the same queue as that work.
     pub speed: Option<u64>,
 }
 
 impl Default for DiskModel {
-    /// Durable at once.
+    /// Returns a disk on which writes are durable immediately.
     fn default() -> Self {
         Self { sync: Distribution::Constant(0), fsync: true, speed: None }
     }
 }
 
 impl DiskModel {
-    /// Whether all parameters make sense.
+    /// Validates the parameters.
     ///
     /// # Errors
-    /// [`Error::Parameter`] with the first that does not.
+    /// Returns [`Error::Parameter`] for the first invalid parameter.
     pub fn check(&self) -> Result<(), Error> {
         if self.speed == Some(0) {
-            return Err(Error::parameter("disk.speed", 0, "at least 1 byte a second, or none for no limit"));
+            return Err(Error::parameter(
+                "disk.speed",
+                0,
+                "at least 1 byte per second, or none for no limit",
+            ));
         }
         Ok(self.sync.check().map_err(|it| it.within("disk.sync"))?)
     }
 }
 
-/// An effect that waits for a sync.
+/// An outgoing message or reply that is held back until a sync completes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Held<P: Protocol> {
     /// A message to a node.
     Send(NodeId, P::Msg),
-    /// An answer to an operation.
+    /// A response to a client operation.
     Reply(OpId, P::Reply),
 }
 
-/// A ticket: how many writes had been made when something happened.
-type Ticket = u64;
+/// A position in a disk's sequence of writes: the number of writes made up to some point.
+type WriteCount = u64;
 
-/// One node's disk, less what is on it: that lies beside it, to be lent to handlers. In memory as it stands here, as its
-/// node is.
+/// The sync state of one node's disk. The contents are stored separately, so that handlers can borrow them.
+/// As in `Node`, the field order is fixed for cache locality.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 #[repr(C)]
 pub(super) struct Disk<P: Protocol> {
-    written: Ticket,
-    /// What the disk says is durable. It may lie.
-    acknowledged: Ticket,
-    /// The last sync that ended covered writes up to here, or said so.
-    synced: Ticket,
-    /// The sync under way covers writes up to here.
-    syncing: Option<Ticket>,
+    written: WriteCount,
+    /// Writes up to here have been reported as durable. The report may be false.
+    acknowledged: WriteCount,
+    /// The last completed sync covered the writes up to here, or claimed to.
+    synced: WriteCount,
+    /// The sync in progress, if any, covers the writes up to here.
+    syncing: Option<WriteCount>,
     full: bool,
-    outbox: VecDeque<(Ticket, Held<P>)>,
-    /// How to take back what is not durable, oldest first.
-    undo: VecDeque<(Ticket, <P::Disk as Storage>::Write)>,
-    /// How often it has lost power, and with it the sync under way.
+    outbox: VecDeque<(WriteCount, Held<P>)>,
+    /// The undo log: the inverses of the writes that are not durable, oldest first.
+    undo: VecDeque<(WriteCount, <P::Disk as Storage>::Write)>,
+    /// The number of power losses. Each one aborts the sync in progress.
     boot: u32,
     rng: Rng,
     lies: Probability,
     factor: f64,
     extra: Time,
-    /// When it has done all that it was given.
+    /// The time at which the disk finishes its queued work.
     #[serde(default)]
     free_at: Time,
 }
@@ -107,7 +112,7 @@ impl<P: Protocol> Disk<P> {
         self.rng = rng;
     }
 
-    /// Whether writes are durable as soon as they are made.
+    /// Returns `true` if writes are durable as soon as they are made.
     pub(super) fn instant(&self, model: &DiskModel) -> bool {
         matches!(model.sync, Distribution::Constant(0))
             && self.extra == 0
@@ -115,14 +120,14 @@ impl<P: Protocol> Disk<P> {
             && self.lies == Probability::default()
     }
 
-    /// Whether the next write cannot be lost.
-    pub(super) fn forgets(&self, model: &DiskModel) -> bool {
+    /// Returns `true` if the next write cannot be lost, and so needs no undo record.
+    pub(super) fn needs_no_undo(&self, model: &DiskModel) -> bool {
         self.undo.is_empty() && self.instant(model)
     }
 
-    /// A write was made; `inverse` takes it back.
+    /// Registers a write that `inverse` undoes.
     pub(super) fn wrote(&mut self, inverse: <P::Disk as Storage>::Write, model: &DiskModel) {
-        if self.forgets(model) {
+        if self.needs_no_undo(model) {
             return;
         }
         self.written += 1;
@@ -132,62 +137,63 @@ impl<P: Protocol> Disk<P> {
         }
     }
 
-    /// Whether the node may take everything written so far for durable.
+    /// Returns `true` if all writes so far have been reported as durable.
     pub(super) fn durable(&self) -> bool {
         self.written == self.acknowledged
     }
 
-    /// Keeps an effect until everything written so far is durable.
+    /// Holds back `held` until all writes so far are durable.
     pub(super) fn hold(&mut self, held: Held<P>) {
         self.outbox.push_back((self.written, held));
     }
 
-    /// Reads or writes so many bytes, after all that it was given before; returns when that is done.
+    /// Queues a read or write of `bytes` bytes, and returns the time at which it completes.
     pub(super) fn work(&mut self, bytes: u64, model: &DiskModel, now: Time) -> Time {
-        let takes = model.speed.map_or(0, |speed| takes(bytes, speed));
-        let takes = if self.factor == 1.0 { takes } else { (takes as f64 * self.factor) as Time };
-        self.free_at = self.free_at.max(now).saturating_add(takes).saturating_add(self.extra);
+        let duration = model.speed.map_or(0, |speed| transfer_time(bytes, speed));
+        let duration = if self.factor == 1.0 { duration } else { (duration as f64 * self.factor) as Time };
+        self.free_at = self.free_at.max(now).saturating_add(duration).saturating_add(self.extra);
         self.free_at
     }
 
-    /// Begins a sync if one is needed and none is under way; returns how long it takes.
+    /// Starts a sync if one is needed and none is in progress. Returns the delay until it completes.
     pub(super) fn begin_sync(&mut self, model: &DiskModel, now: Time) -> Option<Time> {
         if self.syncing.is_some() || self.full || self.written == self.synced {
             return None;
         }
         self.syncing = Some(self.written);
-        let takes = model.sync.sample(&mut self.rng);
-        let takes = ((takes as f64 * self.factor) as Time).saturating_add(self.extra);
+        let duration = model.sync.sample(&mut self.rng);
+        let duration = ((duration as f64 * self.factor) as Time).saturating_add(self.extra);
         if model.speed.is_none() {
-            return Some(takes);
+            return Some(duration);
         }
-        self.free_at = self.free_at.max(now).saturating_add(takes);
+        self.free_at = self.free_at.max(now).saturating_add(duration);
         Some(self.free_at - now)
     }
 
-    /// The sync under way completes.
+    /// Completes the sync in progress.
     pub(super) fn end_sync(&mut self) {
-        let Some(ticket) = self.syncing.take() else { return };
-        self.synced = ticket;
-        self.acknowledged = self.acknowledged.max(ticket);
+        let Some(count) = self.syncing.take() else { return };
+        self.synced = count;
+        self.acknowledged = self.acknowledged.max(count);
         if self.rng.happens(self.lies) {
             return;
         }
-        while self.undo.front().is_some_and(|(made, _)| *made <= ticket) {
+        while self.undo.front().is_some_and(|(made, _)| *made <= count) {
             self.undo.pop_front();
         }
     }
 
-    /// The next effect that has waited long enough.
+    /// Removes and returns the next held message or reply, if its writes have been acknowledged.
     pub(super) fn release(&mut self) -> Option<Held<P>> {
-        let (ticket, _) = self.outbox.front()?;
-        if *ticket > self.acknowledged {
+        let (count, _) = self.outbox.front()?;
+        if *count > self.acknowledged {
             return None;
         }
         self.outbox.pop_front().map(|(_, held)| held)
     }
 
-    /// Power fails: takes back what is not durable. Returns the writes that would undo that.
+    /// Simulates a power loss by undoing the writes that are not durable. Returns the inverses of these undo
+    /// steps.
     pub(super) fn lose_unsynced(
         &mut self,
         content: &mut P::Disk,
@@ -210,30 +216,30 @@ impl<P: Protocol> Disk<P> {
         undone
     }
 
-    /// Everything written becomes durable, by decree.
-    pub(super) fn settle_all(&mut self) {
+    /// Marks all writes as durable, without a sync.
+    pub(super) fn mark_all_durable(&mut self) {
         self.undo.clear();
         (self.acknowledged, self.synced) = (self.written, self.written);
     }
 
-    /// What waits, oldest first.
+    /// Iterates over the held messages and replies, oldest first.
     pub(super) fn held(&self) -> impl Iterator<Item = &Held<P>> {
         self.outbox.iter().map(|(_, held)| held)
     }
 
-    /// All that waits is forgotten, and everything written is durable.
-    pub(super) fn forget(&mut self) {
-        self.settle_all();
+    /// Drops all held messages and replies, marks all writes as durable, and aborts the sync in progress.
+    pub(super) fn reset(&mut self) {
+        self.mark_all_durable();
         self.outbox.clear();
         self.interrupt();
     }
 
-    /// A process dies: what waited for the disk waits in vain, while the disk goes on.
+    /// Drops the held messages and replies after a process crash. The disk keeps syncing.
     pub(super) fn drop_held(&mut self) {
         self.outbox.clear();
     }
 
-    /// Whether anything written may still be lost.
+    /// Returns `true` if a power loss could still undo a write.
     pub(super) fn is_writing(&self) -> bool {
         !self.undo.is_empty()
     }
@@ -243,36 +249,38 @@ impl<P: Protocol> Disk<P> {
         self.boot += 1;
     }
 
-    /// What a sync that begins now carries, to be known by.
+    /// Returns the number of power losses. Sync events carry it, so that aborted syncs can be recognized.
     pub(super) fn boot(&self) -> u32 {
         self.boot
     }
 
-    /// Whether the sync of a boot is the one under way.
+    /// Returns `true` if a sync is in progress and there has been no power loss since `boot`.
     pub(super) fn is_syncing(&self, boot: u32) -> bool {
         self.boot == boot && self.syncing.is_some()
     }
 
-    /// Why nobody can say what will become of its writes; `None`: it behaves.
-    pub(super) fn misbehaves(&self) -> Option<&'static str> {
+    /// Describes the active fault that makes the durability of writes unpredictable, or returns `None` if
+    /// there is none.
+    pub(super) fn active_fault(&self) -> Option<&'static str> {
         match () {
-            () if self.lies != Probability::default() => Some("its disk lies"),
+            () if self.lies != Probability::default() => Some("its disk acknowledges syncs falsely"),
             () if self.full => Some("its disk is full"),
             () => None,
         }
     }
 
-    /// The inverses of the writes that are not durable, oldest first; how many of them the sync under way covers;
-    /// what waits, and for how many of these writes. `None`: the disk has lied about some of them.
-    #[allow(clippy::type_complexity)] // three lists, taken apart at once
+    /// Returns the inverses of the writes that are not durable (oldest first), how many of them the current
+    /// sync covers, and each held effect with the number of these writes that it waits for. Returns `None` if
+    /// the disk has falsely reported some of them as durable.
+    #[allow(clippy::type_complexity)] // the only caller destructures the tuple
     pub(super) fn unsynced(&self) -> Option<(Vec<<P::Disk as Storage>::Write>, u32, Vec<(u32, Held<P>)>)> {
-        let durable = self.written - self.undo.len() as Ticket;
+        let durable = self.written - self.undo.len() as WriteCount;
         if self.synced != durable {
             return None;
         }
-        let ahead = |ticket: Ticket| ticket.saturating_sub(durable) as u32;
+        let ahead = |count: WriteCount| count.saturating_sub(durable) as u32;
         let undo = self.undo.iter().map(|(_, inverse)| inverse.clone()).collect();
-        let held = self.outbox.iter().map(|(ticket, held)| (ahead(*ticket), held.clone())).collect();
+        let held = self.outbox.iter().map(|(count, held)| (ahead(*count), held.clone())).collect();
         Some((undo, self.syncing.map_or(0, ahead), held))
     }
 

@@ -1,7 +1,7 @@
-//! Random durations: how long a message, a sync, a step of work takes.
+//! Probability distributions of durations, such as message latencies, sync times and service times.
 //!
-//! Only operations with exactly rounded results and the `libm` crate are used, so that samples are the same
-//! to the bit on every platform.
+//! Sampling uses only exactly rounded operations and the `libm` crate, so samples are bit-identical on every
+//! platform.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -10,9 +10,10 @@ use super::invalid::Invalid;
 use super::protocol::{Span, Time};
 use super::rng::Rng;
 
-/// A distribution of durations. Durations are in nanoseconds, shapes are pure numbers.
+/// A probability distribution of durations. Durations are in nanoseconds, and shape parameters are
+/// dimensionless.
 ///
-/// Samples are rounded to the nanosecond, and what is longer than [`LONGEST`](Self::LONGEST) counts as that.
+/// Samples are rounded to the nearest nanosecond and capped at [`LONGEST`](Self::LONGEST).
 ///
 /// ```
 /// use distlab_sim::{Distribution, Purpose, Rng};
@@ -23,86 +24,87 @@ use super::rng::Rng;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Distribution {
-    /// Always the same.
+    /// A fixed duration.
     Constant(Time),
-    /// Anything from `min` to `max`, both included.
+    /// The uniform distribution on `min..=max`.
     Uniform {
-        /// The shortest.
+        /// The lower bound.
         min: Time,
-        /// The longest.
+        /// The upper bound (inclusive).
         max: Time,
     },
-    /// The bell curve, cut off at zero: what would be negative is drawn again.
+    /// The normal distribution, truncated at zero: negative samples are drawn again.
     Normal {
-        /// The mean, before cutting.
+        /// The mean before truncation.
         mean: Time,
-        /// The standard deviation, before cutting.
+        /// The standard deviation before truncation.
         sd: Time,
     },
-    /// The logarithm is normal: how latencies of networks and disks often look.
+    /// The log-normal distribution, a common model of network and disk latency.
     LogNormal {
-        /// Half are shorter.
+        /// The median.
         median: Time,
         /// The standard deviation of the logarithm.
         sigma: f64,
     },
-    /// The time between events that know nothing of each other.
+    /// The exponential distribution: the time between events of a Poisson process.
     Exponential {
         /// The mean.
         mean: Time,
     },
-    /// Heavy tail: with `shape <= 1` even the mean is infinite.
+    /// The heavy-tailed Pareto distribution. Its mean is infinite for `shape <= 1`.
     Pareto {
-        /// The shortest.
+        /// The minimum duration.
         scale: Time,
-        /// The tail falls as the duration to the power of minus `shape`.
+        /// The tail index: the probability of exceeding `x` is `(scale / x)^shape`.
         shape: f64,
     },
-    /// Lifetimes: failures get rarer with age for `shape < 1`, and more frequent for `shape > 1`.
+    /// The Weibull distribution of lifetimes. The failure rate falls with age for `shape < 1`, and rises for
+    /// `shape > 1`.
     Weibull {
-        /// The duration that 63 % do not exceed.
+        /// The scale parameter: 63 % of the samples do not exceed it.
         scale: Time,
-        /// How failures depend on age.
+        /// The shape parameter, greater than 0.
         shape: f64,
     },
-    /// One of these samples, all alike.
+    /// A uniform choice among the given samples.
     Empirical(Arc<[Time]>),
-    /// One of these distributions, in proportion to the weights.
+    /// A mixture of distributions, each chosen in proportion to its weight.
     Mixture(Box<[(f64, Distribution)]>),
-    /// `offset` longer than a sample of `of`.
+    /// A sample of `of`, plus `offset`.
     Shifted {
-        /// What is added.
+        /// The duration added to each sample.
         offset: Time,
-        /// What it is added to.
+        /// The underlying distribution.
         of: Box<Distribution>,
     },
 }
 
 impl Default for Distribution {
-    /// Zero.
+    /// Returns the constant duration 0.
     fn default() -> Self {
         Self::Constant(0)
     }
 }
 
 impl Distribution {
-    /// The longest duration there is: about 146 years, so that the sum of two is no trouble either.
+    /// The maximum duration: about 146 years, so that the sum of two durations cannot overflow.
     pub const LONGEST: Time = i64::MAX as Time / 2;
 
-    /// How deep mixtures and shifts may be nested.
-    const DEEPEST: u32 = 8;
+    /// The maximum nesting depth of mixtures and shifts.
+    const MAX_DEPTH: u32 = 8;
 
-    /// A random duration in nanoseconds. The parameters must have passed [`check`](Self::check).
+    /// Draws a duration in nanoseconds. The parameters must have passed [`check`](Self::check).
     #[inline]
     pub fn sample(&self, rng: &mut Rng) -> Time {
         match *self {
             Self::Constant(duration) => duration,
             Self::Uniform { min, max } => rng.within(Span { min, max }),
-            _ => self.sample_slowly(rng),
+            _ => self.sample_general(rng),
         }
     }
 
-    fn sample_slowly(&self, rng: &mut Rng) -> Time {
+    fn sample_general(&self, rng: &mut Rng) -> Time {
         match self {
             Self::Constant(_) | Self::Uniform { .. } => self.sample(rng),
             &Self::Normal { mean, sd } => loop {
@@ -123,14 +125,15 @@ impl Distribution {
         }
     }
 
-    /// The mean in nanoseconds; `None` where it is infinite. ([`LONGEST`](Self::LONGEST) is left out of account.)
+    /// Returns the mean in nanoseconds, or `None` if it is infinite. The cap at [`LONGEST`](Self::LONGEST) is
+    /// ignored.
     pub fn mean_ns(&self) -> Option<f64> {
         match self {
             &Self::Constant(duration) => Some(duration as f64),
             &Self::Uniform { min, max } => Some(min as f64 + (max - min) as f64 / 2.0),
             &Self::Normal { mean, sd: 0 } | &Self::Exponential { mean } => Some(mean as f64),
             &Self::Normal { mean, sd } => {
-                // The mean of a normal distribution cut off at zero, by the inverse Mills ratio.
+                // The mean of a normal distribution truncated at zero, computed with the inverse Mills ratio.
                 let cut = mean as f64 / sd as f64;
                 let density = libm::exp(-cut * cut / 2.0) / (2.0 * std::f64::consts::PI).sqrt();
                 let kept = libm::erfc(-cut / std::f64::consts::SQRT_2) / 2.0;
@@ -151,13 +154,13 @@ impl Distribution {
         .filter(|mean| mean.is_finite())
     }
 
-    /// Whether the parameters make sense; the complaint names the first that does not.
+    /// Validates the parameters. The error names the first invalid one.
     pub fn check(&self) -> Result<(), Invalid> {
         self.check_at(0)
     }
 
     fn check_at(&self, depth: u32) -> Result<(), Invalid> {
-        if depth > Self::DEEPEST {
+        if depth > Self::MAX_DEPTH {
             return Err(Invalid::new("nesting", depth, "at most 8 levels of mixtures and shifts"));
         }
         match self {
@@ -223,7 +226,7 @@ fn positive(parameter: &str, duration: Time) -> Result<(), Invalid> {
     duration_in_range(parameter, duration)
 }
 
-/// To the nearest nanosecond, within `0..=LONGEST`.
+/// Rounds to the nearest nanosecond and clamps to `0..=LONGEST`.
 pub(super) fn rounded(duration: f64) -> Time {
     ((duration + 0.5) as Time).min(Distribution::LONGEST)
 }
@@ -263,8 +266,9 @@ mod tests {
         (0..n).map(|_| distribution.sample(&mut rng)).collect()
     }
 
-    /// Kolmogorov-Smirnov: the samples against the distribution function, at a significance of one in a
-    /// million (Dvoretzky, Kiefer, Wolfowitz and Massart's bound), with room for rounding to nanoseconds.
+    /// Runs a Kolmogorov-Smirnov test of the samples against the cumulative distribution function, at a
+    /// significance level of one in a million (the Dvoretzky-Kiefer-Wolfowitz-Massart bound). The bound
+    /// leaves room for rounding to nanoseconds.
     fn check_shape(distribution: Distribution, cumulative: impl Fn(f64) -> f64) {
         let mut samples = draw(&distribution, DRAWS);
         samples.sort_unstable();
@@ -277,7 +281,8 @@ mod tests {
         }
     }
 
-    /// Mean and standard deviation; the latter's own error comes from the samples' fourth moment.
+    /// Checks the sample mean and standard deviation. The standard error of the variance is estimated from
+    /// the fourth moment.
     fn check_moments(distribution: Distribution, sd: f64) {
         let samples: Vec<f64> = draw(&distribution, DRAWS).into_iter().map(|it| it as f64).collect();
         let n = DRAWS as f64;
@@ -332,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn cutting_a_normal_distribution_at_zero_moves_its_mean() {
+    fn truncating_a_normal_distribution_moves_its_mean() {
         let half = Normal { mean: 0, sd: MS }; // the half-normal distribution
         let expected = MS as f64 * (2.0 / std::f64::consts::PI).sqrt();
         assert!((half.mean_ns().unwrap() - expected).abs() < 1.0);
@@ -377,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused_by_name() {
+    fn errors_name_the_invalid_parameter() {
         let deep = (0..9).fold(Constant(1), |of, _| Shifted { offset: 1, of: Box::new(of) });
         let cases = [
             (Uniform { min: 2, max: 1 }, "min is 2 ns, with max 1 ns; allowed: at most max"),
@@ -400,14 +405,14 @@ mod tests {
                 "parts[0].mean is 0 ns; allowed: a duration longer than 0",
             ),
         ];
-        for (distribution, complaint) in cases {
-            assert_eq!(distribution.check().unwrap_err().to_string(), complaint);
+        for (distribution, message) in cases {
+            assert_eq!(distribution.check().unwrap_err().to_string(), message);
         }
         assert!(deep.check().unwrap_err().to_string().contains("at most 8 levels"));
     }
 
     #[test]
-    fn it_is_small_and_reads_like_it_is_written() {
+    fn distribution_is_small_and_round_trips_through_json() {
         assert!(size_of::<Distribution>() <= 24);
         let json = r#"{"log_normal":{"median":1000,"sigma":0.5}}"#;
         let distribution: Distribution = serde_json::from_str(json).unwrap();
@@ -417,7 +422,7 @@ mod tests {
         assert!(serde_json::from_str::<Distribution>(unknown).is_err());
     }
 
-    /// Any distribution whose parameters are valid, however extreme.
+    /// Generates distributions with valid parameters, including extreme ones.
     fn valid() -> impl Strategy<Value = Distribution> {
         let duration = || prop_oneof![0..=10 * MS, 0..=Distribution::LONGEST];
         let shape = || prop_oneof![0.1..10.0, f64::MIN_POSITIVE..f64::MAX];

@@ -1,75 +1,75 @@
-//! What can go wrong with a world.
+//! The errors of the simulator.
 use distlab_data::{Deserialize, Serialize};
 
 use super::invalid::Invalid;
 use super::protocol::{Label, NodeId, Time};
 
-/// Why a world refused or stopped.
+/// The reason why a world rejected a call or stopped running.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// A parameter makes no sense.
+    /// A parameter is invalid.
     #[error(transparent)]
     Parameter(#[from] Invalid),
     /// No node has this id.
     #[error("no node {id}: there are {count} nodes")]
     UnknownNode {
-        /// What was given.
+        /// The unknown id.
         id: u32,
-        /// How many nodes there are.
+        /// The number of nodes.
         count: u32,
     },
-    /// Nothing with this id waits.
-    #[error("nothing with id {id} is pending")]
+    /// No pending event has this id.
+    #[error("no pending event has the id {id}")]
     NotPending {
-        /// What was given.
+        /// The unknown id.
         id: u64,
     },
-    /// The node is not in the state that this needs.
+    /// The node is not in the state that the call requires.
     #[error("node {name}: {why}")]
     Node {
-        /// Which node.
+        /// The name of the node.
         name: String,
-        /// What is wrong, in words.
+        /// A description of the problem.
         why: String,
     },
-    /// An invariant does not hold.
+    /// An invariant was violated.
     #[error("{0}")]
     Invariant(Box<Violation>),
-    /// Time does not move: nodes keep each other busy at one instant.
+    /// Simulated time does not advance, because nodes keep producing events at the same instant.
     #[error(
-        "time stands still at {time} ns: {events} events in one instant, the last one {event} at node {name}"
+        "time stands still at {time} ns: {events} events in one instant; the last was a {event} at node {name}"
     )]
     Livelock {
-        /// The instant.
+        /// The time at which the run is stuck.
         time: Time,
-        /// How many events were handled in it.
+        /// The number of events handled at that time.
         events: u64,
-        /// The last event.
+        /// The kind of the last event.
         event: Label,
-        /// Whose it was.
+        /// The name of the node that handled the last event.
         name: String,
     },
-    /// More than the limits allow is waiting or was sent.
+    /// A resource limit was exceeded, such as the number of pending events.
     #[error("node {name} handling {event} at {time} ns: {what} exceed the limit of {limit}")]
     Budget {
-        /// The instant.
+        /// The time at which the limit was exceeded.
         time: Time,
-        /// What there is too much of.
+        /// The name of the limited quantity.
         what: String,
-        /// How much is allowed.
+        /// The value of the limit.
         limit: u64,
-        /// The event that went over.
+        /// The kind of the event that exceeded the limit.
         event: Label,
-        /// Whose it was.
+        /// The name of the node that handled the event.
         name: String,
     },
-    /// The world moves only by hand.
+    /// The world is in manual mode, and cannot run automatically.
     #[error("this cluster is in manual mode: deliver events by hand, or leave manual mode")]
     Manual,
 }
 
 impl Error {
-    /// A parameter that makes no sense.
+    /// Creates the error for an invalid parameter.
     pub fn parameter(name: impl Into<String>, value: impl ToString, allowed: &'static str) -> Self {
         Self::Parameter(Invalid::new(name, value, allowed))
     }
@@ -79,20 +79,20 @@ impl Error {
     }
 }
 
-/// An invariant that did not hold, with all it takes to see it again.
+/// An invariant violation, with the information needed to reproduce it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{invariant} violated at step {step}, {time} ns, seed {seed}: {detail}")]
 pub struct Violation {
-    /// Which invariant.
+    /// The name of the invariant.
     pub invariant: Label,
-    /// What was seen, in words.
+    /// A description of the violation.
     pub detail: String,
     /// The world's seed.
     pub seed: u64,
-    /// How many events had been handled, this one included.
+    /// The number of events handled, including the one that caused the violation.
     pub step: u64,
-    /// The world's time.
+    /// The world time of the violation.
     pub time: Time,
-    /// The node whose step broke it.
+    /// The node whose step violated the invariant.
     pub node: NodeId,
 }

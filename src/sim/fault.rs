@@ -1,226 +1,234 @@
-//! The vocabulary of faults: one for every cluster, as data, so that plans can be saved, drawn and shrunk.
+//! The faults that can be injected into any world. They are plain data, so fault plans can be saved, plotted
+//! and shrunk.
 use distlab_data::{Deserialize, Serialize};
 
 use super::distribution::Distribution;
-use super::lie::How;
+use super::lie::LieKind;
 use super::protocol::{NodeId, Time};
 use super::rng::Probability;
 
-/// Something that happens to a world from outside.
+/// A fault to inject, or the repair of one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Fault {
-    /// A node loses its memory, its timers, and every write that is not durable, with the messages that
-    /// waited for it.
+    /// Crashes a node. It loses its in-memory state, its timers and the messages held back for a sync, and by
+    /// default also every write that is not durable.
     Crash {
-        /// Which node.
+        /// The node to crash.
         node: NodeId,
-        /// Whether its machine loses power. Otherwise only the process dies: what it wrote is with the operating
-        /// system, which goes on writing; only a loss of power before that ends can still take it.
+        /// Whether the machine loses power. If `false`, only the process crashes: the operating system keeps
+        /// flushing its writes, and they are lost only if power fails before the flush completes.
         #[serde(default = "yes")]
         lose_unsynced: bool,
-        /// Whether the first lost write may remain in part.
+        /// Whether part of the first lost write may reach the disk (a torn write).
         #[serde(default)]
         torn: bool,
-        /// Whether the last record on the disk cannot be read any more, durable or not: its checksum tells.
+        /// Whether the last record on the disk, durable or not, becomes unreadable. Its checksum detects the
+        /// corruption.
         #[serde(default)]
         corrupt: bool,
     },
-    /// A crashed node comes up again, with its disk.
+    /// Restarts a crashed node from its disk.
     Recover {
-        /// Which node.
+        /// The node to restart.
         node: NodeId,
     },
-    /// A node crashes and its disk is blank afterwards.
+    /// Crashes a node and erases its disk.
     Wipe {
-        /// Which node.
+        /// The node to wipe.
         node: NodeId,
     },
-    /// A node stops to react (a long collection of garbage); what arrives waits.
+    /// Pauses a node, as a long garbage collection would. Its inputs are queued until it resumes.
     Pause {
-        /// Which node.
+        /// The node to pause.
         node: NodeId,
     },
-    /// A paused node goes on with what has waited.
+    /// Resumes a paused node, which then handles its queued inputs.
     Resume {
-        /// Which node.
+        /// The node to resume.
         node: NodeId,
     },
-    /// A node takes longer for every input: `factor` times its service time, plus `extra`.
+    /// Slows a node down: each input takes `factor` times its service time, plus `extra`.
     Slow {
-        /// Which node.
+        /// The node to slow down.
         node: NodeId,
-        /// How many times its service time; 1 is normal.
+        /// The multiplier of the service time. 1 is normal speed.
         factor: f64,
-        /// A time added to each input's service, in nanoseconds.
+        /// The time added to the service time of each input, in nanoseconds.
         #[serde(default)]
         extra: Time,
     },
-    /// Messages from `from` to `to` are lost; also the other way unless `oneway`.
+    /// Cuts a link: messages from `from` to `to` are dropped, and in the opposite direction too unless
+    /// `oneway` is set.
     Cut {
-        /// The sending end.
+        /// The sender.
         from: NodeId,
-        /// The receiving end.
+        /// The receiver.
         to: NodeId,
-        /// Whether the way back stays open.
+        /// Whether the opposite direction keeps working.
         #[serde(default)]
         oneway: bool,
     },
-    /// Takes back a cut.
+    /// Restores a link that was cut.
     Mend {
-        /// The sending end.
+        /// The sender.
         from: NodeId,
-        /// The receiving end.
+        /// The receiver.
         to: NodeId,
-        /// Whether only this direction is mended.
+        /// Whether only this direction is restored.
         #[serde(default)]
         oneway: bool,
     },
-    /// Messages between nodes of different groups are lost. Nodes in no group reach everybody.
+    /// Partitions the network: messages between nodes of different groups are dropped. Nodes that are in no
+    /// group can reach all nodes.
     Partition {
-        /// The groups; no node in two of them.
+        /// The groups, which must be disjoint.
         groups: Vec<Vec<NodeId>>,
     },
-    /// A node reaches nobody and is reached by nobody.
+    /// Cuts all links to and from a node.
     Isolate {
-        /// Which node.
+        /// The node to isolate.
         node: NodeId,
     },
-    /// Every cut, partition and isolation ends.
+    /// Ends every cut, partition and isolation.
     Heal,
-    /// Bad weather on some links, on top of what the network does anyway; replaces earlier weather there.
+    /// Degrades some links with loss, duplication, corruption or delay, in addition to the network's normal
+    /// behavior. Replaces an earlier setting with the same `from` and `to`.
     Weather {
-        /// The sending end; none: all.
+        /// The sender, or `None` for all senders.
         #[serde(default)]
         from: Option<NodeId>,
-        /// The receiving end; none: all.
+        /// The receiver, or `None` for all receivers.
         #[serde(default)]
         to: Option<NodeId>,
-        /// How bad; the default is calm.
+        /// The link faults. The default value ends them.
         weather: Weather,
     },
-    /// A node drops some of its own messages: a process that fails by omission.
+    /// Injects omission faults: a node drops some of the messages that it sends or receives.
     Omit {
-        /// Which node.
+        /// The faulty node.
         node: NodeId,
-        /// How often what it sends is lost.
+        /// The probability that an outgoing message is dropped.
         #[serde(default)]
         send: Probability,
-        /// How often what it should receive is lost.
+        /// The probability that an incoming message is dropped.
         #[serde(default)]
         receive: Probability,
-        /// Only messages to or from this node.
+        /// If set, only messages to or from this node are affected.
         #[serde(default)]
         peer: Option<NodeId>,
-        /// Only messages of this kind.
+        /// If set, only messages of this kind are affected.
         #[serde(default)]
         kind: Option<String>,
     },
-    /// A node says something else than it should: a process that fails arbitrarily. In the place of an earlier lie to the
-    /// same peer about the same kind.
+    /// Injects a Byzantine fault: a node sends falsified messages. Replaces an earlier fault of that node
+    /// with the same `peer` and `kind`.
     Lie {
-        /// Which node.
+        /// The Byzantine node.
         node: NodeId,
-        /// What it says instead; `truth` ends it.
-        how: How,
-        /// Only in messages to this node.
+        /// The way in which messages are falsified. [`LieKind::Truth`] ends the fault.
+        how: LieKind,
+        /// If set, only messages to this node are affected.
         #[serde(default)]
         peer: Option<NodeId>,
-        /// Only in messages of this kind.
+        /// If set, only messages of this kind are affected.
         #[serde(default)]
         kind: Option<String>,
-        /// How often.
+        /// The probability that a message is falsified.
         #[serde(default = "always")]
         rate: Probability,
     },
-    /// A clock jumps. Timers run on elapsed time and do not notice.
+    /// Makes a clock jump. Timers measure elapsed time, and are not affected.
     ClockJump {
-        /// Whose clock.
+        /// The node whose clock jumps.
         node: NodeId,
-        /// By how many nanoseconds; negative: back.
+        /// The size of the jump in nanoseconds. Negative values move the clock back.
         by: i64,
     },
-    /// A clock runs fast or slow from now on; timers run on it.
+    /// Makes a clock run fast or slow from now on. This affects the node's timers.
     ClockDrift {
-        /// Whose clock.
+        /// The node whose clock drifts.
         node: NodeId,
-        /// Parts per billion fast (positive) or slow (negative, above -1,000,000,000).
+        /// The drift in parts per billion: positive is fast, negative is slow. Must be greater than
+        /// -1,000,000,000.
         ppb: i64,
     },
-    /// A clock's rate wanders by itself from now on: every so often it changes by up to a step, either way. In place
-    /// of an earlier wander; with a step of 0 the rate stays what it is then.
+    /// Makes a clock's drift follow a bounded random walk from now on, replacing an earlier walk. A step size
+    /// of 0 ends the walk and keeps the current drift.
     ClockWander {
-        /// Whose clock.
+        /// The node whose clock wanders.
         node: NodeId,
-        /// From one change to the next, in nanoseconds.
+        /// The interval between steps, in nanoseconds.
         every: Time,
-        /// The most that one change is, in parts per billion; no more than `most_ppb`.
+        /// The maximum change per step, in parts per billion. Must not exceed `most_ppb`.
         step_ppb: u32,
-        /// How fast or slow it may get, in parts per billion; below 1,000,000,000.
+        /// The maximum absolute drift, in parts per billion. Must be less than 1,000,000,000.
         most_ppb: u32,
     },
-    /// A clock stands still, and with it the timers.
+    /// Stops a clock, and with it the node's timers.
     ClockFreeze {
-        /// Whose clock.
+        /// The node whose clock stops.
         node: NodeId,
     },
-    /// A frozen clock goes on.
+    /// Restarts a frozen clock.
     ClockThaw {
-        /// Whose clock.
+        /// The node whose clock restarts.
         node: NodeId,
     },
-    /// A disk says that writes are durable when they are not.
+    /// Makes a disk acknowledge syncs without making the writes durable.
     DiskLie {
-        /// Whose disk.
+        /// The node with the faulty disk.
         node: NodeId,
-        /// How often a sync is a lie.
+        /// The probability that a sync is acknowledged falsely.
         probability: Probability,
     },
-    /// A disk takes longer to sync: `factor` times its latency, plus `extra`.
+    /// Slows a disk down: each sync takes `factor` times its latency, plus `extra`.
     DiskSlow {
-        /// Whose disk.
+        /// The node with the slow disk.
         node: NodeId,
-        /// How many times its latency; 1 is normal.
+        /// The multiplier of the latency. 1 is normal speed.
         factor: f64,
-        /// A time added to each sync, in nanoseconds.
+        /// The time added to each sync, in nanoseconds.
         #[serde(default)]
         extra: Time,
     },
-    /// A disk is full: no sync completes, and what waits for one waits.
+    /// Makes a disk full or frees it again. While it is full no sync starts, so messages and replies that
+    /// wait for one are held back.
     DiskFull {
-        /// Whose disk.
+        /// The node with the full disk.
         node: NodeId,
-        /// Whether it is full from now on, or has room again.
+        /// `true` to make the disk full, `false` to end the fault.
         full: bool,
     },
-    /// A fault of whoever has a role when it happens. Its repair, in the same words, is for the same node, whatever its
-    /// role is by then.
+    /// Applies a fault to the node that has a given role at that time, such as the leader. The matching
+    /// [`repair`](Self::repair) applies to the same node, even if its role has changed since.
     Whoever {
-        /// What the node's status has for its `role`; of several nodes, the one of the latest `term` is meant.
+        /// The value of `role` in the target's status. If several nodes match, the one with the highest
+        /// `term` is chosen.
         role: String,
-        /// In whose place it is put.
+        /// The placeholder id in `fault` that is replaced with the id of the chosen node.
         stand_in: NodeId,
-        /// What happens.
+        /// The fault to apply.
         fault: Box<Fault>,
     },
 }
 
-/// What may go wrong with messages on a link.
+/// The link faults of [`Fault::Weather`]: loss, duplication, corruption and extra delay.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Weather {
-    /// How often a message is lost.
+    /// The probability that a message is lost.
     pub loss: Probability,
-    /// How often a message arrives twice.
+    /// The probability that a message is duplicated.
     pub duplicate: Probability,
-    /// How often a message arrives damaged; its checksum shows it, and it is dropped.
+    /// The probability that a message is corrupted. The checksum detects this, and the message is dropped.
     pub corrupt: Probability,
-    /// A time added to every delivery.
+    /// The extra delay of every message.
     pub delay: Option<Distribution>,
 }
 
 impl Weather {
-    /// Whether nothing goes wrong.
+    /// Returns `true` if no link fault is set.
     pub fn is_calm(&self) -> bool {
         *self == Self::default()
     }
@@ -235,12 +243,12 @@ fn always() -> Probability {
 }
 
 impl Fault {
-    /// A node's machine loses power, and nothing is broken by that.
+    /// Returns a power loss of `node`, without torn writes or corruption.
     pub fn crash(node: NodeId) -> Self {
         Self::Crash { node, lose_unsynced: true, torn: false, corrupt: false }
     }
 
-    /// Every node it names.
+    /// Returns all nodes that the fault refers to.
     pub fn nodes(&self) -> Vec<NodeId> {
         self.clone().nodes_mut().into_iter().map(|it| *it).collect()
     }
@@ -264,7 +272,7 @@ impl Fault {
             | Self::DiskFull { node, .. } => vec![node],
             Self::Omit { node, peer, .. } => [node].into_iter().chain(peer).collect(),
             Self::Lie { node, peer, how, .. } => {
-                let other = if let How::As(other) = how { Some(other) } else { None };
+                let other = if let LieKind::As(other) = how { Some(other) } else { None };
                 [node].into_iter().chain(other).chain(peer).collect()
             }
             Self::Cut { from, to, .. } | Self::Mend { from, to, .. } => vec![from, to],
@@ -277,14 +285,14 @@ impl Fault {
         }
     }
 
-    /// The same, with another node in the place of one.
-    pub(super) fn instead(&self, of: NodeId, node: NodeId) -> Self {
+    /// Returns a copy with every occurrence of the node `of` replaced with `node`.
+    pub(super) fn with_node_replaced(&self, of: NodeId, node: NodeId) -> Self {
         let mut fault = self.clone();
         fault.nodes_mut().into_iter().filter(|it| **it == of).for_each(|it| *it = node);
         fault
     }
 
-    /// What takes it back; `None`: nothing does, or it is itself the end of a fault.
+    /// Returns the fault that ends this one, or `None` if there is none or if this is itself a repair.
     pub fn repair(&self) -> Option<Self> {
         const NEVER: Probability = Probability::NEVER;
         let repair = match *self {
@@ -298,7 +306,7 @@ impl Fault {
                 Self::Omit { node, send: NEVER, receive: NEVER, peer, kind: kind.clone() }
             }
             Self::Lie { node, peer, ref kind, rate, .. } => {
-                Self::Lie { node, how: How::Truth, peer, kind: kind.clone(), rate }
+                Self::Lie { node, how: LieKind::Truth, peer, kind: kind.clone(), rate }
             }
             Self::ClockJump { node, by } => Self::ClockJump { node, by: by.checked_neg()? },
             Self::ClockDrift { node, .. } => Self::ClockDrift { node, ppb: 0 },

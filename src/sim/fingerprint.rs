@@ -1,4 +1,5 @@
-//! A running hash of everything a run's nodes have been told: runs that differ anywhere differ here.
+//! The fingerprint of a run: a running hash of all inputs that its nodes have handled, used to check
+//! determinism.
 use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
@@ -6,12 +7,12 @@ use distlab_data::{Deserialize, Serialize};
 const FOLD: u64 = 0x9E37_79B9_7F4A_7C15;
 const STEP: u64 = 0xD1B5_4A32_D192_ED03;
 
-/// A 64-bit hash by folded multiplication: fast, and the same on every platform (sizes count as 64 bits,
-/// bytes are read little end first). Not for adversaries.
+/// A fast 64-bit hash based on folded multiplication. It is the same on every platform: `usize` is hashed as
+/// 64 bits, and bytes are read in little-endian order. It is not cryptographically secure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Fingerprint(u64);
 
-/// The hash of nothing.
+/// The initial state with seed 0.
 impl Default for Fingerprint {
     fn default() -> Self {
         Self::new(0)
@@ -19,13 +20,13 @@ impl Default for Fingerprint {
 }
 
 impl Fingerprint {
-    /// The hash of nothing, told apart by `seed`.
+    /// Creates a hasher in its initial state for `seed`.
     #[inline]
     pub const fn new(seed: u64) -> Self {
         Self(seed ^ STEP)
     }
 
-    /// The hash of one value.
+    /// Returns the hash of `value`.
     pub fn of<T: Hash + ?Sized>(value: &T) -> u64 {
         let mut hasher = Self::new(0);
         value.hash(&mut hasher);
@@ -33,7 +34,8 @@ impl Fingerprint {
     }
 }
 
-/// One to seven bytes as a number, little end first: in pieces that may overlap, since to copy them would be a call.
+/// Reads one to seven bytes as a little-endian integer. Uses overlapping loads, which avoid a call to
+/// `memcpy`.
 #[inline]
 fn short_word(bytes: &[u8]) -> u64 {
     let last = bytes.len() - 1;
@@ -45,7 +47,7 @@ fn short_word(bytes: &[u8]) -> u64 {
     }
 }
 
-/// Everything is hashed as words of 64 bits.
+/// Implements `Hasher` methods by passing their input to `write_u64` as 64-bit words.
 macro_rules! hash_words {
     ($($method:ident($ty:ty)),*) => {
         #[inline]
@@ -87,10 +89,10 @@ impl Hasher for Fingerprint {
     );
 }
 
-/// Two hashes of one value, in one walk over it.
-pub(super) struct Both(pub Fingerprint, pub Fingerprint);
+/// Feeds two hashers in a single pass over a value.
+pub(super) struct HasherPair(pub Fingerprint, pub Fingerprint);
 
-impl Hasher for Both {
+impl Hasher for HasherPair {
     #[inline]
     fn finish(&self) -> u64 {
         self.0.finish()
@@ -120,15 +122,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn is_the_same_everywhere() {
+    fn hash_is_the_same_on_every_platform() {
         assert_eq!(Fingerprint::of(&(1u64, "abc", [1u8, 2, 3])), 14_937_195_287_972_433_100);
         assert_eq!(Fingerprint::of(&7usize), Fingerprint::of(&7u64));
     }
 
     #[test]
-    fn two_at_once_are_what_each_is_alone() {
+    fn paired_hashers_equal_separate_ones() {
         let value = (-3_i32, "abcdefghijk", [7_u16, 9], 1_u128 << 90, Some(true));
-        let mut both = Both(Fingerprint::new(1), Fingerprint::new(2));
+        let mut both = HasherPair(Fingerprint::new(1), Fingerprint::new(2));
         value.hash(&mut both);
         for (seed, found) in [(1, both.0), (2, both.1)] {
             let mut alone = Fingerprint::new(seed);
@@ -138,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn does_not_collide_on_small_things() {
+    fn small_values_do_not_collide() {
         let hashes: BTreeSet<u64> =
             (0..100u64).flat_map(|a| (0..100u64).map(move |b| Fingerprint::of(&(a, b)))).collect();
         assert_eq!(hashes.len(), 10_000);
@@ -146,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_few_bytes_are_read_little_end_first() {
+    fn short_words_are_little_endian() {
         for length in 1..8 {
             let expected = 0x0007_0605_0403_0201 & ((1 << (8 * length)) - 1);
             assert_eq!(short_word(&[1, 2, 3, 4, 5, 6, 7][..length]), expected);

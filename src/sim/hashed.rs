@@ -1,4 +1,4 @@
-//! A value that is hashed once, however often it is handed on.
+//! A wrapper that caches the hash of an immutable value.
 use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 
@@ -7,8 +7,8 @@ use serde::{Deserializer, Serializer};
 
 use super::Fingerprint;
 
-/// A value that does not change, with its [`Fingerprint`]: for what goes from node to node, since every input is hashed.
-/// Written down, it is the value.
+/// An immutable value with its cached [`Fingerprint`]. Every input of a node is hashed, so this saves time
+/// for large values that are passed from node to node. It serializes as the bare value.
 ///
 /// ```
 /// use distlab_sim::Hashed;
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_saved_as_its_value_and_hashes_alike_afterwards() {
+    fn serializes_as_the_value_and_keeps_its_hash() {
         let [one, other] = ["one", "other"].map(|it| Hashed::from(it.to_owned()));
         let again: Hashed<String> = distlab_data::read(&distlab_data::write("one").unwrap()).unwrap();
         assert_eq!(distlab_data::write(&one), distlab_data::write("one"));

@@ -1,4 +1,5 @@
-//! What was asked of a world and what it answered: the record that consistency checkers judge.
+//! The history of a run: the invocations and responses of client operations, which consistency checkers take
+//! as input.
 mod saved;
 
 use distlab_data::{Deserialize, Serialize};
@@ -7,67 +8,67 @@ use super::chunked::Chunked;
 use super::operation::{Operation, Outcome};
 use super::protocol::{NodeId, OpId, Protocol, Time};
 
-/// One operation: asked of a node, perhaps answered.
+/// A client operation: its invocation at a node, and its response if there is one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Op<P: Protocol> {
-    /// The node that was asked.
+    /// The node at which the operation was invoked.
     pub node: NodeId,
-    /// The workload it belongs to; `u32::MAX`: none.
+    /// The index of the workload that issued the operation, or [`NO_LOAD`].
     pub load: u32,
-    /// When it was asked: where a world is moved by hand, when the question was delivered.
+    /// The invocation time. In manual mode, this is the time at which the request was delivered.
     pub called_at: Time,
-    /// What was asked.
+    /// The request.
     pub call: P::Call,
-    /// The answer and its time, once there is one.
+    /// The time and value of the response, or `None` while the operation is pending.
     pub answer: Option<(Time, P::Reply)>,
-    /// Which event of the history the question was, and which the answer, counted from 1: what came first at one
-    /// instant. 0: not known.
+    /// The sequence numbers of the invocation and the response among the history's events, starting at 1.
+    /// They order events at the same instant. 0 means unknown.
     #[serde(default)]
     pub events: (u64, u64),
 }
 
 impl<P: Protocol> Op<P> {
-    /// Something is asked, and not answered yet.
+    /// Creates an operation that has been invoked and has no response yet.
     pub fn new(node: NodeId, load: u32, called_at: Time, call: P::Call) -> Self {
         Self { node, load, called_at, call, answer: None, events: (0, 0) }
     }
 
-    /// The answer, once there is one.
+    /// Returns the response, or `None` while the operation is pending.
     pub fn reply(&self) -> Option<&P::Reply> {
         self.answer.as_ref().map(|(_, reply)| reply)
     }
 
-    /// Whether it took effect; what is not answered may have.
+    /// Returns whether the operation took effect. Without a response, the outcome is unknown.
     pub fn outcome(&self) -> Outcome {
         self.reply().map_or(Outcome::Info, P::outcome)
     }
 
-    /// How it appears in a history.
+    /// Returns the operation in protocol-independent form.
     pub fn describe(&self) -> Operation {
         P::describe(&self.call, self.reply())
     }
 }
 
-/// No workload.
+/// The value of [`Op::load`] for operations that belong to no workload.
 pub const NO_LOAD: u32 = u32::MAX;
 
-/// Every operation of a run, in the order in which they were asked.
+/// All client operations of a run, in the order in which they were submitted.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(bound = "", try_from = "saved::History<P>")]
 pub struct History<P: Protocol> {
     ops: Chunked<Op<P>>,
     answered: u64,
-    /// How many questions and answers there were.
+    /// The number of invocation and response events so far.
     events: u64,
 }
 
-/// Where an operation begins and ends among all events of a history.
+/// The positions of an operation's invocation and response in the order of all events of a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Moments {
-    /// The place of the question.
+pub struct EventPositions {
+    /// The position of the invocation.
     pub called: u32,
-    /// The place of the answer, if there is one.
+    /// The position of the response, if there is one.
     pub answered: Option<u32>,
 }
 
@@ -77,7 +78,7 @@ impl<P: Protocol> Default for History<P> {
     }
 }
 
-/// Operations in the order in which they were asked.
+/// Collects operations, which must be in the order in which they were submitted.
 impl<P: Protocol> FromIterator<Op<P>> for History<P> {
     fn from_iter<I: IntoIterator<Item = Op<P>>>(ops: I) -> Self {
         let mut history = Self::default();
@@ -91,22 +92,22 @@ impl<P: Protocol> FromIterator<Op<P>> for History<P> {
 }
 
 impl<P: Protocol> History<P> {
-    /// The operations, in the order in which they were asked. Forks of a world share them.
+    /// Returns the operations in the order in which they were submitted. Forks of a world share them.
     pub fn ops(&self) -> &Chunked<Op<P>> {
         &self.ops
     }
 
-    /// One of them.
+    /// Returns the operation with the given id.
     pub fn op(&self, id: OpId) -> Option<&Op<P>> {
         self.ops.get(usize::try_from(id.0).ok()?)
     }
 
-    /// How many have been answered.
+    /// Returns the number of operations that have a response.
     pub fn answered(&self) -> u64 {
         self.answered
     }
 
-    /// How many questions and answers there were.
+    /// Returns the number of invocation and response events so far.
     pub fn events(&self) -> u64 {
         self.events
     }
@@ -116,14 +117,14 @@ impl<P: Protocol> History<P> {
         self.events
     }
 
-    pub(super) fn ask(&mut self, mut op: Op<P>) -> OpId {
+    pub(super) fn invoke(&mut self, mut op: Op<P>) -> OpId {
         op.events.0 = self.next_event();
         self.ops.push(op);
         OpId(self.ops.len() as u64 - 1)
     }
 
-    /// An operation that waited is asked now.
-    pub(super) fn asked(&mut self, id: OpId, at: Time) {
+    /// Moves the invocation of a queued operation to `at`, the time of its delivery.
+    pub(super) fn set_invoked(&mut self, id: OpId, at: Time) {
         let event = self.next_event();
         if let Some(op) = usize::try_from(id.0).ok().and_then(|index| self.ops.get_mut(index)) {
             op.called_at = at;
@@ -131,7 +132,8 @@ impl<P: Protocol> History<P> {
         }
     }
 
-    /// Notes an answer; the first one counts. Returns the operation it was the first answer of.
+    /// Records a response and returns the operation. Returns `None` if the operation is unknown or already
+    /// has a response.
     pub(super) fn answer(&mut self, id: OpId, at: Time, reply: P::Reply) -> Option<&Op<P>> {
         let event = self.next_event();
         let op = self.ops.get_mut(usize::try_from(id.0).ok()?)?;
@@ -144,9 +146,10 @@ impl<P: Protocol> History<P> {
         Some(op)
     }
 
-    /// The places of all questions and answers in the order in which they happened. Only events of one instant of which
-    /// nobody noted the order share a place. O(n log n).
-    pub fn places(&self) -> Vec<Moments> {
+    /// Returns, for each operation, the positions of its invocation and response in real-time order. Events
+    /// share a position only if they have the same time and no recorded sequence numbers. Takes O(n log n)
+    /// time.
+    pub fn positions(&self) -> Vec<EventPositions> {
         let mut events = Vec::with_capacity(2 * self.ops.len());
         for (index, op) in self.ops.iter().enumerate() {
             events.push((op.called_at, op.events.0, 2 * index));
@@ -155,39 +158,39 @@ impl<P: Protocol> History<P> {
             }
         }
         events.sort_unstable();
-        let mut places = vec![Moments { called: 0, answered: None }; self.ops.len()];
-        let (mut place, mut before) = (0, None);
+        let mut positions = vec![EventPositions { called: 0, answered: None }; self.ops.len()];
+        let (mut position, mut before) = (0, None);
         for (time, number, event) in events {
-            place += u32::from(before.is_some_and(|it| it != (time, number)));
+            position += u32::from(before.is_some_and(|it| it != (time, number)));
             before = Some((time, number));
-            let it = &mut places[event / 2];
-            if event % 2 == 0 { it.called = place } else { it.answered = Some(place) }
+            let it = &mut positions[event / 2];
+            if event % 2 == 0 { it.called = position } else { it.answered = Some(position) }
         }
-        places
+        positions
     }
 
-    /// Which process each operation belongs to, as (node, lane): no two operations of one lane overlap.
+    /// Assigns each operation to a logical process, given as (node, lane), so that the operations of one
+    /// process do not overlap.
     ///
-    /// A node may have several operations open; checkers know only processes with one at a time. Each goes to
-    /// the lowest lane of its node that is free; an operation without an answer, or with one that does not tell
-    /// whether it took effect, keeps its lane for ever. `places` are those of [`places`](Self::places).
-    /// Costs O(n log n).
-    pub fn processes(&self, places: &[Moments]) -> Vec<(NodeId, u32)> {
+    /// A node may have several operations in flight, but checkers assume sequential processes. Each operation
+    /// gets the lowest free lane of its node. An operation with no response or an unknown outcome never frees
+    /// its lane. `positions` is the result of [`positions`](Self::positions). Takes O(n log n) time.
+    pub fn processes(&self, positions: &[EventPositions]) -> Vec<(NodeId, u32)> {
         let mut lanes: Vec<Lanes> = Vec::new();
-        let mut lane_of = |op: &Op<P>, place: Moments| {
+        let mut lane_of = |op: &Op<P>, position: EventPositions| {
             if lanes.len() <= op.node.index() {
                 lanes.resize_with(op.node.index() + 1, Lanes::default);
             }
             let known = op.outcome() != Outcome::Info;
-            let end = place.answered.filter(|_| known).unwrap_or(u32::MAX);
-            (op.node, lanes[op.node.index()].take(place.called, end))
+            let end = position.answered.filter(|_| known).unwrap_or(u32::MAX);
+            (op.node, lanes[op.node.index()].allocate(position.called, end))
         };
-        // By hand, operations can be delivered in another order than they were numbered in.
+        // In manual mode, operations may be delivered out of id order.
         let mut order: Vec<(usize, &Op<P>)> = self.ops.iter().enumerate().collect();
-        order.sort_by_key(|(index, _)| places[*index].called);
+        order.sort_by_key(|(index, _)| positions[*index].called);
         let mut processes = vec![(NodeId(0), 0); order.len()];
         for (index, op) in order {
-            processes[index] = lane_of(op, places[index]);
+            processes[index] = lane_of(op, positions[index]);
         }
         processes
     }
@@ -201,8 +204,8 @@ struct Lanes {
 }
 
 impl Lanes {
-    /// The lane for an operation from `start` to `end`; calls come in order of `start`.
-    fn take(&mut self, start: u32, end: u32) -> u32 {
+    /// Allocates a lane for an operation from `start` to `end`. Calls must be in order of `start`.
+    fn allocate(&mut self, start: u32, end: u32) -> u32 {
         while let Some(&(until, lane)) = self.busy.first()
             && until <= start
         {

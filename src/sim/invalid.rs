@@ -1,25 +1,25 @@
-//! The one shape of a complaint about a parameter.
+//! The error type for invalid parameters.
 use thiserror::Error;
 
-/// A parameter outside of what is allowed.
+/// A parameter whose value is not allowed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{parameter} is {value}; allowed: {allowed}")]
 pub struct Invalid {
-    /// Which parameter, as a path: `network.latency.sigma`.
+    /// The path of the parameter, such as `network.latency.sigma`.
     pub parameter: String,
-    /// What it was.
+    /// The rejected value.
     pub value: String,
-    /// What it may be, in words.
+    /// A description of the allowed values.
     pub allowed: &'static str,
 }
 
 impl Invalid {
-    /// `parameter` is `value`, but must be `allowed`.
+    /// Creates an error that says that `parameter` is `value` but must be `allowed`.
     pub fn new(parameter: impl Into<String>, value: impl ToString, allowed: &'static str) -> Self {
         Self { parameter: parameter.into(), value: value.to_string(), allowed }
     }
 
-    /// The same complaint seen from outside: `sigma` within `latency` is `latency.sigma`.
+    /// Prefixes the parameter's path with `outer`: `sigma` within `latency` becomes `latency.sigma`.
     pub fn within(mut self, outer: &str) -> Self {
         self.parameter = format!("{outer}.{}", self.parameter);
         self

@@ -1,16 +1,16 @@
-//! Data of any form, as a tree that can be changed: messages become one and come back.
+//! Converts messages to and from a mutable JSON tree, so that Byzantine faults can change single fields.
 //!
-//! Both ways lead through the form of everything saved, whose code is there for each type anyhow.
+//! Both directions go through the format of saved files, whose code is already compiled for every type.
 use std::borrow::Cow;
 use std::fmt;
 
-use distlab_data::source::{Given, Source, Wanted};
+use distlab_data::source::{Expected, Item, Source};
 use distlab_data::{Deserialize, Serialize};
-use distlab_data::{Desk, Error, Parts, Token, Tokens, take};
+use distlab_data::{Error, Scratch, Selection, Token, Tokens, read_from};
 use serde::{Deserializer, Serializer, de::DeserializeOwned};
 use serde_json::{Map, Value};
 
-/// Data of any form.
+/// An arbitrary JSON value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Json(pub Value);
 
@@ -20,7 +20,8 @@ impl fmt::Display for Json {
     }
 }
 
-/// For people as it is; otherwise as text, since not every format has data of any form.
+/// Serializes as itself in human-readable formats, and as JSON text in others, which may not support
+/// dynamically typed values.
 impl Serialize for Json {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
@@ -41,14 +42,14 @@ impl<'de> Deserialize<'de> for Json {
     }
 }
 
-/// A value as a tree.
+/// Converts `value` to a JSON tree.
 pub(super) fn write<T: Serialize>(value: &T) -> Result<Value, Error> {
-    tree(&mut Desk::default().show(value, &Parts::Whole, &[])?)
+    tree(&mut Scratch::default().show(value, &Selection::Whole, &[])?)
 }
 
-/// The value of a tree.
+/// Converts a JSON tree to a value of type `T`.
 pub(super) fn read<T: DeserializeOwned>(tree: &Value) -> Result<T, Error> {
-    take(&mut Tree { next: Some(At::Value(tree)), open: Vec::new() })
+    read_from(&mut Tree { next: Some(At::Value(tree)), open: Vec::new() })
 }
 
 fn tree(tokens: &mut Tokens<'_, '_>) -> Result<Value, Error> {
@@ -88,22 +89,23 @@ fn tree(tokens: &mut Tokens<'_, '_>) -> Result<Value, Error> {
         Token::Some => tree(tokens)?,
         Token::Large(_) | Token::Low(_) => return Err(Error::new("a number beyond 64 bits")),
         Token::Marked(_) | Token::Absent | Token::Shared(_) | Token::Again(_) => {
-            return Err(Error::new("a part that is not written down"));
+            return Err(Error::new("a part that was not serialized"));
         }
     })
 }
 
-/// A place in a tree.
+/// A node of the tree.
 #[derive(Clone, Copy)]
 enum At<'a> {
     Value(&'a Value),
-    /// Keys are text, whatever they stand for.
+    /// An object key. Keys are always strings, whatever type they encode.
     Key(&'a str),
 }
 
-/// What is being read of a tree.
+/// The state of reading a tree.
 struct Tree<'a> {
-    /// A value outside of what is open: the outermost one, what a variant holds, what is optional.
+    /// The next value, if it does not come from an open array or object: the root, or the content of a
+    /// variant or an option.
     next: Option<At<'a>>,
     open: Vec<Open<'a>>,
 }
@@ -125,51 +127,51 @@ impl<'a> Tree<'a> {
         inside.ok_or_else(|| Error::new("there is nothing more to read"))
     }
 
-    fn items(&mut self, items: &'a [Value]) -> Given<'a> {
+    fn items(&mut self, items: &'a [Value]) -> Item<'a> {
         self.open.push(Open::Items(items.iter()));
-        Given::List(items.len())
+        Item::List(items.len())
     }
 
-    fn entries(&mut self, entries: &'a Map<String, Value>) -> Given<'a> {
+    fn entries(&mut self, entries: &'a Map<String, Value>) -> Item<'a> {
         self.open.push(Open::Entries { rest: entries.iter(), key: "", value: &Value::Null, at_key: false });
-        Given::Map(entries.len())
+        Item::Map(entries.len())
     }
 
-    fn variant(&mut self, value: &'a Value) -> Result<Given<'a>, Error> {
+    fn variant(&mut self, value: &'a Value) -> Result<Item<'a>, Error> {
         match value {
-            Value::String(name) => Ok(Given::Variant(Cow::Borrowed(name), false)),
+            Value::String(name) => Ok(Item::Variant(Cow::Borrowed(name), false)),
             Value::Object(fields) if fields.len() == 1 => {
                 let (name, content) = fields.iter().next().ok_or_else(|| Error::new("no variant"))?;
                 self.next = Some(At::Value(content));
-                Ok(Given::Variant(Cow::Borrowed(name), true))
+                Ok(Item::Variant(Cow::Borrowed(name), true))
             }
             _ => Err(Error::wrong_type("a variant")),
         }
     }
 }
 
-/// What a number is, or none.
-fn number(it: &serde_json::Number) -> Given<'static> {
+/// Converts a JSON number to an unsigned, negative or floating-point value.
+fn number(it: &serde_json::Number) -> Item<'static> {
     if let Some(it) = it.as_u64() {
-        Given::Whole(it)
+        Item::Whole(it)
     } else if let Some(it) = it.as_i64() {
-        Given::Negative(it)
+        Item::Negative(it)
     } else {
-        Given::Float(it.as_f64().unwrap_or(f64::NAN))
+        Item::Float(it.as_f64().unwrap_or(f64::NAN))
     }
 }
 
-/// What a key stands for.
-fn key(text: &str, wanted: Wanted) -> Result<Given<'_>, Error> {
+/// Parses an object key as the expected type.
+fn key(text: &str, wanted: Expected) -> Result<Item<'_>, Error> {
     Ok(match wanted {
-        Wanted::Whole { .. } => match (text.parse(), text.parse()) {
-            (Ok(it), _) => Given::Whole(it),
-            (_, Ok(it)) => Given::Negative(it),
+        Expected::Whole { .. } => match (text.parse(), text.parse()) {
+            (Ok(it), _) => Item::Whole(it),
+            (_, Ok(it)) => Item::Negative(it),
             _ => return Err(Error::wrong_type("a whole number")),
         },
-        Wanted::Truth => Given::Truth(text.parse().map_err(|_| Error::wrong_type("true or false"))?),
-        Wanted::Enum(..) => Given::Variant(Cow::Borrowed(text), false),
-        _ => Given::Text(Cow::Borrowed(text)),
+        Expected::Truth => Item::Truth(text.parse().map_err(|_| Error::wrong_type("true or false"))?),
+        Expected::Enum(..) => Item::Variant(Cow::Borrowed(text), false),
+        _ => Item::Text(Cow::Borrowed(text)),
     })
 }
 
@@ -178,24 +180,24 @@ impl<'a> Source<'a> for Tree<'a> {
         true
     }
 
-    fn next(&mut self, wanted: Wanted) -> Result<Given<'a>, Error> {
+    fn next(&mut self, wanted: Expected) -> Result<Item<'a>, Error> {
         let value = match self.advance()? {
             At::Key(text) => return key(text, wanted),
             At::Value(value) => value,
         };
         Ok(match (wanted, value) {
-            (Wanted::Enum(..), value) => self.variant(value)?,
-            (Wanted::Any | Wanted::Nothing, Value::Null) => Given::Nothing,
-            (Wanted::Any | Wanted::Truth, Value::Bool(it)) => Given::Truth(*it),
-            (Wanted::Float, Value::Number(it)) => Given::Float(it.as_f64().unwrap_or(f64::NAN)),
-            (Wanted::Any, Value::Number(it)) => number(it),
-            (Wanted::Whole { .. }, Value::Number(it)) if !it.is_f64() => number(it),
-            (Wanted::Any | Wanted::Text, Value::String(it)) => Given::Text(Cow::Borrowed(it)),
+            (Expected::Enum(..), value) => self.variant(value)?,
+            (Expected::Any | Expected::Nothing, Value::Null) => Item::Nothing,
+            (Expected::Any | Expected::Truth, Value::Bool(it)) => Item::Truth(*it),
+            (Expected::Float, Value::Number(it)) => Item::Float(it.as_f64().unwrap_or(f64::NAN)),
+            (Expected::Any, Value::Number(it)) => number(it),
+            (Expected::Whole { .. }, Value::Number(it)) if !it.is_f64() => number(it),
+            (Expected::Any | Expected::Text, Value::String(it)) => Item::Text(Cow::Borrowed(it)),
             (
-                Wanted::Any | Wanted::List | Wanted::Tuple(_) | Wanted::Bytes | Wanted::Struct(_),
+                Expected::Any | Expected::List | Expected::Tuple(_) | Expected::Bytes | Expected::Struct(_),
                 Value::Array(it),
             ) => self.items(it),
-            (Wanted::Any | Wanted::Map | Wanted::Struct(_), Value::Object(it)) => self.entries(it),
+            (Expected::Any | Expected::Map | Expected::Struct(_), Value::Object(it)) => self.entries(it),
             (wanted, _) => return Err(Error::wrong_type(allowed(wanted))),
         })
     }
@@ -241,16 +243,16 @@ impl<'a> Source<'a> for Tree<'a> {
     }
 }
 
-fn allowed(wanted: Wanted) -> &'static str {
+fn allowed(wanted: Expected) -> &'static str {
     match wanted {
-        Wanted::Truth => "true or false",
-        Wanted::Whole { .. } => "a whole number",
-        Wanted::Float => "a number",
-        Wanted::Text => "text",
-        Wanted::Nothing => "nothing",
-        Wanted::Map | Wanted::Struct(_) => "names with values",
-        Wanted::Enum(..) => "a variant",
-        Wanted::Any | Wanted::Bytes | Wanted::List | Wanted::Tuple(_) => "a list",
+        Expected::Truth => "true or false",
+        Expected::Whole { .. } => "a whole number",
+        Expected::Float => "a number",
+        Expected::Text => "text",
+        Expected::Nothing => "nothing",
+        Expected::Map | Expected::Struct(_) => "names with values",
+        Expected::Enum(..) => "a variant",
+        Expected::Any | Expected::Bytes | Expected::List | Expected::Tuple(_) => "a list",
     }
 }
 
@@ -293,7 +295,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn trees_are_those_of_json_and_lead_back(value in values()) {
+        fn trees_match_serde_json_and_round_trip(value in values()) {
             let tree = write(&value).unwrap();
             prop_assert_eq!(&tree, &serde_json::to_value(&value).unwrap());
             prop_assert_eq!(read::<Any>(&tree).unwrap(), value);
@@ -301,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_refused() {
+    fn values_of_the_wrong_shape_are_rejected() {
         for text in [
             "3",
             "\"none\"",

@@ -1,11 +1,11 @@
-//! The name of a message's kind, read off any serializable value: the innermost leading enum variant.
+//! Derives the kind of a message from any serializable value: the name of its innermost leading enum variant.
 use serde::ser::{self, Impossible, Serialize, Serializer};
 
-/// The name of `value`'s kind: of `Any::Raft(Msg::AppendEntries { .. })`, `append_entries`.
+/// Returns the kind of `value`, such as `append_entries` for `Any::Raft(Msg::AppendEntries { .. })`.
 ///
-/// Follows newtype variants inward and stops at the first variant that carries anything else; of a tuple, the first
-/// part gives the name if it is an enum. A value that is no enum is named by its type, a primitive by `value`. Costs a few nanoseconds: nothing inside
-/// the variant is looked at.
+/// Follows newtype variants inward, and stops at the first variant with any other content. For a tuple, the
+/// first element gives the name if it is an enum. Other structs are named after their type, and primitives
+/// are named `value`. The call takes a few nanoseconds, because the variant's fields are not visited.
 pub fn label<T: Serialize + ?Sized>(value: &T) -> &'static str {
     match value.serialize(Namer { outer: None }) {
         Err(Found(name)) => name,
@@ -13,7 +13,7 @@ pub fn label<T: Serialize + ?Sized>(value: &T) -> &'static str {
     }
 }
 
-/// The name travels as an error, which ends serialization at once.
+/// Carries the name as an error, which ends serialization immediately.
 #[derive(Debug)]
 struct Found(&'static str);
 
@@ -31,7 +31,8 @@ impl ser::Error for Found {
 
 enum Never {}
 
-/// `outer`: the variant this value is inside of, if any; it names whatever is no variant itself.
+/// A serializer that only finds the name. `outer` is the enclosing variant, if any, and names values that are
+/// not variants themselves.
 struct Namer {
     outer: Option<&'static str>,
 }

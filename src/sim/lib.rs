@@ -1,5 +1,5 @@
-//! What a protocol is ([`Protocol`], [`Cx`]) and the world that runs it ([`World`]).
-mod aside;
+//! The protocol interface ([`Protocol`], [`Cx`]) and the deterministic discrete-event simulator that runs
+//! protocols ([`World`]).
 mod bytes;
 mod chunked;
 mod clock;
@@ -8,6 +8,7 @@ mod distribution;
 mod error;
 mod fault;
 mod fingerprint;
+mod ghost;
 mod hashed;
 mod history;
 mod invalid;
@@ -15,55 +16,65 @@ mod json;
 mod label;
 pub mod lie;
 mod links;
-mod marks;
 mod metrics;
 mod nemesis;
 mod network;
 mod node;
+mod old_names;
 mod operation;
-mod passing;
+mod pair_set;
 mod protocol;
 mod queue;
 mod rng;
 pub mod sorted;
 mod timers;
 mod trace;
+mod transfer;
 mod trials;
 mod value;
 pub mod workload;
 mod world;
 
-pub use aside::{Aside, When};
 pub use bytes::Bytes;
-pub use chunked::{Chunked, own};
+pub use chunked::{Chunked, make_mut};
 pub use clock::Clock;
 pub use disk::{DiskModel, Held};
 pub use distribution::Distribution;
 pub use error::{Error, Violation};
 pub use fault::{Fault, Weather};
 pub use fingerprint::Fingerprint;
+pub use ghost::{Ghost, When};
 pub use hashed::Hashed;
-pub use history::{History, Moments, NO_LOAD, Op};
+pub use history::{EventPositions, History, NO_LOAD, Op};
 pub use invalid::Invalid;
 pub use json::Json;
 pub use label::label;
-pub use lie::How;
-pub use links::{Channels, Foretold};
+pub use lie::LieKind;
+pub use links::{Channels, ScriptedFate};
 pub use metrics::{Kinds, Metrics};
-pub use nemesis::{Hazard, Nemesis, Scope, Strike};
+pub use nemesis::{FaultKind, Hazard, Nemesis, Scope};
 pub use network::{Network, Places};
 pub use node::Node;
 pub use operation::{Access, Operation, Outcome, Request, Verb};
 pub use protocol::{
-    Backend, Believed, Broken, Choice, Cx, Data, EachWrite, Effect, Input, Label, Monitor, NodeId, NodeView,
-    OpId, Order, Part, Protocol, Reading, Span, Status, Step, StepKind, Storage, Time, View, Whole, Work,
+    Backend, Broken, Choice, Cx, Data, EachWrite, Effect, Input, Label, Monitor, NodeId, NodeView, OpId,
+    Order, Part, Protocol, Reading, Span, Status, Step, StepKind, Storage, Time, TimeEstimate, View, Whole,
+    Work,
 };
 pub use rng::{Probability, Purpose, Rng};
 pub use sorted::{SharedMap, SortedMap, SortedSet};
-pub use trace::{NOBODY, Row, RowKind, Trace, TraceLevel};
+pub use trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
 pub use trials::{Plan, Trial, cancellable_trials, trials};
 pub use value::Value;
 pub use world::{
-    ArmedTimer, Config, Invariants, Limits, Moment, NodeMoment, Pending, PendingKind, Restored, Service,
-    World,
+    ArmedTimer, Config, Invariants, Limits, NodeSnapshot, Pending, PendingKind, Restored, Service, World,
+    WorldSnapshot,
+};
+
+// Former names, kept for compatibility.
+#[doc(hidden)]
+pub use {
+    EventPositions as Moments, FaultKind as Strike, Ghost as Aside, LieKind as How, NO_NODE as NOBODY,
+    NodeSnapshot as NodeMoment, ScriptedFate as Foretold, TimeEstimate as Believed, WorldSnapshot as Moment,
+    make_mut as own,
 };

@@ -1,4 +1,5 @@
-//! Lies: what a node says in place of its messages. Messages are data, so any part of one can be another.
+//! Byzantine faults: ways to falsify a message. Messages are plain data, so any field of any protocol can be
+//! changed.
 use std::collections::BTreeMap;
 
 use distlab_data::{Deserialize, Serialize};
@@ -8,30 +9,34 @@ use super::fingerprint::Fingerprint;
 use super::json::{self, Json};
 use super::protocol::{Data, NodeId};
 
-/// What is said in place of a message.
+/// The way in which a Byzantine node falsifies a message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum How {
-    /// The message itself: the truth.
+pub enum LieKind {
+    /// Sends the message unchanged.
     Truth,
-    /// The message with other values, each for a field that is found by its path, such as `entries.0.term`.
+    /// Overwrites fields of the message. Each key is the path of a field, such as `entries.0.term`.
     Set(BTreeMap<String, Json>),
-    /// The message with one detail changed by chance (see [`slight`]).
+    /// Changes one randomly chosen value in the message (see [`slight`]).
     Slight,
-    /// A message that the node has sent to the same peer before, while it lies so; until there is one, the truth.
+    /// Replays an earlier message to the same peer, from those sent since the fault began. The first message
+    /// is sent unchanged.
     Replay,
-    /// The message, as if another node had sent it.
+    /// Spoofs the sender: the message appears to come from the given node.
     As(NodeId),
-    /// What a function from outside makes of it, by its number.
+    /// Transforms the message with the user-supplied function that is registered under this number.
     Own(u64),
 }
 
-/// A message with another value in the place that `path` leads to.
+#[doc(hidden)]
+pub use LieKind as How;
+
+/// Returns a copy of `msg` with the field at `path` set to `value`.
 ///
-/// The path names fields, and places in lists by number. Variants on the way may be left out.
+/// The path consists of field names and list indices, separated by dots. Enum variants may be omitted.
 ///
 /// # Errors
-/// In words, if the path leads nowhere, or such a value cannot stand there.
+/// Returns a description of the problem if `path` names no field or `value` is not valid for it.
 ///
 /// ```
 /// use distlab_sim::{Json, lie};
@@ -40,30 +45,30 @@ pub enum How {
 /// assert!(lie::changed(&votes, "2.1", &Json(false.into())).is_err());
 /// ```
 pub fn changed<T: Data>(msg: &T, path: &str, value: &Json) -> Result<T, String> {
-    distlab_data::aside::with(|| {
+    distlab_data::side_table::with(|| {
         let mut data = json::write(msg).map_err(|error| error.to_string())?;
-        let mut place = &mut data;
+        let mut target = &mut data;
         for step in path.split('.') {
-            place = enter(place, step)?;
+            target = enter(target, step)?;
         }
-        *place = value.0.clone();
+        *target = value.0.clone();
         json::read(&data).map_err(|error| format!("{path} cannot be {value}: {error}"))
     })
 }
 
-/// Whether messages like this one, which is the least of its kind, may have such a value there. Of what is in a list, or
-/// optional, nobody knows.
+/// Returns `true` if messages of the same kind as `msg` may have `value` at `path`. `msg` is a minimal sample
+/// whose lists and options are empty, so only the first step of a longer path can be checked.
 pub(super) fn may_have<T: Data>(msg: &T, path: &str, value: &Json) -> bool {
     match path.split_once('.') {
         None => changed(msg, path, value).is_ok(),
         Some((first, _)) => {
-            let data = distlab_data::aside::with(|| json::write(msg));
+            let data = distlab_data::side_table::with(|| json::write(msg));
             data.is_ok_and(|mut data| enter(&mut data, first).is_ok())
         }
     }
 }
 
-/// A part of some data, passing over variants that are not named.
+/// Returns the field or list item `step` of `data`, descending through enum variants that the path omits.
 fn enter<'a>(data: &'a mut Value, step: &str) -> Result<&'a mut Value, String> {
     let mut whole = data;
     loop {
@@ -81,43 +86,43 @@ fn enter<'a>(data: &'a mut Value, step: &str) -> Result<&'a mut Value, String> {
                 let known = fields.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
                 return Err(format!("no {step} here: only {known}"));
             }
-            _ => return Err(format!("no {step} here: nothing that has parts")),
+            _ => return Err(format!("no {step} here: the value has no fields or items")),
         }
     }
 }
 
-/// How many slight lies are made up at most: each is a copy of the whole message.
-const MOST_LIES: usize = 256;
+/// The maximum number of mutations generated for one message. Each is a copy of the whole message.
+const MAX_MUTATIONS: usize = 256;
 
-/// How often a detail of a large message is drawn until one is found that can be another.
-const MOST_DRAWS: usize = 64;
+/// The maximum number of attempts to draw a valid mutation of a large message.
+const MAX_DRAWS: usize = 64;
 
-/// Every message that differs from this one in a detail: a truth value is the other one, a number one more or less, an
-/// optional value is missing, a list has no last item. Of a large message only the first few hundred.
+/// Returns the messages that differ from `msg` in a single value: a Boolean is negated, an integer is one
+/// more or less, an optional number is removed, or a list loses its last item. At most 256 are returned.
 pub fn slight<T: Data>(msg: &T) -> Vec<T> {
-    distlab_data::aside::with(|| json::write(msg).map(|data| all_slight(msg, &data)).unwrap_or_default())
+    distlab_data::side_table::with(|| json::write(msg).map(|data| all_slight(msg, &data)).unwrap_or_default())
 }
 
-/// One of the [slight lies](slight) about a message, all alike; of a large message, with any detail of it changed.
-/// `below(n)` picks one of `0..n`.
+/// Returns one of the [single-value mutations](slight) of `msg`, chosen uniformly. Unlike `slight`, this can
+/// change any value of a large message. `below(n)` returns a random number in `0..n`.
 pub fn one_slight<T: Data>(msg: &T, below: &mut dyn FnMut(u64) -> u64) -> Option<T> {
-    distlab_data::aside::with(|| {
+    distlab_data::side_table::with(|| {
         let data = json::write(msg).ok()?;
-        let mut details = 0;
-        each_detail(&data, &mut Vec::new(), &mut |_, _| {
-            details += 1;
+        let mut mutations = 0;
+        each_mutation(&data, &mut Vec::new(), &mut |_, _| {
+            mutations += 1;
             true
         });
-        if details <= MOST_LIES as u64 {
+        if mutations <= MAX_MUTATIONS as u64 {
             let mut all = all_slight(msg, &data);
             return (!all.is_empty()).then(|| all.swap_remove(below(all.len() as u64) as usize));
         }
         let mut copy = data.clone();
-        (0..MOST_DRAWS).find_map(|_| {
-            let (mut left, mut found) = (below(details), None);
-            each_detail(&data, &mut Vec::new(), &mut |path, change| {
+        (0..MAX_DRAWS).find_map(|_| {
+            let (mut left, mut found) = (below(mutations), None);
+            each_mutation(&data, &mut Vec::new(), &mut |path, change| {
                 if left == 0 {
-                    found = changed_so(&mut copy, path, change, |it| json::read::<T>(it).ok());
+                    found = with_change(&mut copy, path, change, |it| json::read::<T>(it).ok());
                     return false;
                 }
                 left -= 1;
@@ -130,8 +135,8 @@ pub fn one_slight<T: Data>(msg: &T, below: &mut dyn FnMut(u64) -> u64) -> Option
 
 fn all_slight<T: Data>(msg: &T, data: &Value) -> Vec<T> {
     let (mut copy, mut found, mut hashes): (_, Vec<T>, Vec<u64>) = (data.clone(), Vec::new(), Vec::new());
-    each_detail(data, &mut Vec::new(), &mut |path, change| {
-        if let Some(lie) = changed_so(&mut copy, path, change, |it| json::read::<T>(it).ok())
+    each_mutation(data, &mut Vec::new(), &mut |path, change| {
+        if let Some(lie) = with_change(&mut copy, path, change, |it| json::read::<T>(it).ok())
             && lie != *msg
         {
             let hash = Fingerprint::of(&lie);
@@ -140,35 +145,36 @@ fn all_slight<T: Data>(msg: &T, data: &Value) -> Vec<T> {
                 found.push(lie);
             }
         }
-        found.len() < MOST_LIES
+        found.len() < MAX_MUTATIONS
     });
     found
 }
 
-/// From some data to a part of it.
+/// One step of a path into a JSON tree.
 #[derive(Clone, Copy)]
-enum Way<'a> {
+enum PathStep<'a> {
     Field(&'a str),
     Item(usize),
 }
 
-/// What becomes of a detail.
+/// A mutation of one value.
 enum Change {
     To(Value),
     NoLastItem,
 }
 
-/// Visits every change of a detail, with the way to it, as long as the visitor wants more; returns whether it still does.
-fn each_detail<'a>(
+/// Calls `visit` with the path and the change of every possible mutation, until it returns `false`. Returns
+/// `false` if it stopped early.
+fn each_mutation<'a>(
     data: &'a Value,
-    path: &mut Vec<Way<'a>>,
-    visit: &mut dyn FnMut(&[Way<'a>], Change) -> bool,
+    path: &mut Vec<PathStep<'a>>,
+    visit: &mut dyn FnMut(&[PathStep<'a>], Change) -> bool,
 ) -> bool {
-    let mut inside = |step: Way<'a>, part: &'a Value| {
+    let mut inside = |step: PathStep<'a>, part: &'a Value| {
         path.push(step);
-        let goes_on = each_detail(part, path, visit);
+        let proceed = each_mutation(part, path, visit);
         path.pop();
-        goes_on
+        proceed
     };
     match data {
         Value::Bool(it) => visit(path, Change::To((!it).into())),
@@ -178,38 +184,44 @@ fn each_detail<'a>(
             others.all(|it| visit(path, Change::To(it)))
         }
         Value::Array(items) => {
-            items.iter().enumerate().all(|(at, item)| inside(Way::Item(at), item))
+            items.iter().enumerate().all(|(at, item)| inside(PathStep::Item(at), item))
                 && (items.is_empty() || visit(path, Change::NoLastItem))
         }
-        Value::Object(fields) => fields.iter().all(|(name, field)| inside(Way::Field(name), field)),
+        Value::Object(fields) => fields.iter().all(|(name, field)| inside(PathStep::Field(name), field)),
         Value::Null | Value::String(_) => true,
     }
 }
 
-/// Looks at some data with a detail changed, which is as before afterwards: a copy of all would cost more than the look.
-fn changed_so<R>(data: &mut Value, path: &[Way<'_>], change: Change, look: impl FnOnce(&Value) -> R) -> R {
+/// Applies `change` at `path`, calls `inspect`, and reverts the change. This is cheaper than copying the
+/// whole tree.
+fn with_change<R>(
+    data: &mut Value,
+    path: &[PathStep<'_>],
+    change: Change,
+    inspect: impl FnOnce(&Value) -> R,
+) -> R {
     match change {
         Change::To(value) => {
             let before = std::mem::replace(part(data, path), value);
-            let seen = look(data);
+            let result = inspect(data);
             *part(data, path) = before;
-            seen
+            result
         }
         Change::NoLastItem => {
             let last = part(data, path).as_array_mut().and_then(Vec::pop);
-            let seen = look(data);
+            let result = inspect(data);
             if let Some(items) = part(data, path).as_array_mut() {
                 items.extend(last);
             }
-            seen
+            result
         }
     }
 }
 
-fn part<'a>(data: &'a mut Value, path: &[Way<'_>]) -> &'a mut Value {
+fn part<'a>(data: &'a mut Value, path: &[PathStep<'_>]) -> &'a mut Value {
     path.iter().fold(data, |data, step| match step {
-        Way::Field(name) => &mut data[*name],
-        Way::Item(at) => &mut data[*at],
+        PathStep::Field(name) => &mut data[*name],
+        PathStep::Item(at) => &mut data[*at],
     })
 }
 
@@ -238,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_passes_over_variants_and_into_lists() {
+    fn a_path_skips_variants_and_indexes_lists() {
         let set = |msg: &Any, path: &str, value: Value| changed(msg, path, &Json(value));
         assert_eq!(set(&vote(3, false, None), "granted", true.into()), Ok(vote(3, true, None)));
         assert_eq!(set(&vote(3, false, None), "Ours.vote.by", 1.into()), Ok(vote(3, false, Some(1))));
@@ -255,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn slight_lies_differ_in_one_detail_and_are_possible() {
+    fn mutations_change_one_value_and_are_valid() {
         let lies = slight(&vote(0, false, Some(1)));
         let expected = [
             vote(0, false, Some(2)),
@@ -267,23 +279,23 @@ mod tests {
         assert_eq!(lies, expected);
         assert_eq!(slight(&Any::Ours(Msg::Ping)), []);
         let entries = slight(&Any::Ours(Msg::Entries([(1, [(7, 255)].into())].into())));
-        assert_eq!(entries.len(), 4, "{entries:?}"); // two terms, one value, no entry
+        assert_eq!(entries.len(), 4, "{entries:?}"); // two changed terms, one changed value, one removed entry
     }
 
     #[test]
-    fn of_a_large_message_not_every_lie_is_made_up() {
-        assert_eq!(slight(&vec![vec![true; 30]; 30]).len(), MOST_LIES);
+    fn mutations_of_a_large_message_are_capped() {
+        assert_eq!(slight(&vec![vec![true; 30]; 30]).len(), MAX_MUTATIONS);
     }
 
     #[test]
-    fn a_lie_that_comes_in_two_ways_is_one() {
+    fn equal_mutations_are_deduplicated() {
         let set = std::collections::BTreeSet::from([1_u8, 2]);
         let expected = [vec![2], vec![0, 2], vec![1, 3], vec![1]].map(|it| it.into_iter().collect());
         assert_eq!(slight(&set), expected);
     }
 
     #[test]
-    fn one_lie_is_one_of_all_and_of_a_large_message_anywhere() {
+    fn a_random_mutation_can_hit_any_part_of_a_large_message() {
         let small = vote(5, false, Some(1));
         let all = slight(&small);
         for (at, lie) in all.iter().enumerate() {
@@ -291,21 +303,21 @@ mod tests {
         }
         assert_eq!(one_slight(&Any::Ours(Msg::Ping), &mut |_| 0), None);
         let large: Vec<u64> = (0..10_000).collect();
-        let (mut rng, mut places) = (Rng::stream(1, Purpose::Fault, 0, 0), Vec::new());
+        let (mut rng, mut indices) = (Rng::stream(1, Purpose::Fault, 0, 0), Vec::new());
         for _ in 0..40 {
             let lie = one_slight(&large, &mut |n| rng.below(n)).unwrap();
-            let place = lie.iter().zip(&large).position(|(said, true_one)| said != true_one);
-            places.push(place.unwrap_or(lie.len()));
+            let target = lie.iter().zip(&large).position(|(falsified, original)| falsified != original);
+            indices.push(target.unwrap_or(lie.len()));
             assert!(lie.iter().zip(&large).filter(|(a, b)| a != b).count() <= 1 && lie != large);
         }
-        assert!(places.iter().any(|it| *it > 5_000) && places.iter().any(|it| *it < 5_000), "{places:?}");
+        assert!(indices.iter().any(|it| *it > 5_000) && indices.iter().any(|it| *it < 5_000), "{indices:?}");
     }
 
     #[test]
-    fn any_data_is_kept_in_any_format() {
-        let how = How::Set([("a.b".into(), Json(serde_json::json!({"x": [1, null, "y"]})))].into());
-        assert_eq!(postcard::from_bytes::<How>(&postcard::to_stdvec(&how).unwrap()).unwrap(), how);
-        assert_eq!(distlab_data::read::<How>(&distlab_data::write(&how).unwrap()).unwrap(), how);
+    fn json_values_round_trip_in_every_format() {
+        let how = LieKind::Set([("a.b".into(), Json(serde_json::json!({"x": [1, null, "y"]})))].into());
+        assert_eq!(postcard::from_bytes::<LieKind>(&postcard::to_stdvec(&how).unwrap()).unwrap(), how);
+        assert_eq!(distlab_data::read::<LieKind>(&distlab_data::write(&how).unwrap()).unwrap(), how);
         assert_eq!(serde_json::to_string(&how).unwrap(), r#"{"set":{"a.b":{"x":[1,null,"y"]}}}"#);
     }
 }

@@ -1,5 +1,5 @@
-//! What becomes of a message on its way: every ordered pair of nodes is a link with its own random stream, its own
-//! queue and its own cuts. A link costs nothing until it has drawn or kept something.
+//! Decides the fate of each message. Every ordered pair of nodes is a link with its own random stream, queue
+//! and cut state. A link uses no memory until it needs a random number or has state to keep.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
@@ -7,37 +7,37 @@ use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
 use super::fault::Weather;
-use super::marks::Marks;
 use super::network::Network;
-use super::passing::{Passing, takes};
+use super::pair_set::PairSet;
 use super::protocol::{NodeId, Time};
 use super::rng::{Probability, Purpose, Rng};
+use super::transfer::{Transfer, transfer_time};
 use crate::SortedMap;
 
-/// What becomes of one message, if somebody says so beforehand.
+/// A scripted outcome for one message, which overrides the network's random behavior.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Foretold {
-    /// It arrives once, after the network's latency.
+pub enum ScriptedFate {
+    /// The message arrives once, after the normal latency.
     Ok,
-    /// It is lost.
+    /// The message is lost.
     Lost,
-    /// It arrives, and a copy of it a millisecond later.
+    /// The message arrives, and a duplicate arrives one millisecond later.
     Twice,
-    /// It arrives later than after the network's latency, by this time.
+    /// The message is delayed by this many nanoseconds, in addition to the normal latency.
     Late(Time),
 }
 
-/// How much later than a message its copy arrives, where somebody says that there is one.
-const COPIED: Time = 1_000_000;
+/// The delay between a message and its scripted duplicate, in nanoseconds.
+const DUPLICATE_DELAY: Time = 1_000_000;
 
-/// What one direction between two nodes remembers.
+/// The state of one direction between two nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Link {
     rng: Rng,
-    /// When the last message has fully left.
+    /// The time at which the link finishes transmitting its queued messages.
     free_at: Time,
-    /// When the last message arrives.
+    /// The arrival time of the latest message, used to keep FIFO order.
     last_arrival: Time,
 }
 
@@ -47,37 +47,37 @@ impl Link {
     }
 }
 
-/// Bad weather on the links that match.
+/// Link faults that apply to all links matching `from` and `to`. `None` matches any node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Front {
+struct LinkFaults {
     from: Option<NodeId>,
     to: Option<NodeId>,
     weather: Weather,
 }
 
-impl Front {
+impl LinkFaults {
     fn covers(&self, from: NodeId, to: NodeId) -> bool {
         self.from.is_none_or(|it| it == from) && self.to.is_none_or(|it| it == to)
     }
 }
 
-/// All links.
+/// The state of all links.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(from = "Saved", into = "Saved")]
 pub(super) struct Links {
     pub(super) network: Network,
     seed: u64,
-    /// The links that have carried a message, by sender and receiver. Nothing may depend on the order of iteration.
+    /// The links that have state, keyed by (sender, receiver). No result may depend on the iteration order.
     used: IndexMap<(NodeId, NodeId), Link, FxBuildHasher>,
-    cut: Marks,
-    fronts: Vec<Front>,
-    /// When the backbone has passed on all it was given.
+    cut: PairSet,
+    fronts: Vec<LinkFaults>,
+    /// The time at which the backbone finishes transmitting its queued messages.
     backbone_until: Time,
-    /// What becomes of the next messages of some links.
-    told: SortedMap<(NodeId, NodeId), VecDeque<Foretold>>,
+    /// The scripted outcomes of the next messages on each link.
+    told: SortedMap<(NodeId, NodeId), VecDeque<ScriptedFate>>,
 }
 
-/// Links as they are written down.
+/// The serialized form of [`Links`].
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Links")]
 struct Saved {
@@ -86,13 +86,13 @@ struct Saved {
     #[serde(default)]
     used: Vec<(NodeId, NodeId, Link)>,
     #[serde(default)]
-    cut: Marks,
-    fronts: Vec<Front>,
+    cut: PairSet,
+    fronts: Vec<LinkFaults>,
     #[serde(default)]
     backbone_until: Time,
     #[serde(default)]
-    told: SortedMap<(NodeId, NodeId), VecDeque<Foretold>>,
-    /// Of older versions: the links of each node, up to the last one that was used.
+    told: SortedMap<(NodeId, NodeId), VecDeque<ScriptedFate>>,
+    /// Only in files of older versions: the outgoing links of each node, up to the last one used.
     #[serde(default)]
     rows: Vec<Vec<OldLink>>,
 }
@@ -134,29 +134,29 @@ impl From<Saved> for Links {
     }
 }
 
-/// What may go wrong with messages.
+/// The kinds of message faults that a network can currently produce.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Channels {
-    /// They may overtake each other.
+    /// Messages may be reordered.
     pub disorder: bool,
-    /// They may be lost, also because a link is cut or a node is down.
+    /// Messages may be lost, including through a cut link or a crashed node.
     pub lose: bool,
-    /// They may arrive twice.
+    /// Messages may be duplicated.
     pub double: bool,
 }
 
-/// What becomes of a message.
+/// The outcome of sending a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// It arrives.
-    Arrives(Passing),
-    /// It arrives twice.
-    Twice(Passing, Passing),
+    /// The message arrives once.
+    Arrives(Transfer),
+    /// The message and a duplicate arrive.
+    Twice(Transfer, Transfer),
     /// The link is cut.
     Cut,
-    /// It is lost.
+    /// The message is lost.
     Lost,
-    /// It arrives damaged, which its checksum shows.
+    /// The message is corrupted, and dropped because of its checksum.
     Corrupt,
 }
 
@@ -166,24 +166,24 @@ impl Links {
         Self { network, seed, used, cut, fronts: Vec::new(), backbone_until: 0, told }
     }
 
-    /// What may go wrong with messages, as things are.
+    /// Returns the kinds of message faults that are possible with the current settings.
     pub(super) fn channels(&self) -> Channels {
-        let may = |chance: Probability| chance != Probability::NEVER;
+        let may = |p: Probability| p != Probability::NEVER;
         let fronts = || self.fronts.iter().map(|it| &it.weather);
         let told = |fate| self.told.values().flatten().any(|it| *it == fate);
         Channels {
             disorder: !self.network.fifo,
             lose: may(self.network.loss)
                 || !self.cut.is_empty()
-                || told(Foretold::Lost)
+                || told(ScriptedFate::Lost)
                 || fronts().any(|it| may(it.loss) || may(it.corrupt)),
             double: may(self.network.duplicate)
-                || told(Foretold::Twice)
+                || told(ScriptedFate::Twice)
                 || fronts().any(|it| may(it.duplicate)),
         }
     }
 
-    /// Every link draws from a new stream from now on.
+    /// Replaces the random stream of every link with one derived from `seed`.
     pub(super) fn reseed(&mut self, seed: u64) {
         self.seed = seed;
         for (&(from, to), link) in &mut self.used {
@@ -191,32 +191,32 @@ impl Links {
         }
     }
 
-    /// A message of `size` bytes leaves its node.
+    /// Sends a message of `size` bytes that leaves its node at `left`, and returns its fate.
     #[inline]
-    pub(super) fn send(&mut self, mut left: Passing, from: NodeId, to: NodeId, size: u64) -> Fate {
+    pub(super) fn send(&mut self, mut left: Transfer, from: NodeId, to: NodeId, size: u64) -> Fate {
         if self.cut.has(from, to) {
             return Fate::Cut;
         }
-        let told = if self.told.is_empty() { None } else { self.next_foretold(from, to) };
+        let told = if self.told.is_empty() { None } else { self.next_scripted(from, to) };
         let Self { network, used, fronts, seed, .. } = self;
         if let Some(rate) = network.backbone_between(from, to) {
-            left = left.through(&mut self.backbone_until, takes(size, rate));
+            left = left.through(&mut self.backbone_until, transfer_time(size, rate));
         }
         let mut extra = network.places.as_ref().map_or(0, |it| it.delay(from, to));
-        if let (Some(latency), true, None) = (network.always_takes(), fronts.is_empty(), told) {
+        if let (Some(latency), true, None) = (network.constant_latency(), fronts.is_empty(), told) {
             return Fate::Arrives(left.later(latency).later(extra));
         }
         let link = used.entry((from, to)).or_insert_with(|| Link::new(*seed, from, to));
         let rng = &mut link.rng;
         let mut twice = false;
-        if told == Some(Foretold::Lost) || told.is_none() && rng.happens(network.loss) {
+        if told == Some(ScriptedFate::Lost) || told.is_none() && rng.happens(network.loss) {
             return Fate::Lost;
-        } else if let Some(Foretold::Late(time)) = told {
+        } else if let Some(ScriptedFate::Late(time)) = told {
             extra += time;
         } else if told.is_none() {
             twice = rng.happens(network.duplicate);
         }
-        // Weather is chance, too.
+        // A scripted outcome also overrides injected link faults.
         for front in fronts.iter().filter(|it| told.is_none() && it.covers(from, to)) {
             if rng.happens(front.weather.loss) {
                 return Fate::Lost;
@@ -228,21 +228,21 @@ impl Links {
             extra += front.weather.delay.as_ref().map_or(0, |it| it.sample(rng));
         }
         if let Some(bandwidth) = network.bandwidth {
-            left = left.through(&mut link.free_at, takes(size, bandwidth));
+            left = left.through(&mut link.free_at, transfer_time(size, bandwidth));
         }
-        let mut in_order = |passing: Passing| {
+        let mut in_order = |passing: Transfer| {
             if !network.fifo {
                 return passing;
             }
-            // A message has its place in the queue of the receiver's interface from its first byte on.
+            // A message enters the queue of the receiver's interface with its first byte.
             let due = if network.interface.is_some() { passing.first } else { passing.last };
             let passing = passing.later(link.last_arrival.saturating_sub(due));
             link.last_arrival = link.last_arrival.max(passing.last);
             passing
         };
         let first = in_order(left.later(network.latency.sample(rng)).later(extra));
-        if told == Some(Foretold::Twice) {
-            Fate::Twice(first, in_order(first.later(COPIED)))
+        if told == Some(ScriptedFate::Twice) {
+            Fate::Twice(first, in_order(first.later(DUPLICATE_DELAY)))
         } else if twice {
             Fate::Twice(first, in_order(left.later(network.latency.sample(rng)).later(extra)))
         } else {
@@ -250,13 +250,18 @@ impl Links {
         }
     }
 
-    /// Says what becomes of the next messages from `from` to `to`, after those of which that was said before.
-    pub(super) fn foretell(&mut self, from: NodeId, to: NodeId, fates: impl IntoIterator<Item = Foretold>) {
+    /// Appends scripted outcomes for the next messages from `from` to `to`.
+    pub(super) fn script_fates(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        fates: impl IntoIterator<Item = ScriptedFate>,
+    ) {
         self.told.entry((from, to)).or_default().extend(fates);
         self.told.retain(|_, fates| !fates.is_empty());
     }
 
-    fn next_foretold(&mut self, from: NodeId, to: NodeId) -> Option<Foretold> {
+    fn next_scripted(&mut self, from: NodeId, to: NodeId) -> Option<ScriptedFate> {
         let fates = self.told.get_mut(&(from, to))?;
         let next = fates.pop_front();
         if fates.is_empty() {
@@ -265,7 +270,7 @@ impl Links {
         next
     }
 
-    /// Whether messages from `from` to `to` are cut off.
+    /// Returns `true` if the link from `from` to `to` is cut.
     #[inline]
     pub(super) fn blocked(&self, from: NodeId, to: NodeId) -> bool {
         self.cut.has(from, to)
@@ -281,17 +286,17 @@ impl Links {
         self.cut.clear();
     }
 
-    /// Every cut link, as (from, to).
+    /// Returns all cut links as (from, to).
     pub(super) fn cuts(&self) -> Vec<(NodeId, NodeId)> {
         self.cut.iter().collect()
     }
 
-    /// Whether somebody has said what becomes of the next messages of some links.
-    pub(super) fn has_foretold(&self) -> bool {
+    /// Returns `true` if any link has scripted outcomes left.
+    pub(super) fn has_scripted_fates(&self) -> bool {
         !self.told.is_empty()
     }
 
-    /// Whether some links have weather.
+    /// Returns `true` if any link faults have been injected with [`set_weather`](Self::set_weather).
     pub(super) fn has_weather(&self) -> bool {
         !self.fronts.is_empty()
     }
@@ -299,7 +304,7 @@ impl Links {
     pub(super) fn set_weather(&mut self, from: Option<NodeId>, to: Option<NodeId>, weather: Weather) {
         self.fronts.retain(|it| (it.from, it.to) != (from, to));
         if !weather.is_calm() {
-            self.fronts.push(Front { from, to, weather });
+            self.fronts.push(LinkFaults { from, to, weather });
         }
     }
 }
@@ -326,14 +331,14 @@ mod tests {
             bandwidth: Some(1_000_000_000),
             ..Network::default()
         });
-        assert_eq!(when(links.send(Passing::at(0), A, B, 100)), Some(110));
-        assert_eq!(when(links.send(Passing::at(0), A, B, 100)), Some(210));
+        assert_eq!(when(links.send(Transfer::at(0), A, B, 100)), Some(110));
+        assert_eq!(when(links.send(Transfer::at(0), A, B, 100)), Some(210));
         assert_eq!(
-            when(links.send(Passing::at(0), B, A, 100)),
+            when(links.send(Transfer::at(0), B, A, 100)),
             Some(110),
             "the other direction is another link"
         );
-        assert_eq!(when(links.send(Passing::at(1_000), A, B, 100)), Some(1_110));
+        assert_eq!(when(links.send(Transfer::at(1_000), A, B, 100)), Some(1_110));
     }
 
     #[test]
@@ -343,7 +348,7 @@ mod tests {
             latency: Distribution::Uniform { min: 0, max: 1_000 },
             ..Network::default()
         });
-        let arrivals: Vec<Fate> = (0..200).map(|now| links.send(Passing::at(now), A, B, 0)).collect();
+        let arrivals: Vec<Fate> = (0..200).map(|now| links.send(Transfer::at(now), A, B, 0)).collect();
         let times: Vec<Time> =
             arrivals.iter().map(|it| if let Fate::Arrives(it) = it { it.last } else { 0 }).collect();
         assert!(times.is_sorted(), "{times:?}");
@@ -359,15 +364,15 @@ mod tests {
         });
         let mut until = 0;
         for size in (0..200).map(|it| it * 37 % 900) {
-            let sent = Passing { first: until, last: until + size };
-            let Fate::Arrives(it) = links.send(sent, A, B, size) else { panic!("a calm network") };
+            let sent = Transfer { first: until, last: until + size };
+            let Fate::Arrives(it) = links.send(sent, A, B, size) else { panic!("the network has no faults") };
             assert!(it.first >= until, "{it:?} after {until}");
             until = it.last;
         }
     }
 
     #[test]
-    fn fates_that_were_told_take_what_the_link_takes() {
+    fn scripted_messages_keep_the_normal_link_delays() {
         let network = Network {
             fifo: true,
             bandwidth: Some(1_000_000_000),
@@ -375,11 +380,11 @@ mod tests {
             ..Network::default()
         };
         let mut links = links(network);
-        links.foretell(A, B, [Foretold::Ok, Foretold::Late(500)]);
+        links.script_fates(A, B, [ScriptedFate::Ok, ScriptedFate::Late(500)]);
         assert_eq!([links.channels().lose, links.channels().double], [false; 2]);
-        let mut next = || when(links.send(Passing::at(0), A, B, 100));
+        let mut next = || when(links.send(Transfer::at(0), A, B, 100));
         assert_eq!([next(), next(), next()], [Some(110), Some(710), Some(710)]);
-        links.foretell(A, B, [Foretold::Lost, Foretold::Twice]);
+        links.script_fates(A, B, [ScriptedFate::Lost, ScriptedFate::Twice]);
         assert_eq!([links.channels().lose, links.channels().double], [true; 2]);
     }
 
@@ -387,39 +392,43 @@ mod tests {
     fn cuts_are_one_way_until_healed() {
         let mut links = links(Network::default());
         links.set_blocked(A, B, true);
-        assert_eq!(links.send(Passing::at(0), A, B, 0), Fate::Cut);
-        assert!(matches!(links.send(Passing::at(0), B, A, 0), Fate::Arrives(_)));
+        assert_eq!(links.send(Transfer::at(0), A, B, 0), Fate::Cut);
+        assert!(matches!(links.send(Transfer::at(0), B, A, 0), Fate::Arrives(_)));
         assert_eq!(links.cuts(), [(A, B)]);
         links.heal();
-        assert!(matches!(links.send(Passing::at(0), A, B, 0), Fate::Arrives(_)));
+        assert!(matches!(links.send(Transfer::at(0), A, B, 0), Fate::Arrives(_)));
     }
 
     #[test]
-    fn weather_adds_to_what_the_network_does() {
+    fn link_faults_add_to_the_base_network() {
         let mut links = links(Network { latency: Distribution::Constant(10), ..Network::default() });
         links.set_weather(
             None,
             Some(B),
             Weather { delay: Some(Distribution::Constant(5)), ..Weather::default() },
         );
-        assert_eq!(when(links.send(Passing::at(0), A, B, 0)), Some(15));
-        assert_eq!(when(links.send(Passing::at(0), B, A, 0)), Some(10));
+        assert_eq!(when(links.send(Transfer::at(0), A, B, 0)), Some(15));
+        assert_eq!(when(links.send(Transfer::at(0), B, A, 0)), Some(10));
         links.set_weather(None, Some(B), Weather { corrupt: Probability::ALWAYS, ..Weather::default() });
-        assert_eq!(links.send(Passing::at(0), A, B, 0), Fate::Corrupt);
+        assert_eq!(links.send(Transfer::at(0), A, B, 0), Fate::Corrupt);
         links.set_weather(None, Some(B), Weather::default());
-        assert_eq!(when(links.send(Passing::at(0), A, B, 0)), Some(10));
+        assert_eq!(when(links.send(Transfer::at(0), A, B, 0)), Some(10));
     }
 
     #[test]
-    fn fates_that_were_told_come_in_order_and_then_chance_again() {
+    fn scripted_fates_apply_in_order_and_then_end() {
         let mut links = links(Network { latency: Distribution::Constant(10), ..Network::default() });
-        links.foretell(A, B, [Foretold::Lost, Foretold::Ok, Foretold::Twice, Foretold::Late(3)]);
-        let mut next = |from, to| links.send(Passing::at(5), from, to, 0);
+        links.script_fates(
+            A,
+            B,
+            [ScriptedFate::Lost, ScriptedFate::Ok, ScriptedFate::Twice, ScriptedFate::Late(3)],
+        );
+        let mut next = |from, to| links.send(Transfer::at(5), from, to, 0);
         assert_eq!(when(next(B, A)), Some(15), "another link");
-        let both = Passing::at(15);
+        let both = Transfer::at(15);
         assert_eq!([next(A, B), next(A, B)], [Fate::Lost, Fate::Arrives(both)]);
-        let copy = Passing::at(15 + COPIED);
-        assert_eq!([next(A, B), next(A, B)], [Fate::Twice(both, copy), Fate::Arrives(Passing::at(18))]);
+        let copy = Transfer::at(15 + DUPLICATE_DELAY);
+        assert_eq!([next(A, B), next(A, B)], [Fate::Twice(both, copy), Fate::Arrives(Transfer::at(18))]);
         assert_eq!(when(next(A, B)), Some(15));
     }
 
@@ -428,7 +437,7 @@ mod tests {
         let constant = Network { latency: Distribution::Constant(10), ..Network::default() };
         let mut links = links(constant);
         for from in 0..1_800 {
-            assert_eq!(when(links.send(Passing::at(0), NodeId(from), NodeId(1_800), 0)), Some(10));
+            assert_eq!(when(links.send(Transfer::at(0), NodeId(from), NodeId(1_800), 0)), Some(10));
         }
         assert_eq!(
             postcard::to_stdvec(&links).unwrap().len(),
@@ -437,13 +446,13 @@ mod tests {
     }
 
     #[test]
-    fn links_are_saved_as_they_are_and_read_as_they_were() {
+    fn links_round_trip_and_load_from_the_old_format() {
         let mut links = links(Network { fifo: true, ..Network::default() });
         let send =
-            |links: &mut Links| [(A, B), (B, A)].map(|(from, to)| links.send(Passing::at(0), from, to, 0));
+            |links: &mut Links| [(A, B), (B, A)].map(|(from, to)| links.send(Transfer::at(0), from, to, 0));
         send(&mut links);
         links.set_blocked(NodeId(3), B, true);
-        links.foretell(B, A, [Foretold::Lost]);
+        links.script_fates(B, A, [ScriptedFate::Lost]);
         let saved = postcard::to_stdvec(&links).unwrap();
         let mut again: Links = postcard::from_bytes(&saved).unwrap();
         assert_eq!((again.cuts(), send(&mut again)), (links.cuts(), send(&mut links)));
@@ -458,19 +467,19 @@ mod tests {
         let mut read = Links::from(Saved { rows, ..fresh });
         assert_eq!(read.cuts(), [(B, B)]);
         assert_eq!(Saved::from(read.clone()).used, [(B, A, drawn)]);
-        assert!(matches!(read.send(Passing::at(0), B, B, 0), Fate::Cut));
+        assert!(matches!(read.send(Transfer::at(0), B, B, 0), Fate::Cut));
     }
 
     #[test]
-    fn one_link_does_not_move_another_links_draws() {
+    fn links_have_independent_random_streams() {
         let run = |noise: bool| {
             let mut links = links(Network::default());
             (0..50)
                 .map(|now| {
                     if noise {
-                        links.send(Passing::at(now), B, A, 0);
+                        links.send(Transfer::at(now), B, A, 0);
                     }
-                    links.send(Passing::at(now), A, B, 0)
+                    links.send(Transfer::at(now), A, B, 0)
                 })
                 .collect::<Vec<_>>()
         };

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
 
-use super::aside::Aside;
+use super::ghost::Ghost;
 use super::protocol::Label;
 
-/// What a run has counted so far.
+/// The event counters of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Metrics {
     /// Inputs that nodes have handled.
@@ -18,49 +18,49 @@ pub struct Metrics {
     pub delivered: u64,
     /// Messages lost by the network.
     pub lost: u64,
-    /// Messages lost to a cut or partition.
+    /// Messages dropped by a cut link or a partition.
     pub cut: u64,
     /// Messages dropped because their checksum was wrong.
     pub corrupt: u64,
-    /// Messages dropped by a node that fails by omission.
+    /// Messages dropped by omission faults.
     pub omitted: u64,
-    /// Messages that arrived twice.
+    /// Messages that the network duplicated.
     pub duplicated: u64,
-    /// Messages and calls that found their node down, or addressed to no node at all.
+    /// Messages and requests addressed to a node that was down or does not exist.
     pub unheard: u64,
-    /// Bytes sent; counted when the network has a bandwidth, or counts bytes.
+    /// Bytes sent. Counted only if the network has a bandwidth limit or sets `count_bytes`.
     pub bytes: u64,
-    /// Timers that went off.
+    /// Timers that fired.
     pub timers: u64,
-    /// Operations asked.
+    /// Client operations invoked.
     pub calls: u64,
-    /// Operations answered.
+    /// Client operations that got a response.
     pub replies: u64,
     /// Writes to stable storage.
     pub writes: u64,
     /// Syncs completed.
     pub syncs: u64,
-    /// Messages in whose place a node said something else.
+    /// Messages falsified by Byzantine nodes.
     #[serde(default)]
     pub lied: u64,
-    /// How often each thing was noted.
+    /// The number of occurrences of each [note](crate::Cx::note).
     pub notes: BTreeMap<Label, u64>,
-    /// How many messages of each kind were sent; counted when the network counts kinds.
+    /// The number of messages sent, by kind. Counted only if the network sets `count_kinds`.
     #[serde(default)]
     pub kinds: Kinds,
 }
 
-/// How many there are of each kind, in the order in which the first of each came: few kinds, and each counted often.
+/// Message counts by kind, in order of first occurrence. Optimized for few kinds and frequent increments.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "BTreeMap<Label, u64>")]
 pub struct Kinds {
     counts: Vec<(Label, u64)>,
-    /// By where its name lies in memory, which of them a kind was last time.
-    hints: Aside<[[u8; 16]; 16]>,
+    /// A cache from the hashed address of a kind's name to its last known index in `counts`.
+    hints: Ghost<[[u8; 16]; 16]>,
 }
 
 impl Kinds {
-    /// One more.
+    /// Increments the count of `kind`.
     #[inline]
     pub fn count(&mut self, kind: &'static str) {
         let hint = (kind.as_ptr().addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 56;
@@ -70,7 +70,7 @@ impl Kinds {
         }
     }
 
-    /// Returns which of them it is.
+    /// Increments the count of `kind`, found by comparing names, and returns its index.
     #[inline(never)]
     fn count_by_text(&mut self, kind: &'static str) -> usize {
         let at = self.counts.iter().position(|(known, _)| *known == kind).unwrap_or_else(|| {
@@ -81,7 +81,7 @@ impl Kinds {
         at
     }
 
-    /// How many there were of a kind.
+    /// Returns the count of `kind`.
     pub fn of(&self, kind: &str) -> u64 {
         self.counts.iter().find(|(known, _)| *known == kind).map_or(0, |(_, count)| *count)
     }
@@ -89,7 +89,7 @@ impl Kinds {
 
 impl From<BTreeMap<Label, u64>> for Kinds {
     fn from(counts: BTreeMap<Label, u64>) -> Self {
-        Self { counts: counts.into_iter().collect(), hints: Aside::default() }
+        Self { counts: counts.into_iter().collect(), hints: Ghost::default() }
     }
 }
 

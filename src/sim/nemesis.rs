@@ -1,18 +1,18 @@
-//! A nemesis: random faults, planned before the run, as data.
+//! The nemesis: generates a random plan of faults before a run.
 //!
-//! A plan hangs on the nemesis, the seed and the nodes, and on nothing that happens in the run: so it can be
-//! saved, looked at, shortened and played again. Every fault is repaired before the end, so that one can see
-//! afterwards whether the system heals.
+//! A plan depends only on the nemesis, the seed and the nodes, and not on events in the run. It can therefore
+//! be saved, inspected, shrunk and replayed. Every fault is repaired by the end of the plan, so that a test
+//! can then check whether the system recovers.
 use distlab_data::{Deserialize, Serialize};
 
 use super::distribution::Distribution;
 use super::fault::{Fault, Weather};
 use super::invalid::Invalid;
-use super::lie::How;
+use super::lie::LieKind;
 use super::protocol::{NodeId, Span, Time};
 use super::rng::{Probability, Purpose, Rng};
 
-/// What may go wrong, how often, and for how long.
+/// A generator of random fault plans: it specifies which faults occur, how often and for how long.
 ///
 /// ```
 /// use distlab_sim::{Distribution, Hazard, Nemesis, NodeId, Scope, Strike};
@@ -32,53 +32,55 @@ use super::rng::{Probability, Purpose, Rng};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Nemesis {
-    /// The dangers, independent of each other.
+    /// The sources of faults, which are independent of each other.
     pub hazards: Vec<Hazard>,
-    /// How many nodes may be crashed, wiped or paused at a time; none: a minority of those given.
+    /// The maximum number of nodes that are crashed, wiped or paused at the same time. `None` means a
+    /// minority of the given nodes.
     pub most_down: Option<u32>,
-    /// Nodes with a common fate: racks, rooms, regions.
+    /// Failure domains: groups of nodes that fail together, such as racks or regions.
     pub zones: Vec<Vec<NodeId>>,
-    /// When it begins.
+    /// The time from which faults may occur.
     pub from: Time,
-    /// When everything is repaired.
+    /// The time by which all faults are repaired.
     pub until: Time,
 }
 
-/// One danger: a process of failures and repairs.
+/// A source of faults: a random process of fault episodes, each of which ends with a repair.
 ///
-/// A strike that would be one too many passes: no node is hit twice in the same way at a time, never more
-/// nodes are down than allowed, and what cuts several links does not overlap with other cuts.
+/// An episode is skipped if it conflicts with an active one. No node has the same fault twice at a time, no
+/// more nodes are down than allowed, and a fault that cuts several links never overlaps with other cuts.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Hazard {
-    /// What it does.
-    pub strike: Strike,
-    /// Whom it hits.
+    /// The kind of fault to inject.
+    pub strike: FaultKind,
+    /// The rule that selects the affected nodes.
     #[serde(default)]
     pub scope: Scope,
-    /// The time from one strike to the next; where each is hit for itself, from its repair on.
+    /// The time between the starts of two episodes. With [`Scope::Each`] and [`Scope::EachZone`], it is
+    /// measured from the previous repair.
     pub every: Distribution,
-    /// The time from a strike to its repair.
+    /// The time from the start of an episode to its repair.
     pub lasts: Distribution,
-    /// Whoever has this role when it strikes, in place of a random node.
+    /// If set, each episode targets the node that has this role at that time, instead of a random node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
 }
 
-/// Whom a hazard hits.
+/// The rule by which a hazard selects its targets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Scope {
-    /// A random one at a time.
+    /// Each episode hits one random target.
     #[default]
     Any,
-    /// Each for itself, independent of the others.
+    /// Every target fails independently of the others.
     Each,
-    /// All nodes of a random zone together.
+    /// Each episode hits all nodes of one random zone.
     Zone,
-    /// All nodes of a zone together, each zone for itself, independent of the others.
+    /// Every zone fails as a whole, independently of the others.
     EachZone,
-    /// Up to a third of the nodes together, by chance.
+    /// Each episode hits a random subset of up to a third of the nodes.
     Third,
 }
 
@@ -88,94 +90,95 @@ impl Scope {
     }
 }
 
-/// What a hazard does.
+/// The kind of fault that a [`Hazard`] injects.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-pub enum Strike {
-    /// A node crashes, and recovers.
+pub enum FaultKind {
+    /// A node loses power, and later recovers.
     Crash {
-        /// How often the first lost write remains in part.
+        /// The probability that the first lost write is torn.
         #[serde(default)]
         torn: Probability,
     },
-    /// A node crashes and comes up with a blank disk.
+    /// A node crashes and restarts with an empty disk.
     Wipe,
-    /// A node stops to react for a while.
+    /// A node is paused, and later resumed.
     Pause,
     /// A node is slow.
     Slow {
-        /// How many times its service time.
+        /// The multiplier of the service time.
         factor: f64,
-        /// A time added to each input's service, in nanoseconds.
+        /// The time added to the service time of each input, in nanoseconds.
         #[serde(default)]
         extra: Time,
     },
-    /// A node fails by omission.
+    /// A node drops some of its messages (omission faults).
     Omit {
-        /// How often what it sends is lost.
+        /// The probability that an outgoing message is dropped.
         #[serde(default)]
         send: Probability,
-        /// How often what it should receive is lost.
+        /// The probability that an incoming message is dropped.
         #[serde(default)]
         receive: Probability,
     },
-    /// A node reaches nobody.
+    /// A node is cut off from all others.
     Isolate,
     /// A clock jumps, and later jumps back.
     ClockJump {
-        /// By how many nanoseconds at most, forward or back.
+        /// The maximum size of the jump in either direction, in nanoseconds.
         most: u32,
     },
     /// A clock runs fast or slow.
     ClockDrift {
-        /// By how many parts per billion at most.
+        /// The maximum absolute drift, in parts per billion.
         most_ppb: u32,
     },
-    /// A clock stands still.
+    /// A clock stops.
     ClockFreeze,
-    /// A disk says that writes are durable when they are not.
+    /// A disk acknowledges syncs without making the writes durable.
     DiskLie {
-        /// How often a sync is a lie.
+        /// The probability that a sync is acknowledged falsely.
         probability: Probability,
     },
     /// A disk is slow.
     DiskSlow {
-        /// How many times its latency.
+        /// The multiplier of the sync latency.
         factor: f64,
-        /// A time added to each sync, in nanoseconds.
+        /// The time added to each sync, in nanoseconds.
         #[serde(default)]
         extra: Time,
     },
     /// A disk is full.
     DiskFull,
-    /// A link flaps.
+    /// A link is cut, and later restored.
     Cut {
-        /// Whether only one direction does.
+        /// Whether only one direction is cut.
         #[serde(default)]
         oneway: bool,
     },
-    /// Bad weather on a link, one way.
+    /// One direction of a link loses, duplicates, corrupts or delays messages.
     Weather(Weather),
-    /// Bad weather everywhere.
+    /// All links lose, duplicate, corrupt or delay messages.
     Storm(Weather),
-    /// The nodes fall apart into two groups; by zone: a zone and the others.
+    /// The network is partitioned into two random groups or, with a zone scope, into one zone and the rest.
     Partition,
-    /// The process of a node dies; what it wrote is not lost.
+    /// A node's process crashes without a power loss, so its writes are not lost.
     ProcessCrash,
-    /// The nodes stand in a ring, and each reaches its neighbours only: a majority, but no two the same.
+    /// The nodes form a ring in which each reaches only its nearest neighbors. Every node sees a majority,
+    /// but no two see the same one.
     Ring,
-    /// The nodes fall apart into two halves and one node that reaches both.
+    /// The network is partitioned into two halves, with one node that reaches both.
     Bridge,
-    /// A node says something else than it should.
+    /// A node sends falsified messages (a Byzantine fault).
     Lie {
-        /// What it says instead.
-        how: How,
-        /// How often.
+        /// The way in which messages are falsified.
+        how: LieKind,
+        /// The probability that a message is falsified.
         rate: Probability,
     },
 }
 
-/// What kind of thing a strike hits.
+/// The kind of target that a fault applies to.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Target {
     Node,
@@ -183,23 +186,23 @@ enum Target {
     Everything,
 }
 
-/// What a strike takes hold of. Strikes whose holds clash do not overlap.
+/// A resource that a fault episode occupies. Episodes with conflicting resources never overlap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Hold {
-    /// One aspect of a node, by the name of the fault (crash, wipe and pause being one).
+enum Resource {
+    /// One aspect of a node, named after the fault. Crashes, wipes and pauses share the aspect [`UP`].
     Node(NodeId, &'static str),
-    /// Whether messages pass from one node to another, or between them.
+    /// The cut state of the link between two nodes, in both directions.
     Link(NodeId, NodeId),
-    /// Whether messages pass, on many links.
+    /// The cut state of several links.
     Links,
-    /// The weather on a link, or everywhere.
+    /// The injected link faults of one link, or of all links.
     Weather(Option<(NodeId, NodeId)>),
-    /// One aspect of whoever has a role then.
-    Whoever(&'static str),
+    /// One aspect of the node that has the hazard's role when the episode starts.
+    Role(&'static str),
 }
 
-impl Hold {
-    fn clashes(self, other: Self) -> bool {
+impl Resource {
+    fn conflicts_with(self, other: Self) -> bool {
         match (self, other) {
             (Self::Links, Self::Link(..) | Self::Links) | (Self::Link(..), Self::Links) => true,
             (Self::Link(a, b), Self::Link(c, d)) => (a, b) == (c, d) || (a, b) == (d, c),
@@ -208,30 +211,31 @@ impl Hold {
     }
 }
 
-/// A strike that may be planned: what it does and how it is repaired, piece by piece.
+/// A fault episode that has not yet been checked for conflicts. It consists of one or more faults with their
+/// repairs.
 struct Candidate {
     at: Time,
     repaired_at: Time,
-    pieces: Vec<Piece>,
+    injections: Vec<Injection>,
 }
 
-struct Piece {
-    hold: Hold,
+struct Injection {
+    resource: Resource,
     fault: Fault,
     repair: Fault,
 }
 
-/// The aspect of a node that crashes, wipes and pauses take hold of.
+/// The aspect of a node that crashes, wipes and pauses occupy.
 const UP: &str = "up";
 
 impl Nemesis {
-    /// How many strikes of a hazard are expected at most.
-    const MOST_STRIKES: Time = 100_000;
+    /// The maximum expected number of episodes per hazard.
+    const MAX_EPISODES: Time = 100_000;
 
-    /// What will happen to `nodes`, and when, in the run of `seed`: faults and their repairs, in order.
+    /// Generates the plan for `nodes` and `seed`: faults and their repairs, sorted by time.
     ///
     /// # Errors
-    /// With the first parameter that makes no sense, by name.
+    /// Returns an error that names the first invalid parameter.
     pub fn plan(&self, seed: u64, nodes: &[NodeId]) -> Result<Vec<(Time, Fault)>, Invalid> {
         self.check(nodes)?;
         let mut candidates = Vec::new();
@@ -243,12 +247,12 @@ impl Nemesis {
                 &mut candidates,
             );
         }
-        candidates.sort_by_key(|it| it.at); // stable: at one instant, in the order of hazards
+        candidates.sort_by_key(|it| it.at); // stable, so ties keep the order of the hazards
         Ok(self.admitted(candidates, nodes.len()))
     }
 
-    /// Every strike of a hazard, whether or not there is room for it. Whoever is hit for itself has a random
-    /// stream of its own.
+    /// Appends all episodes of `hazard` to `candidates`, ignoring conflicts. Each independent failure process
+    /// has its own random stream.
     fn candidates(
         &self,
         hazard: &Hazard,
@@ -272,7 +276,7 @@ impl Nemesis {
                 candidates.push(Candidate {
                     at,
                     repaired_at,
-                    pieces: hazard.pieces(target, nodes, &mut rng),
+                    injections: hazard.injections(target, nodes, &mut rng),
                 });
                 if matches!(hazard.scope, Scope::Each | Scope::EachZone) {
                     at = repaired_at;
@@ -281,7 +285,8 @@ impl Nemesis {
         }
     }
 
-    /// What a hazard can hit, as lists of nodes: grouped by whatever has strikes of its own.
+    /// Returns the independent failure processes of `hazard`. Each is a list of possible targets, and each
+    /// target is a list of nodes.
     fn processes(&self, hazard: &Hazard, nodes: &[NodeId]) -> Vec<Vec<Vec<NodeId>>> {
         match hazard.scope {
             Scope::Any | Scope::Third => vec![hazard.strike.targets(nodes)],
@@ -291,30 +296,34 @@ impl Nemesis {
         }
     }
 
-    /// Takes the candidates for which there is room, and puts faults and repairs in order.
+    /// Drops the candidates that conflict with earlier ones, and returns the remaining faults and repairs
+    /// sorted by time.
     fn admitted(&self, candidates: Vec<Candidate>, nodes: usize) -> Vec<(Time, Fault)> {
         let most_down = self.most_down.map_or(nodes.saturating_sub(1) / 2, |it| it as usize);
-        let mut held: Vec<(Time, Hold)> = Vec::new();
+        let mut occupied: Vec<(Time, Resource)> = Vec::new();
         let mut plan = Vec::new();
-        for Candidate { at, repaired_at, pieces } in candidates {
-            held.retain(|(until, _)| *until > at);
-            let is_up = |hold: &Hold| matches!(hold, Hold::Node(_, UP) | Hold::Whoever(UP));
-            let down = held.iter().map(|(_, hold)| hold).chain(pieces.iter().map(|it| &it.hold));
-            // Pieces that are alike (a zone that is isolated) share a hold and do not clash.
-            let clash = held.iter().any(|(_, hold)| pieces.iter().any(|it| it.hold.clashes(*hold)));
-            if clash
-                || (pieces.iter().any(|it| is_up(&it.hold))
+        for Candidate { at, repaired_at, injections } in candidates {
+            occupied.retain(|(until, _)| *until > at);
+            let is_up = |resource: &Resource| matches!(resource, Resource::Node(_, UP) | Resource::Role(UP));
+            let down =
+                occupied.iter().map(|(_, resource)| resource).chain(injections.iter().map(|it| &it.resource));
+            // The faults of one episode, such as the isolation of a zone, may share a resource.
+            let conflict = occupied
+                .iter()
+                .any(|(_, resource)| injections.iter().any(|it| it.resource.conflicts_with(*resource)));
+            if conflict
+                || (injections.iter().any(|it| is_up(&it.resource))
                     && down.filter(|it| is_up(it)).count() > most_down)
             {
                 continue;
             }
-            for Piece { hold, fault, repair } in pieces {
-                held.push((repaired_at, hold));
+            for Injection { resource, fault, repair } in injections {
+                occupied.push((repaired_at, resource));
                 plan.push((at, fault));
                 plan.push((repaired_at, repair));
             }
         }
-        plan.sort_by_key(|(at, _)| *at); // stable: a repair comes before whatever was planned after it
+        plan.sort_by_key(|(at, _)| *at); // stable, so a repair precedes later faults at the same time
         plan
     }
 
@@ -332,7 +341,7 @@ impl Nemesis {
             return Err(Invalid::new(
                 "zones",
                 format_args!("{ids:?}"),
-                "zones of the given nodes, none empty, no node twice",
+                "non-empty, disjoint groups of the given nodes",
             ));
         }
         for (index, hazard) in self.hazards.iter().enumerate() {
@@ -344,57 +353,57 @@ impl Nemesis {
     fn check_hazard(&self, hazard: &Hazard, nodes: &[NodeId]) -> Result<(), Invalid> {
         hazard.every.check().map_err(|error| error.within("every"))?;
         hazard.lasts.check().map_err(|error| error.within("lasts"))?;
-        let shortest = (self.until - self.from).div_ceil(Self::MOST_STRIKES);
+        let shortest = (self.until - self.from).div_ceil(Self::MAX_EPISODES);
         if let Some(mean) = hazard.every.mean_ns().filter(|mean| *mean < shortest as f64) {
-            let allowed = "on average a 100,000th of the time from `from` to `until`, or longer";
+            let allowed = "a mean of at least 1/100,000 of the time between `from` and `until`";
             return Err(Invalid::new("every", format_args!("{mean} ns on average"), allowed));
         }
         let strike = &hazard.strike;
         let (fewest, allowed) = match (strike, strike.target(), hazard.scope) {
-            (Strike::Ring, ..) => (4, "four or more: in a ring of three everybody reaches everybody"),
-            (Strike::Bridge, ..) | (_, _, Scope::Third) => (3, "three or more"),
-            (_, Target::Node, _) => (1, "one or more; two or more where links are hit"),
-            _ => (2, "one or more; two or more where links are hit"),
+            (FaultKind::Ring, ..) => (4, "four or more: a ring of three nodes is fully connected"),
+            (FaultKind::Bridge, ..) | (_, _, Scope::Third) => (3, "three or more"),
+            (_, Target::Node, _) => (1, "at least one node, or two for faults of links"),
+            _ => (2, "at least one node, or two for faults of links"),
         };
         if nodes.len() < fewest {
             return Err(Invalid::new("nodes", nodes.len(), allowed));
         }
         let of_nodes = strike.target() == Target::Node;
         if hazard.scope == Scope::Third && !of_nodes {
-            return Err(Invalid::new("scope", "third", "third only where nodes are hit"));
+            return Err(Invalid::new("scope", "third", "'third' only for faults of nodes"));
         }
         if let Some(role) = hazard.role.as_ref().filter(|_| !of_nodes || hazard.scope != Scope::Any) {
-            return Err(Invalid::new("role", role, "none, unless single nodes are hit, one at a time"));
+            return Err(Invalid::new("role", role, "a role only for faults that hit one node at a time"));
         }
-        let by_zone = of_nodes || *strike == Strike::Partition;
+        let by_zone = of_nodes || *strike == FaultKind::Partition;
         if hazard.scope.by_zone() && (!by_zone || self.zones.is_empty()) {
             return Err(Invalid::new(
                 "scope",
                 "zone",
-                "zone only with zones, and only for nodes and partitions",
+                "'zone' only if zones are given, and only for nodes and partitions",
             ));
         }
-        if *strike == Strike::Partition
+        if *strike == FaultKind::Partition
             && hazard.scope.by_zone()
             && self.zones.iter().any(|it| it.len() == nodes.len())
         {
             return Err(Invalid::new(
                 "zones",
-                "one with all nodes",
-                "zones with nodes outside, for partitions",
+                "a zone that contains all nodes",
+                "for partitions, zones that leave out at least one node",
             ));
         }
         match strike {
-            Strike::Slow { factor, .. } | Strike::DiskSlow { factor, .. }
+            FaultKind::Slow { factor, .. } | FaultKind::DiskSlow { factor, .. }
                 if !(*factor > 0.0 && *factor < f64::INFINITY) =>
             {
                 Err(Invalid::new("factor", factor, "a finite number above 0"))
             }
-            &Strike::ClockDrift { most_ppb: most @ 1_000_000_000.. } => {
+            &FaultKind::ClockDrift { most_ppb: most @ 1_000_000_000.. } => {
                 Err(Invalid::new("most_ppb", most, "below 1,000,000,000: a clock does not run backwards"))
             }
-            Strike::Weather(Weather { delay: Some(delay), .. })
-            | Strike::Storm(Weather { delay: Some(delay), .. }) => {
+            FaultKind::Weather(Weather { delay: Some(delay), .. })
+            | FaultKind::Storm(Weather { delay: Some(delay), .. }) => {
                 delay.check().map_err(|error| error.within("delay"))
             }
             _ => Ok(()),
@@ -403,43 +412,43 @@ impl Nemesis {
 }
 
 impl Hazard {
-    /// What one strike at some nodes does.
-    fn pieces(&self, target: &[NodeId], nodes: &[NodeId], rng: &mut Rng) -> Vec<Piece> {
+    /// Returns the faults and repairs of one episode at `target`.
+    fn injections(&self, target: &[NodeId], nodes: &[NodeId], rng: &mut Rng) -> Vec<Injection> {
         match (&self.strike, target) {
-            (Strike::Partition, zone) if self.scope.by_zone() => {
+            (FaultKind::Partition, zone) if self.scope.by_zone() => {
                 let others = nodes.iter().filter(|it| !zone.contains(it)).copied().collect();
                 vec![partition(vec![zone.to_vec(), others])]
             }
-            (Strike::Partition, all) => vec![partition(random_halves(all, rng))],
-            (Strike::Ring, all) => ring(all, rng),
-            (Strike::Bridge, all) => vec![partition(bridge(all, rng))],
-            (Strike::Storm(weather), _) => vec![windy(None, weather)],
-            (Strike::Weather(weather), &[from, to]) => vec![windy(Some((from, to)), weather)],
-            (&Strike::Cut { oneway }, &[from, to]) => vec![Piece {
-                hold: Hold::Link(from, to),
+            (FaultKind::Partition, all) => vec![partition(random_halves(all, rng))],
+            (FaultKind::Ring, all) => ring(all, rng),
+            (FaultKind::Bridge, all) => vec![partition(bridge(all, rng))],
+            (FaultKind::Storm(weather), _) => vec![link_faults(None, weather)],
+            (FaultKind::Weather(weather), &[from, to]) => vec![link_faults(Some((from, to)), weather)],
+            (&FaultKind::Cut { oneway }, &[from, to]) => vec![Injection {
+                resource: Resource::Link(from, to),
                 fault: Fault::Cut { from, to, oneway },
                 repair: Fault::Mend { from, to, oneway },
             }],
             (strike, hit) => {
-                let piece = |&node| self.at_whom(node, strike.at_node(node, rng));
-                hit.iter().map(piece).collect()
+                let injection = |&node| self.redirect_to_role(node, strike.at_node(node, rng));
+                hit.iter().map(injection).collect()
             }
         }
     }
 
-    /// The same for whoever has the hazard's role, if it has one.
-    fn at_whom(&self, stand_in: NodeId, piece: Piece) -> Piece {
-        let Some(role) = &self.role else { return piece };
-        let hold = match piece.hold {
-            Hold::Node(_, aspect) => Hold::Whoever(aspect),
-            hold => hold,
+    /// Redirects `injection` to the node with the hazard's role, if the hazard has one.
+    fn redirect_to_role(&self, stand_in: NodeId, injection: Injection) -> Injection {
+        let Some(role) = &self.role else { return injection };
+        let resource = match injection.resource {
+            Resource::Node(_, aspect) => Resource::Role(aspect),
+            resource => resource,
         };
-        let fault = Fault::Whoever { role: role.clone(), stand_in, fault: Box::new(piece.fault) };
-        Piece { hold, repair: fault.repair().unwrap_or(piece.repair), fault }
+        let fault = Fault::Whoever { role: role.clone(), stand_in, fault: Box::new(injection.fault) };
+        Injection { resource, repair: fault.repair().unwrap_or(injection.repair), fault }
     }
 }
 
-impl Strike {
+impl FaultKind {
     fn target(&self) -> Target {
         match self {
             Self::Cut { .. } | Self::Weather(_) => Target::Link,
@@ -448,7 +457,7 @@ impl Strike {
         }
     }
 
-    /// Everything that can be hit, as the nodes that are concerned.
+    /// Returns all possible targets, each as the list of nodes involved.
     fn targets(&self, nodes: &[NodeId]) -> Vec<Vec<NodeId>> {
         match self.target() {
             Target::Node => nodes.iter().map(|&node| vec![node]).collect(),
@@ -461,7 +470,7 @@ impl Strike {
         }
     }
 
-    fn at_node(&self, node: NodeId, rng: &mut Rng) -> Piece {
+    fn at_node(&self, node: NodeId, rng: &mut Rng) -> Injection {
         let (aspect, fault, repair) = match *self {
             Self::Crash { torn } => {
                 let torn = rng.happens(torn);
@@ -483,7 +492,7 @@ impl Strike {
             }
             Self::Lie { ref how, rate } => {
                 let lie = |how| Fault::Lie { node, how, peer: None, kind: None, rate };
-                ("falsehood", lie(how.clone()), lie(How::Truth))
+                ("falsehood", lie(how.clone()), lie(LieKind::Truth))
             }
             Self::ClockJump { most } => {
                 let by = up_to(most, rng);
@@ -506,7 +515,11 @@ impl Strike {
                 ("full", Fault::DiskFull { node, full: true }, Fault::DiskFull { node, full: false })
             }
             Self::Isolate => {
-                return Piece { hold: Hold::Links, fault: Fault::Isolate { node }, repair: Fault::Heal };
+                return Injection {
+                    resource: Resource::Links,
+                    fault: Fault::Isolate { node },
+                    repair: Fault::Heal,
+                };
             }
             Self::Cut { .. }
             | Self::Weather(_)
@@ -515,21 +528,25 @@ impl Strike {
             | Self::Ring
             | Self::Bridge => unreachable!("{self:?} hits no single node"),
         };
-        Piece { hold: Hold::Node(node, aspect), fault, repair }
+        Injection { resource: Resource::Node(node, aspect), fault, repair }
     }
 }
 
-fn windy(link: Option<(NodeId, NodeId)>, weather: &Weather) -> Piece {
+fn link_faults(link: Option<(NodeId, NodeId)>, weather: &Weather) -> Injection {
     let (from, to) = (link.map(|it| it.0), link.map(|it| it.1));
     let fault = |weather| Fault::Weather { from, to, weather };
-    Piece { hold: Hold::Weather(link), fault: fault(weather.clone()), repair: fault(Weather::default()) }
+    Injection {
+        resource: Resource::Weather(link),
+        fault: fault(weather.clone()),
+        repair: fault(Weather::default()),
+    }
 }
 
-fn partition(groups: Vec<Vec<NodeId>>) -> Piece {
-    Piece { hold: Hold::Links, fault: Fault::Partition { groups }, repair: Fault::Heal }
+fn partition(groups: Vec<Vec<NodeId>>) -> Injection {
+    Injection { resource: Resource::Links, fault: Fault::Partition { groups }, repair: Fault::Heal }
 }
 
-/// The same nodes in any order.
+/// Returns the nodes in random order.
 fn shuffled(nodes: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
     let mut nodes = nodes.to_vec();
     for i in (1..nodes.len()).rev() {
@@ -546,7 +563,7 @@ fn up_to_a_third(nodes: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
     hit
 }
 
-/// Two halves, and a node in neither of them.
+/// Returns two random halves that leave out one node.
 fn bridge(nodes: &[NodeId], rng: &mut Rng) -> Vec<Vec<NodeId>> {
     let mut nodes = shuffled(nodes, rng);
     nodes.pop();
@@ -555,27 +572,28 @@ fn bridge(nodes: &[NodeId], rng: &mut Rng) -> Vec<Vec<NodeId>> {
     halves
 }
 
-/// Cuts between all that are no neighbours in a ring: near enough that each reaches a majority.
-fn ring(nodes: &[NodeId], rng: &mut Rng) -> Vec<Piece> {
+/// Arranges the nodes in a random ring and cuts the links between distant nodes, so that each node still
+/// reaches a majority.
+fn ring(nodes: &[NodeId], rng: &mut Rng) -> Vec<Injection> {
     let nodes = shuffled(nodes, rng);
     let (count, near) = (nodes.len(), (nodes.len() / 2).div_ceil(2));
-    let mut pieces = Vec::new();
+    let mut injections = Vec::new();
     for (i, &from) in nodes.iter().enumerate() {
         for (j, &to) in nodes.iter().enumerate().skip(i + 1) {
             if (j - i).min(count + i - j) > near {
                 let fault = Fault::Cut { from, to, oneway: false };
-                pieces.push(Piece {
-                    hold: Hold::Links,
+                injections.push(Injection {
+                    resource: Resource::Links,
                     fault,
                     repair: Fault::Mend { from, to, oneway: false },
                 });
             }
         }
     }
-    pieces
+    injections
 }
 
-/// Two groups of random members, none empty; all sizes alike.
+/// Splits the nodes into two random non-empty groups. All sizes are equally likely.
 fn random_halves(nodes: &[NodeId], rng: &mut Rng) -> Vec<Vec<NodeId>> {
     let mut nodes = shuffled(nodes, rng);
     let mut halves = [nodes.split_off(1 + rng.below(nodes.len() as u64 - 1) as usize), nodes];
@@ -583,9 +601,9 @@ fn random_halves(nodes: &[NodeId], rng: &mut Rng) -> Vec<Vec<NodeId>> {
     halves.into()
 }
 
-/// From `-most` to `most`.
-fn up_to(most: u32, rng: &mut Rng) -> i64 {
-    rng.within(Span { min: 0, max: 2 * u64::from(most) }) as i64 - i64::from(most)
+/// Draws uniformly from `-max..=max`.
+fn up_to(max: u32, rng: &mut Rng) -> i64 {
+    rng.within(Span { min: 0, max: 2 * u64::from(max) }) as i64 - i64::from(max)
 }
 
 #[cfg(test)]
@@ -600,7 +618,7 @@ mod tests {
         (0..n).map(NodeId).collect()
     }
 
-    fn hazard(strike: Strike, scope: Scope) -> Hazard {
+    fn hazard(strike: FaultKind, scope: Scope) -> Hazard {
         let [every, lasts] = [2 * SECOND, SECOND].map(|mean| Distribution::Exponential { mean });
         Hazard { strike, scope, every, lasts, role: None }
     }
@@ -610,9 +628,10 @@ mod tests {
         Nemesis { hazards, zones, from: 5 * SECOND, until: 60 * SECOND, ..Nemesis::default() }
     }
 
-    /// Follows a plan: everything in order and in time, everything repaired, nothing broken twice at a time,
-    /// no cut at the mercy of another one's healing. Returns how many nodes were down at most.
-    fn follow(plan: &[(Time, Fault)], nemesis: &Nemesis) -> usize {
+    /// Checks that a plan is sorted and within its time bounds, that every fault is repaired, that no fault
+    /// is active twice, and that no heal ends another episode's cut. Returns the maximum number of nodes that
+    /// were down at once.
+    fn check_plan(plan: &[(Time, Fault)], nemesis: &Nemesis) -> usize {
         let (mut due, mut most_down): (Vec<(Time, Fault)>, _) = (Vec::new(), 0);
         let mut last = nemesis.from;
         for (at, fault) in plan {
@@ -625,7 +644,7 @@ mod tests {
             let repair = fault.repair().unwrap_or_else(|| panic!("{fault:?} repairs nothing"));
             let links = |it: &Fault| matches!(it, Fault::Heal | Fault::Mend { .. });
             for (since, other) in &due {
-                let together = *since == *at && repair == Fault::Heal; // a zone of which all are isolated
+                let together = *since == *at && repair == Fault::Heal; // all nodes of a zone are isolated at once
                 assert!(*other != repair || together, "{fault:?} twice at {at}");
                 let heals = repair == Fault::Heal || *other == Fault::Heal;
                 assert!(!(heals && links(other) && links(&repair)) || together, "{fault:?} overlaps at {at}");
@@ -642,30 +661,30 @@ mod tests {
         p.try_into().unwrap()
     }
 
-    fn strikes() -> Vec<Strike> {
+    fn strikes() -> Vec<FaultKind> {
         let weather = Weather { loss: p(0.3), ..Weather::default() };
         vec![
-            Strike::Crash { torn: p(0.5) },
-            Strike::Wipe,
-            Strike::ProcessCrash,
-            Strike::Pause,
-            Strike::Slow { factor: 10.0, extra: 5 },
-            Strike::Omit { send: p(0.5), receive: p(0.1) },
-            Strike::Isolate,
-            Strike::ClockJump { most: 1_000_000_000 },
-            Strike::ClockDrift { most_ppb: 1_000_000 },
-            Strike::ClockFreeze,
-            Strike::DiskLie { probability: p(0.5) },
-            Strike::DiskSlow { factor: 100.0, extra: 0 },
-            Strike::DiskFull,
-            Strike::Cut { oneway: false },
-            Strike::Cut { oneway: true },
-            Strike::Weather(weather.clone()),
-            Strike::Storm(weather),
-            Strike::Partition,
-            Strike::Ring,
-            Strike::Bridge,
-            Strike::Lie { how: How::Replay, rate: p(0.5) },
+            FaultKind::Crash { torn: p(0.5) },
+            FaultKind::Wipe,
+            FaultKind::ProcessCrash,
+            FaultKind::Pause,
+            FaultKind::Slow { factor: 10.0, extra: 5 },
+            FaultKind::Omit { send: p(0.5), receive: p(0.1) },
+            FaultKind::Isolate,
+            FaultKind::ClockJump { most: 1_000_000_000 },
+            FaultKind::ClockDrift { most_ppb: 1_000_000 },
+            FaultKind::ClockFreeze,
+            FaultKind::DiskLie { probability: p(0.5) },
+            FaultKind::DiskSlow { factor: 100.0, extra: 0 },
+            FaultKind::DiskFull,
+            FaultKind::Cut { oneway: false },
+            FaultKind::Cut { oneway: true },
+            FaultKind::Weather(weather.clone()),
+            FaultKind::Storm(weather),
+            FaultKind::Partition,
+            FaultKind::Ring,
+            FaultKind::Bridge,
+            FaultKind::Lie { how: LieKind::Replay, rate: p(0.5) },
         ]
     }
 
@@ -678,13 +697,13 @@ mod tests {
     }
 
     #[test]
-    fn every_strike_strikes_and_is_repaired_whatever_the_scope() {
+    fn every_fault_kind_is_injected_and_repaired_in_every_scope() {
         for strike in strikes() {
             for scope in [Scope::Any, Scope::Each, Scope::Zone, Scope::EachZone, Scope::Third] {
                 let nemesis = nemesis(vec![hazard(strike.clone(), scope)]);
                 match nemesis.plan(7, &nodes(5)) {
                     Ok(plan) => {
-                        follow(&plan, &nemesis);
+                        check_plan(&plan, &nemesis);
                         assert!(plan.len() >= 20, "{strike:?} {scope:?}: {} faults", plan.len());
                     }
                     Err(error) => {
@@ -699,12 +718,14 @@ mod tests {
     }
 
     #[test]
-    fn a_minority_is_down_unless_more_is_asked_for() {
-        let crashes =
-            vec![hazard(Strike::Crash { torn: p(0.0) }, Scope::Each), hazard(Strike::Pause, Scope::Any)];
+    fn at_most_a_minority_is_down_by_default() {
+        let crashes = vec![
+            hazard(FaultKind::Crash { torn: p(0.0) }, Scope::Each),
+            hazard(FaultKind::Pause, Scope::Any),
+        ];
         let down = |most_down, n| {
             let nemesis = Nemesis { most_down, ..nemesis(crashes.clone()) };
-            follow(&nemesis.plan(7, &nodes(n)).unwrap(), &nemesis)
+            check_plan(&nemesis.plan(7, &nodes(n)).unwrap(), &nemesis)
         };
         assert_eq!((down(None, 4), down(None, 5), down(None, 7)), (1, 2, 3));
         assert_eq!((down(Some(0), 5), down(Some(4), 5)), (0, 4));
@@ -712,16 +733,16 @@ mod tests {
 
     #[test]
     fn a_zone_goes_down_as_one() {
-        let nemesis = nemesis(vec![hazard(Strike::Crash { torn: p(0.0) }, Scope::Zone)]);
+        let nemesis = nemesis(vec![hazard(FaultKind::Crash { torn: p(0.0) }, Scope::Zone)]);
         let plan = nemesis.plan(7, &nodes(5)).unwrap();
         for pair in plan.chunks(2) {
             assert_eq!(pair[0].0, pair[1].0);
             assert!(nemesis.zones.contains(&[pair[0].1.nodes(), pair[1].1.nodes()].concat()), "{pair:?}");
         }
-        assert_eq!(follow(&plan, &nemesis), 2);
+        assert_eq!(check_plan(&plan, &nemesis), 2);
     }
 
-    /// How many nodes each node reaches while a fault of a plan lasts, itself included.
+    /// Returns the number of nodes that each node reaches under `faults`, including itself.
     fn reached(faults: &[&Fault], n: u32) -> Vec<usize> {
         let apart = |a: NodeId, b: NodeId| {
             faults.iter().any(|fault| match fault {
@@ -737,9 +758,9 @@ mod tests {
     }
 
     #[test]
-    fn in_a_ring_everybody_reaches_a_majority_and_over_a_bridge_one_reaches_all() {
+    fn ring_nodes_reach_a_majority_and_the_bridge_node_reaches_all() {
         for n in 4..10 {
-            for strike in [Strike::Ring, Strike::Bridge] {
+            for strike in [FaultKind::Ring, FaultKind::Bridge] {
                 let nemesis = Nemesis { zones: vec![], ..nemesis(vec![hazard(strike.clone(), Scope::Any)]) };
                 let plan = nemesis.plan(7, &nodes(n)).unwrap();
                 let at = plan[0].0;
@@ -748,7 +769,9 @@ mod tests {
                 reached.sort_unstable();
                 let (n, majority) = (n as usize, n as usize / 2 + 1);
                 match strike {
-                    Strike::Ring => assert!(reached[0] >= majority && reached[n - 1] < n, "{n}: {reached:?}"),
+                    FaultKind::Ring => {
+                        assert!(reached[0] >= majority && reached[n - 1] < n, "{n}: {reached:?}")
+                    }
                     _ => {
                         assert!(reached[n - 1] == n && reached[n - 2] <= majority, "{n}: {reached:?}");
                     }
@@ -758,33 +781,33 @@ mod tests {
     }
 
     #[test]
-    fn a_role_is_hit_and_repaired_in_the_same_words() {
-        let crash = hazard(Strike::Crash { torn: p(0.0) }, Scope::Any);
+    fn faults_and_repairs_of_a_role_both_name_the_role() {
+        let crash = hazard(FaultKind::Crash { torn: p(0.0) }, Scope::Any);
         let nemesis = nemesis(vec![Hazard { role: Some("leader".into()), ..crash.clone() }]);
         let plan = nemesis.plan(7, &nodes(5)).unwrap();
-        assert!(plan.len() > 10 && follow(&plan, &nemesis) == 0);
+        assert!(plan.len() > 10 && check_plan(&plan, &nemesis) == 0);
         assert!(plan.iter().all(|(_, it)| matches!(it, Fault::Whoever { role, .. } if role == "leader")));
     }
 
     #[test]
-    fn zones_fail_each_for_itself() {
-        let mut crashes = hazard(Strike::Wipe, Scope::EachZone);
+    fn zones_fail_independently() {
+        let mut crashes = hazard(FaultKind::Wipe, Scope::EachZone);
         crashes.every = Distribution::Exponential { mean: SECOND };
         let nemesis = Nemesis { most_down: Some(4), ..nemesis(vec![crashes]) };
-        assert_eq!(follow(&nemesis.plan(7, &nodes(5)).unwrap(), &nemesis), 4);
+        assert_eq!(check_plan(&nemesis.plan(7, &nodes(5)).unwrap(), &nemesis), 4);
     }
 
     #[test]
-    fn failures_come_as_often_and_last_as_long_as_they_should() {
+    fn failure_rate_and_repair_time_match_their_distributions() {
         let one = Hazard {
             every: Distribution::Exponential { mean: 9 * SECOND },
-            ..hazard(Strike::Pause, Scope::Each)
+            ..hazard(FaultKind::Pause, Scope::Each)
         };
         let nemesis = Nemesis { until: 20_000 * SECOND, most_down: Some(4), ..nemesis(vec![one]) };
         let plan = nemesis.plan(7, &nodes(4)).unwrap();
-        let expected = 4.0 * 2_000.0; // of each node: 9 s up, 1 s down, in turn
+        let expected = 4.0 * 2_000.0; // each node alternates between 9 s up and 1 s down
         let strikes = plan.len() as f64 / 2.0;
-        // The number of renewals spreads less than a Poisson process's.
+        // The number of renewals has a lower variance than in a Poisson process.
         assert!((strikes - expected).abs() < 5.0 * expected.sqrt(), "{strikes}");
         let sign = |fault: &Fault| if matches!(fault, Fault::Pause { .. }) { -1.0 } else { 1.0 };
         let down: f64 = plan.iter().map(|(at, fault)| sign(fault) * *at as f64).sum();
@@ -793,47 +816,47 @@ mod tests {
     }
 
     #[test]
-    fn one_more_hazard_leaves_the_others_as_they_were() {
-        let crash = hazard(Strike::Crash { torn: p(0.5) }, Scope::Any);
+    fn adding_a_hazard_does_not_change_the_others() {
+        let crash = hazard(FaultKind::Crash { torn: p(0.5) }, Scope::Any);
         let alone = nemesis(vec![crash.clone()]).plan(7, &nodes(5)).unwrap();
-        let both = nemesis(vec![crash, hazard(Strike::Partition, Scope::Any)]).plan(7, &nodes(5)).unwrap();
+        let both = nemesis(vec![crash, hazard(FaultKind::Partition, Scope::Any)]).plan(7, &nodes(5)).unwrap();
         let is_crash = |it: &Fault| matches!(it, Fault::Crash { .. } | Fault::Recover { .. });
         let crashes: Vec<_> = both.iter().filter(|(_, fault)| is_crash(fault)).cloned().collect();
         assert!(alone == crashes && both.len() > crashes.len());
     }
 
     #[test]
-    fn nonsense_is_refused_by_name() {
-        let fine = nemesis(vec![hazard(Strike::Wipe, Scope::Any)]);
+    fn errors_name_the_invalid_parameter() {
+        let fine = nemesis(vec![hazard(FaultKind::Wipe, Scope::Any)]);
         let with = |strike, scope| nemesis(vec![hazard(strike, scope)]);
         let led =
             |strike, scope| nemesis(vec![Hazard { role: Some("leader".into()), ..hazard(strike, scope) }]);
-        let often = Hazard { every: Distribution::Constant(5), ..hazard(Strike::Wipe, Scope::Any) };
+        let often = Hazard { every: Distribution::Constant(5), ..hazard(FaultKind::Wipe, Scope::Any) };
         let endless = Hazard { lasts: Distribution::Exponential { mean: 0 }, ..often.clone() };
-        let all = Nemesis { zones: vec![nodes(5)], ..with(Strike::Partition, Scope::Zone) };
+        let all = Nemesis { zones: vec![nodes(5)], ..with(FaultKind::Partition, Scope::Zone) };
         let cases = [
             (Nemesis { until: 5, ..fine.clone() }, "until is 5 ns, with from 5000000000 ns"),
             (Nemesis { zones: vec![nodes(2), nodes(1)], ..fine.clone() }, "zones is [[0, 1], [0]]"),
             (Nemesis { zones: vec![nodes(6)], ..fine.clone() }, "zones is [[0, 1, 2, 3, 4, 5]]"),
             (nemesis(vec![often]), "hazards[0].every is 5 ns on average"),
             (nemesis(vec![endless]), "hazards[0].lasts.mean is 0 ns"),
-            (with(Strike::Storm(Weather::default()), Scope::Zone), "hazards[0].scope is zone"),
-            (Nemesis { zones: vec![], ..with(Strike::Wipe, Scope::Zone) }, "hazards[0].scope is zone"),
-            (all, "hazards[0].zones is one with all nodes"),
-            (with(Strike::Slow { factor: 0.0, extra: 0 }, Scope::Any), "hazards[0].factor is 0"),
-            (with(Strike::Storm(Weather::default()), Scope::Third), "hazards[0].scope is third"),
-            (led(Strike::Partition, Scope::Any), "hazards[0].role is leader"),
-            (led(Strike::Pause, Scope::Each), "hazards[0].role is leader"),
+            (with(FaultKind::Storm(Weather::default()), Scope::Zone), "hazards[0].scope is zone"),
+            (Nemesis { zones: vec![], ..with(FaultKind::Wipe, Scope::Zone) }, "hazards[0].scope is zone"),
+            (all, "hazards[0].zones is a zone that contains all nodes"),
+            (with(FaultKind::Slow { factor: 0.0, extra: 0 }, Scope::Any), "hazards[0].factor is 0"),
+            (with(FaultKind::Storm(Weather::default()), Scope::Third), "hazards[0].scope is third"),
+            (led(FaultKind::Partition, Scope::Any), "hazards[0].role is leader"),
+            (led(FaultKind::Pause, Scope::Each), "hazards[0].role is leader"),
             (
-                with(Strike::ClockDrift { most_ppb: u32::MAX }, Scope::Any),
+                with(FaultKind::ClockDrift { most_ppb: u32::MAX }, Scope::Any),
                 "hazards[0].most_ppb is 4294967295",
             ),
         ];
-        for (nemesis, complaint) in cases {
+        for (nemesis, message) in cases {
             let error = nemesis.plan(7, &nodes(5)).unwrap_err().to_string();
-            assert!(error.starts_with(complaint), "{error}");
+            assert!(error.starts_with(message), "{error}");
         }
-        let links = with(Strike::Cut { oneway: false }, Scope::Any);
+        let links = with(FaultKind::Cut { oneway: false }, Scope::Any);
         let lone = Nemesis { zones: vec![], ..links }.plan(7, &nodes(1)).unwrap_err().to_string();
         assert!(lone.starts_with("hazards[0].nodes is 1"), "{lone}");
     }
@@ -851,7 +874,7 @@ mod tests {
             let nemesis = Nemesis { most_down, zones: vec![], ..nemesis(hazards) };
             let plan = nemesis.plan(seed, &nodes(n)).unwrap();
             let allowed = most_down.unwrap_or((n - 1) / 2) as usize;
-            prop_assert!(follow(&plan, &nemesis) <= allowed);
+            prop_assert!(check_plan(&plan, &nemesis) <= allowed);
             let json = serde_json::to_string(&nemesis).unwrap();
             prop_assert_eq!(serde_json::from_str::<Nemesis>(&json).unwrap(), nemesis);
         }

@@ -1,4 +1,4 @@
-//! How messages travel, as far as all links have it in common.
+//! The network model: the parameters that all links share.
 use distlab_data::{Deserialize, Serialize};
 
 use super::distribution::Distribution;
@@ -6,34 +6,36 @@ use super::error::Error;
 use super::protocol::{NodeId, Time};
 use super::rng::Probability;
 
-/// What all links have in common.
+/// The latency, fault and bandwidth parameters of the network.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Network {
-    /// How long a message is under way.
+    /// The one-way latency of a message.
     pub latency: Distribution,
-    /// How often a message is lost.
+    /// The probability that a message is lost.
     pub loss: Probability,
-    /// How often a message arrives twice.
+    /// The probability that a message is duplicated.
     pub duplicate: Probability,
-    /// Bytes a second of each link; messages queue for it. None: no limit.
+    /// The bandwidth of each link in bytes per second, or `None` for no limit. Messages queue for it.
     pub bandwidth: Option<u64>,
-    /// Bytes a second into each node, and out of it; messages of all links queue for it. None: no limit.
+    /// The bandwidth of each node's network interface in bytes per second and direction, or `None` for no
+    /// limit. All links of the node share it.
     pub interface: Option<u64>,
-    /// Bytes a second that all messages share, or with `places` all between different places. None: no limit.
+    /// The bandwidth in bytes per second that all messages share, or `None` for no limit. With `places`, only
+    /// messages between different sites use it.
     pub backbone: Option<u64>,
-    /// Whether messages of one link arrive in the order in which they left.
+    /// Whether each link delivers messages in the order in which they were sent.
     pub fifo: bool,
-    /// Where nodes are, if that matters.
+    /// The sites of the nodes and the delays between sites, if geography is modeled.
     pub places: Option<Places>,
-    /// Whether to count bytes also where no bandwidth asks for sizes.
+    /// Whether to count bytes even when no bandwidth limit requires message sizes.
     pub count_bytes: bool,
-    /// Whether [`Metrics::kinds`](super::Metrics::kinds) counts.
+    /// Whether to count messages by kind in [`Metrics::kinds`](super::Metrics::kinds).
     pub count_kinds: bool,
 }
 
 impl Default for Network {
-    /// A calm local network: 0.5 to 1.5 ms one way, nothing lost, order not kept.
+    /// Returns a local network with a one-way latency of 0.5 to 1.5 ms, no loss and no ordering guarantee.
     fn default() -> Self {
         Self {
             latency: Distribution::Uniform { min: 500_000, max: 1_500_000 },
@@ -50,32 +52,32 @@ impl Default for Network {
     }
 }
 
-/// A geographic matrix: a fixed time between places, to which the latency is added.
+/// Geographic sites, with a matrix of fixed delays that are added to the latency.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Places {
-    /// The place of each node, by index; node `i` is at `of[i % of.len()]`.
+    /// The site of each node: node `i` is at site `of[i % of.len()]`.
     pub of: Vec<u32>,
-    /// Nanoseconds from place to place.
+    /// The one-way delay from each site to each site, in nanoseconds.
     pub between: Vec<Vec<Time>>,
 }
 
 impl Places {
-    fn place(&self, node: NodeId) -> usize {
+    fn site(&self, node: NodeId) -> usize {
         self.of[node.index() % self.of.len()] as usize
     }
 
     #[inline]
     pub(super) fn delay(&self, from: NodeId, to: NodeId) -> Time {
-        self.between[self.place(from)][self.place(to)]
+        self.between[self.site(from)][self.site(to)]
     }
 }
 
 impl Network {
-    /// Whether all parameters make sense.
+    /// Validates the parameters.
     ///
     /// # Errors
-    /// [`Error::Parameter`] with the first that does not.
+    /// Returns [`Error::Parameter`] for the first invalid parameter.
     pub fn check(&self) -> Result<(), Error> {
         self.latency.check().map_err(|it| it.within("network.latency"))?;
         let capacities = [
@@ -84,7 +86,7 @@ impl Network {
             ("network.backbone", self.backbone),
         ];
         if let Some((name, _)) = capacities.into_iter().find(|(_, it)| *it == Some(0)) {
-            return Err(Error::parameter(name, 0, "at least 1 byte a second, or none for no limit"));
+            return Err(Error::parameter(name, 0, "at least 1 byte per second, or none for no limit"));
         }
         let Some(places) = &self.places else { return Ok(()) };
         let size = places.between.len();
@@ -92,7 +94,7 @@ impl Network {
             return Err(Error::parameter(
                 "network.places.of",
                 format!("{:?}", places.of),
-                "at least one, each a row of `between`",
+                "a non-empty list of row indices of `between`",
             ));
         }
         if places.between.iter().any(|row| row.len() != size) {
@@ -103,25 +105,25 @@ impl Network {
 
     #[inline]
     pub(super) fn needs_sizes(&self) -> bool {
-        self.bandwidth.is_some() || self.count_bytes || self.has_capacity()
+        self.bandwidth.is_some() || self.count_bytes || self.has_shared_bandwidth()
     }
 
-    /// Whether messages share more than their link.
+    /// Returns `true` if links share bandwidth, through interfaces or a backbone.
     #[inline]
-    pub(super) fn has_capacity(&self) -> bool {
+    pub(super) fn has_shared_bandwidth(&self) -> bool {
         self.interface.is_some() || self.backbone.is_some()
     }
 
-    /// The backbone's bytes a second, if messages between these nodes cross it.
+    /// Returns the backbone's bandwidth in bytes per second, if messages between these nodes cross it.
     #[inline]
     pub(super) fn backbone_between(&self, from: NodeId, to: NodeId) -> Option<u64> {
-        let crosses = |places: &Places| places.place(from) != places.place(to);
+        let crosses = |places: &Places| places.site(from) != places.site(to);
         self.backbone.filter(|_| self.places.as_ref().is_none_or(crosses))
     }
 
-    /// How long every message is under way, if nothing is drawn or kept for any.
+    /// Returns the latency if it is constant and links need neither random numbers nor state.
     #[inline]
-    pub(super) fn always_takes(&self) -> Option<Time> {
+    pub(super) fn constant_latency(&self) -> Option<Time> {
         let Distribution::Constant(latency) = self.latency else { return None };
         let certain = self.loss == Probability::NEVER && self.duplicate == Probability::NEVER;
         (certain && self.bandwidth.is_none() && !self.fifo).then_some(latency)

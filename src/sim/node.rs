@@ -1,4 +1,4 @@
-//! A node's place in a world: its state, its disk, and the machine it runs on.
+//! A simulated node: its protocol state, its disk and the machine that it runs on.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
@@ -6,41 +6,41 @@ use distlab_data::{Deserialize, Serialize};
 use super::clock::{Clock, Wander};
 use super::disk::Disk;
 use super::fingerprint::Fingerprint;
-use super::lie::How;
-use super::passing::Interface;
+use super::lie::LieKind;
 use super::protocol::{Input, NodeId, Protocol, Time};
 use super::rng::{Probability, Purpose, Rng};
 use super::timers::Timers;
+use super::transfer::Interface;
 
-/// A node: a protocol's value, and the machine that runs it.
+/// A simulated node: the protocol's state and the machine that runs it.
 ///
-/// It lies in memory as it stands here, and what every event looks at comes first: where thousands of nodes take turns, that
-/// is what has to be fetched.
+/// The field order is fixed, with the fields that every event reads first. This reduces cache misses in
+/// worlds with thousands of nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 #[repr(C)]
 pub struct Node<P: Protocol> {
-    /// Of all its inputs.
+    /// The hash of all inputs that this node has handled.
     #[serde(default)]
     pub(super) fingerprint: Fingerprint,
     pub(super) machine: Machine<P>,
     pub(super) state: Option<P>,
     pub(super) content: P::Disk,
-    /// What it restarts from.
+    /// The initial state, which every restart begins with.
     spawned: P,
     pub(super) name: String,
 }
 
-/// What a node runs on: disk, clock, timers, processor.
+/// The simulated hardware of a node: disk, clock, timers and processor.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 #[repr(C)]
 pub(super) struct Machine<P: Protocol> {
-    /// While paused: what waits.
+    /// Whether the node is paused. Its inputs are then queued in `waiting`.
     pub(super) paused: bool,
-    /// Whether it was crashed and not yet recovered.
+    /// Whether the node has crashed and not yet recovered.
     pub(super) down: bool,
-    /// How often it has come up.
+    /// The number of times that the node has started.
     pub(super) incarnation: u32,
     pub(super) clock: Clock,
     pub(super) omissions: Vec<Omission>,
@@ -49,24 +49,24 @@ pub(super) struct Machine<P: Protocol> {
     pub(super) processor: Processor,
     pub(super) disk: Disk<P>,
     pub(super) timers: Timers<P::Timer>,
-    /// How long its timers take.
+    /// The random stream for timer durations.
     pub(super) timer_rng: Rng,
-    /// What its handlers choose.
+    /// The random stream for the choices of handlers.
     pub(super) rng: Rng,
     #[serde(default)]
     pub(super) interface: Interface,
     pub(super) waiting: VecDeque<Input<P>>,
-    /// The time of its last resume, and the number of the first event that re-queued a waiting input.
+    /// The time of the last resume, and the number of the first event that re-queued a waiting input.
     #[serde(default)]
     pub(super) resumed: (Time, u64),
     pub(super) wander: Wander,
-    /// How its clock wanders.
+    /// The random stream for clock wander.
     pub(super) clock_rng: Rng,
-    /// The event that will start it for the first time.
+    /// The number of the event that first starts the node, while that event is pending.
     pub(super) first_start: Option<u64>,
 }
 
-/// A single-server queue: inputs are served one after another.
+/// A single-server FIFO queue of inputs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[repr(C)]
 pub(super) struct Processor {
@@ -74,12 +74,12 @@ pub(super) struct Processor {
     pub(super) extra: Time,
     pub(super) factor: f64,
     pub(super) rng: Rng,
-    /// Of messages that wait and took time to arrive: the number of their event, and how long.
+    /// For each queued message with a nonzero transfer time: its event number and that time.
     #[serde(default)]
     pub(super) lasted: VecDeque<(u64, Time)>,
 }
 
-/// A node drops some of its own messages.
+/// An active omission fault: the node drops some messages that it sends or receives.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Omission {
     pub(super) send: Probability,
@@ -88,15 +88,15 @@ pub(super) struct Omission {
     pub(super) kind: Option<String>,
 }
 
-/// A node says something else than it should.
+/// An active Byzantine fault: the node falsifies some messages that it sends.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub(super) struct Lie<P: Protocol> {
-    pub(super) how: How,
+    pub(super) how: LieKind,
     pub(super) peer: Option<NodeId>,
     pub(super) kind: Option<String>,
     pub(super) rate: Probability,
-    /// What it has said so far, to be said again: the latest last.
+    /// Recently sent messages with their receivers, oldest first, kept for replay.
     pub(super) said: VecDeque<(NodeId, P::Msg)>,
 }
 
@@ -137,13 +137,13 @@ impl<P: Protocol> Node<P> {
         self.machine.processor.rng = stream(Purpose::Service);
     }
 
-    /// Puts the spawned value in place.
-    pub(super) fn come_up(&mut self) {
+    /// Starts a new incarnation from the initial state.
+    pub(super) fn start_incarnation(&mut self) {
         self.machine.incarnation += 1;
         self.state = Some(self.spawned.clone());
     }
 
-    /// Takes away all that a crash takes but what is on the disk. False: it was down.
+    /// Discards all volatile state, as in a crash. Returns `false` if the node was not running.
     pub(super) fn go_down(&mut self, now: Time) -> bool {
         let machine = &mut self.machine;
         machine.down = true;
@@ -158,54 +158,56 @@ impl<P: Protocol> Node<P> {
         true
     }
 
-    /// Puts another value in the place of the live one and of the one it restarts from.
+    /// Maps the initial state with `convert(state, false)`, and the current state, if any, with
+    /// `convert(state, true)`.
     pub(super) fn convert(&mut self, mut convert: impl FnMut(P, bool) -> P) {
         self.spawned = convert(self.spawned.clone(), false);
         self.state = self.state.take().map(|state| convert(state, true));
     }
 
-    /// Blanks the disk.
+    /// Resets the disk to its initial contents.
     pub(super) fn format(&mut self) {
         self.content = self.spawned.format();
     }
 
-    /// Its name.
+    /// Returns the node's name.
     pub fn name(&self) -> &str {
         &self.name
     }
-    /// The live state; `None` while it is down.
+    /// Returns the in-memory state, or `None` while the node is down.
     pub fn state(&self) -> Option<&P> {
         self.state.as_ref()
     }
-    /// The value it was spawned with, and restarts from.
+    /// Returns the initial state, which every restart begins with.
     pub fn spawned(&self) -> &P {
         &self.spawned
     }
-    /// What is on its disk, durable or not.
+    /// Returns the disk contents, including writes that are not yet durable.
     pub fn disk(&self) -> &P::Disk {
         &self.content
     }
-    /// Whether it runs (a paused node does).
+    /// Returns `true` if the node is running. A paused node counts as running.
     pub fn is_up(&self) -> bool {
         self.state.is_some()
     }
-    /// Whether it is paused.
+    /// Returns `true` if the node is paused.
     pub fn is_paused(&self) -> bool {
         self.machine.paused
     }
-    /// How often it has come up.
+    /// Returns the number of times that the node has started.
     pub fn incarnation(&self) -> u32 {
         self.machine.incarnation
     }
-    /// Whether everything it wrote is durable, as far as it can know.
+    /// Returns `true` if the disk has reported all of the node's writes as durable.
     pub fn is_durable(&self) -> bool {
         self.machine.disk.durable()
     }
-    /// Its clock.
+    /// Returns the node's hardware clock.
     pub fn clock(&self) -> &Clock {
         &self.machine.clock
     }
-    /// Its armed timers, with the world time each is due (`Time::MAX`: never, as the clock runs).
+    /// Iterates over the armed timers and their deadlines in world time. `Time::MAX` means never, at the
+    /// clock's current rate.
     pub fn timers(&self) -> impl Iterator<Item = (&P::Timer, Time)> {
         self.machine.timers.armed()
     }

@@ -1,8 +1,8 @@
-//! The one interface between a protocol and whatever runs it.
+//! The interface between a protocol and the engine that runs it.
 //!
-//! A protocol is a value that reacts to inputs. It reads no clock, draws no chance, owns no socket or
-//! thread: everything it may read or do goes through [`Cx`]. So one implementation runs unchanged in the
-//! simulator, in an exhaustive explorer, and (behind another [`Backend`]) on a real network.
+//! A protocol is a state machine that reacts to inputs. It reads no clock, draws no random numbers and owns
+//! no socket or thread: all reads and side effects go through [`Cx`]. One implementation therefore runs
+//! unchanged in the simulator, in the model checker and, with another [`Backend`], on a real network.
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::fmt::Debug;
@@ -11,92 +11,96 @@ use std::hash::Hash;
 use distlab_data::{Deserialize, Serialize};
 use serde::de::DeserializeOwned;
 
-use super::aside::When;
+use super::ghost::When;
 use super::json::Json;
 use super::lie;
 use super::operation::{Operation, Outcome, Request};
 use super::value::Value;
 
-/// Plain data. Everything a run is made of is data: it can be copied (to fork a run), compared and hashed
-/// (to explore it), written down (to travel back in it), and read by a person.
+/// The trait bound for all state, messages, timers and requests. Such values can be cloned (to fork a run),
+/// compared and hashed (for model checking), serialized (to save and restore a run) and printed.
 ///
-/// Floating point is not `Ord` and `Hash`, so a protocol's state cannot hold any: no result hangs on rounding.
+/// Floating-point numbers are neither `Ord` nor `Hash`, so protocol state cannot contain them and no result
+/// depends on rounding.
 pub trait Data: Clone + Debug + Ord + Hash + Serialize + DeserializeOwned + Send + Sync + 'static {}
 impl<T: Clone + Debug + Ord + Hash + Serialize + DeserializeOwned + Send + Sync + 'static> Data for T {}
 
-/// A node's name inside the world: its index.
+/// Identifies a node by its index in the world.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u32);
 
 impl NodeId {
-    /// The index it stands for.
+    /// Returns the id as an index into the list of nodes.
     #[inline]
     pub const fn index(self) -> usize {
         self.0 as usize
     }
 }
 
-/// An operation asked of a node from outside: its row in the history.
+/// Identifies a client operation by its index in the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct OpId(pub u64);
 
-/// Nanoseconds since the world began; also the length of a duration, in nanoseconds.
+/// Simulated time in nanoseconds since the start of the run, or a duration in nanoseconds.
 pub type Time = u64;
 
-/// What a node's own clock shows, in nanoseconds. Negative where a clock runs behind the world's beginning.
+/// A reading of a node's local clock, in nanoseconds. It is negative if the clock shows a time before the
+/// start of the run.
 pub type Reading = i64;
 
-/// A short name for the trace: of a kind of message, of a thing worth noting.
+/// A short name shown in traces, such as a message kind or the text of a note.
 pub type Label = Cow<'static, str>;
 
-/// A duration known only to lie in `min..=max`: the simulator samples it uniformly, an explorer uses it to
-/// order timers (one armed before another, and surely due before it, fires first).
+/// A range of durations, `min..=max`. The simulator samples it uniformly. The model checker uses it to order
+/// timers: a timer fires first if it was armed before another and is certain to be due before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Span {
-    /// The shortest it can be.
+    /// The shortest duration, in nanoseconds.
     pub min: Time,
-    /// The longest it can be.
+    /// The longest duration, in nanoseconds (inclusive).
     pub max: Time,
 }
 
 impl Span {
-    /// A duration known exactly.
+    /// Returns a span that contains only `duration`.
     pub const fn exactly(duration: Time) -> Self {
         Self { min: duration, max: duration }
     }
 }
 
-/// What survives a crash: a value changed by typed writes only.
+/// Persistent state: a value that survives crashes and changes only through typed writes.
 ///
-/// Every write returns its own inverse. The engine keeps the inverses of writes that are not yet durable, so
-/// that a crash undoes exactly the unsynced suffix, at a cost that is the writes' size and never the disk's.
+/// Every write returns its inverse. The engine keeps the inverses of writes that are not yet durable in an
+/// undo log. A crash therefore reverts exactly the unsynced writes, at a cost proportional to their size and
+/// not to the size of the disk.
 pub trait Storage: Data + Default {
-    /// One change of the stored value.
+    /// A single change to the stored value.
     type Write: Data;
 
-    /// Makes the change; returns the change that takes it back.
+    /// Applies `write` and returns the write that undoes it.
     fn apply(&mut self, write: Self::Write) -> Self::Write;
 
-    /// What is left of `write` when power fails half way through, if it is not all or nothing.
-    /// `below(n)` picks one of `0..n`.
+    /// Returns the part of `write` that reaches the disk if power fails in the middle of it (a torn write),
+    /// or `None` if the write is atomic. `below(n)` returns a random number in `0..n`.
     fn torn(_write: &Self::Write, _below: &mut dyn FnMut(u32) -> u32) -> Option<Self::Write> {
         None
     }
 
-    /// The last record is found unreadable: what recovery makes of that. Returns the changes that take it back, oldest
-    /// first; none where every record is written in one place with a copy.
+    /// Corrupts the last record, leaving the value that recovery would produce when it cannot read that
+    /// record. Returns the writes that undo this change, oldest first. The default changes nothing, which
+    /// models storage that keeps a second copy of every record.
     fn corrupt(&mut self) -> Vec<Self::Write> {
         Vec::new()
     }
 }
 
-/// Nothing survives.
+/// No persistent state.
 impl Storage for () {
     type Write = ();
     fn apply(&mut self, (): ()) {}
 }
 
-/// The disks of many parts of one kind; a write names its part by place.
+/// The disks of several sub-protocols of the same type. A write selects its disk by index.
 impl<T: Storage> Storage for Vec<T> {
     type Write = (u32, T::Write);
 
@@ -109,7 +113,8 @@ impl<T: Storage> Storage for Vec<T> {
     fn torn((part, write): &Self::Write, below: &mut dyn FnMut(u32) -> u32) -> Option<Self::Write> {
         T::torn(write, below).map(|write| (*part, write))
     }
-    /// Of the first part that has one: nobody knows which was written last.
+    /// Corrupts the first disk that has a record to corrupt, because the disk that was written last is not
+    /// recorded.
     fn corrupt(&mut self) -> Vec<Self::Write> {
         let corrupt =
             |(part, it): (u32, &mut T)| it.corrupt().into_iter().map(move |write| (part, write)).collect();
@@ -117,7 +122,7 @@ impl<T: Storage> Storage for Vec<T> {
     }
 }
 
-/// A disk that holds one value, always replaced as a whole.
+/// A disk that holds a single value, which every write replaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Whole<T>(pub T);
 
@@ -128,18 +133,18 @@ impl<T: Data + Default> Storage for Whole<T> {
     }
 }
 
-/// A protocol, seen from one node: a plain value that reacts to inputs.
+/// The behavior of one node in a protocol: a state machine with a handler for each kind of input.
 ///
-/// A node is spawned as a value, and a restart puts that value back: what must survive lives in
-/// [`Cx::disk`]. Clients are nodes too: they are asked by [`on_call`](Self::on_call), talk to servers by
-/// messages like everybody else, and answer with [`Cx::reply`].
+/// A node is spawned with an initial value, and a restart resets it to that value. State that must survive a
+/// crash belongs in [`Cx::disk`]. Clients are nodes too: they receive requests in [`on_call`](Self::on_call),
+/// exchange messages with servers, and respond with [`Cx::reply`].
 ///
 /// ```
 /// use distlab_sim::{Cx, NodeId, Protocol, World, Config};
 /// use serde::{Deserialize, Serialize};
 ///
 /// #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-/// struct Echo { heard: u32 }
+/// struct Echo { received: u32 }
 ///
 /// impl Protocol for Echo {
 ///     type Msg = u32;
@@ -149,193 +154,203 @@ impl<T: Data + Default> Storage for Whole<T> {
 ///     type Disk = ();
 ///     type Monitor = ();
 ///     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, left: u32) {
-///         self.heard += 1;
+///         self.received += 1;
 ///         if left > 0 { cx.send(from, left - 1); }
 ///     }
 /// }
 ///
 /// let mut world = World::new(Config::default());
-/// let [a, b] = ["a", "b"].map(|name| world.spawn(name, Echo { heard: 0 }).unwrap());
+/// let [a, b] = ["a", "b"].map(|name| world.spawn(name, Echo { received: 0 }).unwrap());
 /// world.inject(a, b, 9);
 /// world.run_until(1_000_000_000).unwrap();
-/// assert_eq!(world.node(b).state().unwrap().heard + world.node(a).state().unwrap().heard, 10);
+/// assert_eq!(world.node(b).state().unwrap().received + world.node(a).state().unwrap().received, 10);
 /// ```
 pub trait Protocol: Data {
-    /// What nodes say to each other.
+    /// The messages that nodes exchange.
     type Msg: Data;
-    /// The names of a node's timers; each is armed at most once at a time.
+    /// Identifies a timer of a node. Each timer has at most one pending deadline.
     type Timer: Data;
-    /// What may be asked of a node from outside.
+    /// A request that the user or a workload submits to a node.
     type Call: Data;
-    /// What the asker is told.
+    /// The response to a [`Call`](Self::Call).
     type Reply: Data;
-    /// What survives a crash.
+    /// The persistent state, which survives crashes.
     type Disk: Storage;
-    /// The invariants, with what they must remember between steps; `()` for none.
+    /// The monitor that checks the protocol's invariants, or `()` if there are none.
     type Monitor: Monitor<Self>;
 
-    /// What a new node finds on its disk.
+    /// Returns the initial disk contents of a new or wiped node.
     fn format(&self) -> Self::Disk {
         Self::Disk::default()
     }
-    /// The node comes up, for the first time or after a crash.
+    /// Called when the node starts, for the first time or after a crash.
     fn on_start(&mut self, _cx: &mut Cx<'_, Self>) {}
-    /// `msg` arrives.
+    /// Called when `msg` arrives from the node `from`.
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Self::Msg);
-    /// `timer` goes off.
+    /// Called when `timer` fires.
     fn on_timer(&mut self, _cx: &mut Cx<'_, Self>, _timer: Self::Timer) {}
-    /// Somebody outside asks something; the answer, if any, is [`Cx::reply`], now or later.
+    /// Called when a client request arrives. The node may respond with [`Cx::reply`], in this handler or a
+    /// later one.
     fn on_call(&mut self, _cx: &mut Cx<'_, Self>, _op: OpId, _call: Self::Call) {}
-    /// A node that is [watched](Cx::watch) has crashed. `incarnation`: which of its lives has ended, counted as
-    /// [`Cx::boots`] counts them.
+    /// Called when a [watched](Cx::watch) node has crashed. `incarnation` is the incarnation that crashed,
+    /// numbered as in [`Cx::boots`].
     fn on_down(&mut self, _cx: &mut Cx<'_, Self>, _node: NodeId, _incarnation: u32) {}
 
-    /// State or disk was changed from outside ([`World::edit`](crate::World::edit)): what follows from them is to
-    /// be made so.
+    /// Called after [`World::edit`](crate::World::edit) has changed the state or the disk, so that the node
+    /// can recompute derived state.
     fn edited(&mut self, _disk: &Self::Disk) {}
 
-    /// A few named facts about the node, cheap to read: role, term, progress.
+    /// Returns a few named values that summarize the node, such as its role, term and progress. Must be
+    /// cheap.
     fn status(&self, _disk: &Self::Disk) -> Status {
         Status::new()
     }
-    /// Whether it may [watch](Cx::watch) other nodes: an exploration then counts how often nodes come up.
+    /// Returns `true` if the node may [watch](Cx::watch) other nodes. The model checker then tracks
+    /// incarnation numbers.
     fn watches(&self) -> bool {
         false
     }
-    /// Whether its handlers call code from outside of the crate, which may raise an exception.
+    /// Returns `true` if the handlers call user-supplied code, such as Python functions, which may raise an
+    /// exception.
     fn calls_out(&self) -> bool {
         false
     }
-    /// Whether nodes like this say such things to each other.
+    /// Returns `true` if `msg` belongs to this node's protocol.
     fn says(&self, _msg: &Self::Msg) -> bool {
         true
     }
-    /// Whether nodes like this are asked such things.
+    /// Returns `true` if `call` is a request of this node's protocol.
     fn is_asked(&self, _call: &Self::Call) -> bool {
         true
     }
-    /// What the node takes for the time when its hardware clock shows `reading`.
-    fn time(&self, reading: Reading) -> Believed {
-        Believed { time: reading, within: None }
+    /// Returns the node's estimate of the current time when its hardware clock shows `reading`.
+    fn time(&self, reading: Reading) -> TimeEstimate {
+        TimeEstimate { time: reading, within: None }
     }
-    /// The call that makes this (client) node carry out a workload's request; `None`: it cannot.
+    /// Translates a workload's request into a call to this client node. Returns `None` if the node does not
+    /// support the request.
     fn compose(&self, _request: &Request) -> Option<Self::Call> {
         None
     }
-    /// How an operation appears in a history.
+    /// Converts a call and its reply, if any, to the protocol-independent form that histories and checkers
+    /// use.
     fn describe(call: &Self::Call, _reply: Option<&Self::Reply>) -> Operation {
         Operation { kind: super::label::label(call).into(), ..Operation::default() }
     }
-    /// A message with another value for the field that `path` leads to: how a node lies.
+    /// Returns a copy of `msg` with the field at `path` set to `value`. Used to inject Byzantine faults.
     ///
     /// # Errors
-    /// In words, if it leads nowhere, or there can be no such value.
+    /// Returns a description of the problem if `path` names no field or `value` is not valid for it.
     fn changed(msg: &Self::Msg, path: &str, value: &Json) -> Result<Self::Msg, String> {
         lie::changed(msg, path, value)
     }
-    /// Every message that differs from this one in a detail: what an explorer tries.
+    /// Returns the messages that differ from `msg` in a single value. The model checker tries each of them.
     fn slight_lies(msg: &Self::Msg) -> Vec<Self::Msg> {
         lie::slight(msg)
     }
-    /// One of them, or `None`; `below(n)` picks one of `0..n`.
+    /// Returns a random message that differs from `msg` in a single value, or `None` if there is none.
+    /// `below(n)` returns a random number in `0..n`.
     fn slight_lie(msg: &Self::Msg, below: &mut dyn FnMut(u64) -> u64) -> Option<Self::Msg> {
         lie::one_slight(msg, below)
     }
-    /// What a function from outside makes of a message to a node; `None`: there is no such function.
+    /// Applies the user-supplied function registered as `number` to a message addressed to `to`. Returns
+    /// `None` if there is no such function.
     fn own_lie(_number: u64, _to: NodeId, _msg: &Self::Msg) -> Option<Self::Msg> {
         None
     }
-    /// What a message weighs on the network, in bytes; `None`: as much as it is when written down. For messages that
-    /// stand for more than they hold, or whose size is known without a look at every part.
+    /// Returns the size of `msg` on the network in bytes, or `None` to use its serialized size. Override this
+    /// for messages that represent more data than they contain, or whose size is known without serializing
+    /// them.
     fn weight(_msg: &Self::Msg) -> Option<u64> {
         None
     }
-    /// Whether a reply says that the operation took effect.
+    /// Returns whether the operation took effect, according to `reply`.
     fn outcome(_reply: &Self::Reply) -> Outcome {
         Outcome::Ok
     }
 }
 
-/// What a node takes for the time.
+/// A node's estimate of the current time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Believed {
-    /// The time, as far as it knows.
+pub struct TimeEstimate {
+    /// The estimated time, in nanoseconds.
     pub time: Reading,
-    /// How far it says that can be off, in nanoseconds; `None`: it does not know.
+    /// The error bound that the node claims, in nanoseconds, or `None` if it has no bound.
     pub within: Option<Time>,
 }
 
-/// Named facts about a node, in the order they should be shown.
+/// Named values that summarize a node, in display order.
 pub type Status = Vec<(&'static str, Value)>;
 
-/// What may happen to a node.
+/// An input to a node. Each variant corresponds to a handler of [`Protocol`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Input<P: Protocol> {
-    /// It comes up.
+    /// The node starts or restarts.
     Start,
-    /// A message arrives.
+    /// A message arrives from the given node.
     Message(NodeId, P::Msg),
-    /// A timer goes off.
+    /// A timer fires.
     Timer(P::Timer),
-    /// It is asked something from outside.
+    /// A client request arrives.
     Call(OpId, P::Call),
-    /// A node that it watches has crashed, in this incarnation.
+    /// The given incarnation of a watched node has crashed.
     Down(NodeId, u32),
 }
 
-/// Whether an effect waits for the disk.
+/// Determines when a message or reply leaves the node, relative to earlier disk writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Order {
-    /// It leaves only when every write before it is durable.
+    /// It is held back until all earlier writes are durable.
     AfterWrites,
-    /// It leaves at once: its truth does not hang on what was written.
+    /// It is sent immediately. This is only safe if its content does not depend on those writes.
     AtOnce,
-    /// It leaves as the message comes that is being handled, from the first byte on.
+    /// Cut-through forwarding: sending starts at the first byte of the incoming message.
     AsItComes,
 }
 
-/// Work that takes time, and that a machine does one after another.
+/// A task that takes simulated time. A machine executes such tasks one at a time, in FIFO order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Work {
-    /// The disk reads or writes so many bytes.
+    /// Reading or writing the given number of bytes on the disk.
     Disk(u64),
 }
 
 impl Work {
-    /// The disk reads or writes so many bytes.
+    /// Returns the task of reading or writing `bytes` bytes on the disk.
     pub const fn disk(bytes: u64) -> Self {
         Self::Disk(bytes)
     }
 }
 
-/// What a node may do to the world.
+/// A side effect of a handler.
 #[derive(Clone, Debug)]
 pub enum Effect<P: Protocol> {
-    /// A message to a node.
+    /// Sends a message to a node.
     Send(NodeId, P::Msg, Order),
-    /// An answer to an operation.
+    /// Responds to a client operation.
     Reply(OpId, P::Reply, Order),
-    /// Set a timer, replacing an earlier setting.
+    /// Arms a timer, replacing its previous deadline.
     Arm(P::Timer, Span),
-    /// Cancel a timer.
+    /// Cancels a timer.
     Disarm(P::Timer),
-    /// Set a timer to when some work is done, replacing an earlier setting.
+    /// Arms a timer to fire when a task completes, replacing its previous deadline.
     Work(P::Timer, Work),
-    /// Be told of the crashes of a node, each this long after it; `None`: no more.
+    /// Subscribes to the crashes of a node, with the given notification delay. `None` unsubscribes.
     Watch(NodeId, Option<Time>),
-    /// The disk was changed; this takes it back. The simulator leaves it out where nobody wants that.
+    /// Reports a disk write by giving its inverse. The simulator omits this effect when it needs no undo
+    /// record.
     Wrote(<P::Disk as Storage>::Write),
-    /// Something worth noting, with a number that belongs to it.
+    /// Records a notable event with an associated number (see [`Cx::note`]).
     Note(Label, u64),
-    /// How a protocol comes along, with a number that belongs to it.
+    /// Records a routine event with an associated number, in full traces only (see [`Cx::remark`]).
     Remark(&'static str, u64),
 }
 
 impl<Q: Protocol> Effect<Q> {
-    /// What the effect of a part is for the protocol around it: its messages, timers, replies and writes wrapped, all else
-    /// as it is.
+    /// Converts an effect of a sub-protocol into an effect of the enclosing protocol, by wrapping its
+    /// message, timer, reply or write.
     #[inline]
     pub fn map<P: Protocol>(
         self,
@@ -358,143 +373,151 @@ impl<Q: Protocol> Effect<Q> {
     }
 }
 
-/// A question whose answer the protocol does not decide: the simulator draws it, an explorer branches on it.
+/// A nondeterministic choice. The simulator draws the result at random, and the model checker explores every
+/// result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Choice {
-    /// One of `0..n`, all alike.
+    /// A uniform choice from `0..n`.
     OneOf(u32),
-    /// 1 this many times in a million, else 0.
+    /// 1 with the given probability in parts per million, and 0 otherwise.
     Chance(u32),
 }
 
-/// Whatever carries out a node's effects.
+/// The engine behind a [`Cx`], which executes the effects of a handler.
 pub trait Backend<P: Protocol> {
-    /// Carries out one effect.
+    /// Executes one effect.
     fn emit(&mut self, effect: Effect<P>);
-    /// Carries out [`Effect::Send`]. Every operation has this effect and the next three, so they may be worth ways of their own.
+    /// Executes [`Effect::Send`]. This effect and the next three occur in every operation, so they have their
+    /// own methods, which a backend can override with a faster code path.
     fn send(&mut self, to: NodeId, msg: P::Msg, order: Order) {
         self.emit(Effect::Send(to, msg, order));
     }
-    /// Carries out [`Effect::Reply`].
+    /// Executes [`Effect::Reply`].
     fn reply(&mut self, op: OpId, reply: P::Reply, order: Order) {
         self.emit(Effect::Reply(op, reply, order));
     }
-    /// Carries out [`Effect::Arm`].
+    /// Executes [`Effect::Arm`].
     fn arm(&mut self, timer: P::Timer, span: Span) {
         self.emit(Effect::Arm(timer, span));
     }
-    /// Carries out [`Effect::Disarm`].
+    /// Executes [`Effect::Disarm`].
     fn disarm(&mut self, timer: P::Timer) {
         self.emit(Effect::Disarm(timer));
     }
-    /// Answers a question.
+    /// Resolves a nondeterministic choice and returns the result.
     fn choose(&mut self, choice: Choice) -> u32;
-    /// Whether everything written so far is durable.
+    /// Returns `true` if all writes so far are durable.
     fn durable(&self) -> bool;
-    /// How often the node has come up, as [`Cx::boots`] tells.
+    /// Returns the node's incarnation number (see [`Cx::boots`]).
     fn boots(&self) -> u32;
-    /// Whether anybody reads [remarks](Cx::remark).
+    /// Returns `true` if [remarks](Cx::remark) are recorded.
     fn takes_remarks(&self) -> bool;
-    /// When this is; always the same where there is no time.
+    /// Returns an opaque timestamp of the current step. A backend without time returns a constant.
     fn instant(&self) -> When {
         When::default()
     }
 }
 
-/// A handler's view of the world: all it may read, and all it may do.
+/// The context of a handler: its only access to the clock, the disk, the network, timers and randomness.
 pub struct Cx<'a, P: Protocol> {
-    /// This node.
+    /// The id of the node whose handler is running.
     pub id: NodeId,
     now: Reading,
     clock_read: Cell<bool>,
-    /// Whether anybody reads remarks.
+    /// Whether the backend records remarks.
     remarks: bool,
-    /// Where writes are counted, if that is all that becomes of them.
+    /// If set, writes only increment this counter and are not reported to the backend.
     writes: Option<&'a Cell<u64>>,
     disk: &'a mut P::Disk,
     backend: &'a mut dyn Backend<P>,
 }
 
 impl<'a, P: Protocol> Cx<'a, P> {
-    /// A view for one handler call. Only whoever runs protocols needs it.
+    /// Creates the context for one handler call. Engines call this; protocols do not need it.
     pub fn new(id: NodeId, now: Reading, disk: &'a mut P::Disk, backend: &'a mut dyn Backend<P>) -> Self {
         let remarks = backend.takes_remarks();
         Self { id, now, clock_read: Cell::new(false), remarks, writes: None, disk, backend }
     }
 
-    /// Where nobody wants what takes a write back, the backend need not be told of each.
-    pub(crate) fn counting(self, writes: Option<&'a Cell<u64>>) -> Self {
+    /// If `writes` is set, counts writes there instead of emitting them. Used when no undo record is needed.
+    pub(crate) fn count_writes(self, writes: Option<&'a Cell<u64>>) -> Self {
         Self { writes, ..self }
     }
 
-    /// What this node's own clock shows.
+    /// Returns the reading of this node's local clock.
     pub fn now(&self) -> Reading {
         self.clock_read.set(true);
         self.now
     }
-    /// Whether the handler has looked at the clock. Only whoever runs protocols needs it: where time is not part
-    /// of what is explored, nothing may hang on it.
+    /// Returns `true` if the handler has called [`now`](Self::now). The model checker has no time, and uses
+    /// this to detect handlers that depend on the clock.
     pub fn clock_was_read(&self) -> bool {
         self.clock_read.get()
     }
 
-    /// How often this node has come up, this time included, whatever became of its disk: for names that must not come
-    /// twice even when the disk was wiped. 0 where nobody counts: in an exploration, which wipes nothing, unless nodes
-    /// [watch](Protocol::watches) each other.
+    /// Returns this node's incarnation number: how many times it has started, including this time. The count
+    /// survives a disk wipe, so it can be used to build unique ids. The model checker never wipes disks, and
+    /// returns 0 unless nodes [watch](Protocol::watches) each other.
     pub fn boots(&self) -> u32 {
         self.backend.boots()
     }
 
-    /// Sends `msg`; it leaves only when everything written before is durable. To itself: no network is used.
+    /// Sends `msg` to `to` once all earlier writes are durable. A message to the node itself bypasses the
+    /// network.
     pub fn send(&mut self, to: NodeId, msg: P::Msg) {
         self.backend.send(to, msg, Order::AfterWrites);
     }
-    /// Sends `msg` without waiting for the disk: only for messages that are true whatever the disk keeps.
+    /// Sends `msg` without waiting for the disk. Use this only if the message stays valid when unsynced
+    /// writes are lost.
     pub fn send_at_once(&mut self, to: NodeId, msg: P::Msg) {
         self.backend.send(to, msg, Order::AtOnce);
     }
-    /// Hands on what is still arriving: `msg` leaves from the first byte of the message on that is being handled, so
-    /// that a chain of nodes takes one latency more for each, and not one transfer. It waits for no disk: most of it
-    /// has left before anything could be written. Where transfers take no time, it is [`send_at_once`](Self::send_at_once).
+    /// Sends `msg` with cut-through forwarding: its transfer starts at the first byte of the message being
+    /// handled. Each node in a chain then adds one latency instead of one transfer time. It does not wait for
+    /// the disk, because most of it has left before anything could be written. If transfers take no time,
+    /// this is the same as [`send_at_once`](Self::send_at_once).
     pub fn relay(&mut self, to: NodeId, msg: P::Msg) {
         self.backend.send(to, msg, Order::AsItComes);
     }
-    /// Answers `op`; the answer leaves only when everything written before is durable.
+    /// Responds to `op` once all earlier writes are durable.
     pub fn reply(&mut self, op: OpId, reply: P::Reply) {
         self.backend.reply(op, reply, Order::AfterWrites);
     }
-    /// Answers `op` without waiting for the disk.
+    /// Responds to `op` without waiting for the disk.
     pub fn reply_at_once(&mut self, op: OpId, reply: P::Reply) {
         self.backend.reply(op, reply, Order::AtOnce);
     }
-    /// Sets `timer` to go off after `span` on this node's clock, replacing an earlier setting.
+    /// Arms `timer` to fire after `span` on this node's clock, replacing its previous deadline.
     pub fn arm(&mut self, timer: P::Timer, span: Span) {
         self.backend.arm(timer, span);
     }
-    /// Sets `timer` to go off when this node's machine has done `work`, after all that it was given before. An earlier
-    /// setting is replaced, though what it stood for is done all the same.
+    /// Queues `work` on this node's machine and arms `timer` to fire when it completes. This replaces the
+    /// timer's previous deadline, but work that was queued earlier is still executed first.
     pub fn work(&mut self, timer: P::Timer, work: Work) {
         self.backend.emit(Effect::Work(timer, work));
     }
-    /// Has this node told of every crash of another one, by [`on_down`](Protocol::on_down), `after` so long: what a perfect
-    /// detector of failures does, and nothing but a simulator can. If the other node is down, it is told of that too. It
-    /// lasts until this node crashes, or [does not want it any more](Self::unwatch).
+    /// Subscribes to the crashes of `node`: [`on_down`](Protocol::on_down) is called `after` nanoseconds
+    /// after each crash. This is a perfect failure detector, which only a simulator can provide. If `node` is
+    /// already down, that is reported too. The subscription lasts until this node crashes or calls
+    /// [`unwatch`](Self::unwatch).
     pub fn watch(&mut self, node: NodeId, after: Time) {
         self.backend.emit(Effect::Watch(node, Some(after)));
     }
-    /// Is not told of crashes of `node` any more, but of those that have happened.
+    /// Unsubscribes from the crashes of `node`. Notifications of earlier crashes are still delivered.
     pub fn unwatch(&mut self, node: NodeId) {
         self.backend.emit(Effect::Watch(node, None));
     }
-    /// Cancels `timer` if it is set.
+    /// Cancels `timer` if it is armed.
     pub fn disarm(&mut self, timer: P::Timer) {
         self.backend.disarm(timer);
     }
-    /// One of `0..n` (0 where `n` is 0 or 1): drawn by the simulator, each in turn by an explorer.
+    /// Returns a number in `0..n`, or 0 if `n` is 0. The simulator draws it uniformly, and the model checker
+    /// explores every value.
     pub fn choose(&mut self, n: u32) -> u32 {
         if n <= 1 { 0 } else { self.backend.choose(Choice::OneOf(n)) }
     }
-    /// True `per_million` times in a million: drawn by the simulator, both ways by an explorer.
+    /// Returns `true` with a probability of `per_million` parts per million. The model checker explores both
+    /// results.
     pub fn chance(&mut self, per_million: u32) -> bool {
         match per_million {
             0 => false,
@@ -502,18 +525,20 @@ impl<'a, P: Protocol> Cx<'a, P> {
             _ => self.backend.choose(Choice::Chance(per_million)) == 1,
         }
     }
-    /// What survives a crash, to read.
+    /// Returns the persistent state, including writes that are not yet durable.
     pub fn disk(&self) -> &P::Disk {
         self.disk
     }
-    /// Changes what survives a crash. Readable at once, durable when the disk has synced.
+    /// Applies `write` to the persistent state. The change is visible immediately and durable after the next
+    /// sync.
     #[inline]
     pub fn write(&mut self, write: <P::Disk as Storage>::Write) {
         let inverse = self.disk.apply(write);
         self.wrote(|| inverse);
     }
-    /// A [write](Self::write) that is found out and made in one look at the disk. `change` says how to make the write that takes
-    /// it back, which is mostly not needed; or it leaves the disk as it is, and returns `None`. Whether something was written.
+    /// Like [`write`](Self::write), but lets `change` inspect and modify the disk in a single lookup.
+    /// `change` returns a closure that builds the inverse write (it is called only if an undo record is
+    /// needed), or `None` if it left the disk unchanged. Returns `true` if something was written.
     #[inline]
     pub fn write_in_place<I: FnOnce() -> <P::Disk as Storage>::Write>(
         &mut self,
@@ -528,38 +553,42 @@ impl<'a, P: Protocol> Cx<'a, P> {
             None => self.backend.emit(Effect::Wrote(inverse())),
         }
     }
-    /// Whether everything this node wrote so far is durable.
+    /// Returns `true` if all of this node's writes so far are durable.
     pub fn durable(&self) -> bool {
         self.backend.durable()
     }
-    /// Marks a situation worth seeing in traces and counting over runs; `number` belongs to it (a term, …).
+    /// Records a notable event, which appears in traces and is counted in the metrics. `number` is an
+    /// associated value, such as a term.
     pub fn note(&mut self, label: impl Into<Label>, number: u64) {
         self.backend.emit(Effect::Note(label.into(), number));
     }
-    /// Tells full traces how the protocol comes along, where that happens too often to be noted: a commit, …
+    /// Records a routine event, such as a commit, that is too frequent for [`note`](Self::note). It appears
+    /// only in full traces.
     pub fn remark(&mut self, label: &'static str, number: u64) {
         if self.remarks {
             self.backend.emit(Effect::Remark(label, number));
         }
     }
 
-    /// When this is, for whoever looks on: the node cannot read it.
+    /// Returns an opaque timestamp of the current step, for traces and checkers. The node cannot read its
+    /// value.
     pub fn instant(&self) -> When {
         self.backend.instant()
     }
 
-    /// Runs `body` as a part of this protocol: how a protocol is built of others, and one world mixes them.
+    /// Runs `body` in the context of the sub-protocol `Q`, wrapping its effects as `part` describes. This is
+    /// how protocols are composed, and how one world runs different protocols.
     pub fn lift<Q: Protocol>(&mut self, part: &Part<P, Q>, body: impl FnOnce(&mut Cx<'_, Q>)) {
         self.lift_through(part.disk, part.wrapping(false), body);
     }
-    /// As [`lift`](Self::lift), but nothing the part sends or replies leaves this node: for a replicated part
-    /// that every replica runs and only the leader may speak for.
+    /// Like [`lift`](Self::lift), but discards the messages and replies of the sub-protocol. Use it for a
+    /// replicated component that runs on every replica while only the leader communicates.
     pub fn lift_muted<Q: Protocol>(&mut self, part: &Part<P, Q>, body: impl FnOnce(&mut Cx<'_, Q>)) {
         self.lift_through(part.disk, part.wrapping(true), body);
     }
-    /// As [`lift`](Self::lift), but whoever lifts sees each effect of the part and says what comes of it: for a
-    /// protocol that must know what its part does, as the recorder of a snapshot must. `disk` finds the part's disk, and
-    /// may look for it by what it captured: so one node holds many parts of one kind.
+    /// Like [`lift`](Self::lift), but passes each effect of the sub-protocol through `wrap`, which may
+    /// record, change or drop it (a snapshot recorder needs this). `disk` selects the sub-protocol's disk. It
+    /// is a closure, so that one node can hold several instances of the same sub-protocol.
     pub fn lift_through<Q: Protocol>(
         &mut self,
         disk: impl for<'d> FnOnce(&'d mut P::Disk) -> &'d mut Q::Disk,
@@ -582,22 +611,24 @@ impl<'a, P: Protocol> Cx<'a, P> {
     }
 }
 
-/// How protocol `Q` sits inside protocol `P`: its messages, timers, replies and disk are some of ours.
+/// Describes how protocol `Q` is embedded in protocol `P`: how its messages, timers, replies and disk map to
+/// those of `P`.
 pub struct Part<P: Protocol, Q: Protocol> {
-    /// Wraps a message, usually an enum's constructor.
+    /// Wraps a message of `Q`. Usually an enum constructor.
     pub msg: fn(Q::Msg) -> P::Msg,
-    /// Wraps a timer, likewise.
+    /// Wraps a timer of `Q`.
     pub timer: fn(Q::Timer) -> P::Timer,
-    /// Wraps a reply, likewise.
+    /// Wraps a reply of `Q`.
     pub reply: fn(Q::Reply) -> P::Reply,
-    /// Finds the part's disk, usually a field.
+    /// Selects the disk of `Q`, usually a field of the disk of `P`.
     pub disk: fn(&mut P::Disk) -> &mut Q::Disk,
-    /// Wraps a write to the part's disk.
+    /// Wraps a write to the disk of `Q`.
     pub write: fn(<Q::Disk as Storage>::Write) -> <P::Disk as Storage>::Write,
 }
 
 impl<P: Protocol, Q: Protocol> Part<P, Q> {
-    /// What comes of its effects. Of one type wherever the part is lifted, so it is compiled once.
+    /// Returns the function that wraps the effects of `Q`. It has the same type at every call site, so it is
+    /// compiled only once.
     fn wrapping(&self, muted: bool) -> impl FnMut(Effect<Q>) -> Option<Effect<P>> {
         move |effect| match effect {
             Effect::Send(..) | Effect::Reply(..) if muted => None,
@@ -611,8 +642,9 @@ struct Lifted<'a, P: Protocol, W> {
     wrap: W,
 }
 
-/// Hands an effect of a part on: by its own way, if it is still of its kind when it is wrapped.
-macro_rules! hand_on {
+/// Defines a `Backend` method that wraps an effect and forwards it: to the outer backend's method of the same
+/// name if wrapping kept its kind, and to `emit` otherwise.
+macro_rules! forward_effect {
     ($method:ident, $Kind:ident($($name:ident: $type:ty),*)) => {
         fn $method(&mut self, $($name: $type),*) {
             match (self.wrap)(Effect::$Kind($($name),*)) {
@@ -630,10 +662,10 @@ impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend
             self.outer.emit(effect);
         }
     }
-    hand_on!(send, Send(to: NodeId, msg: Q::Msg, order: Order));
-    hand_on!(reply, Reply(op: OpId, reply: Q::Reply, order: Order));
-    hand_on!(arm, Arm(timer: Q::Timer, span: Span));
-    hand_on!(disarm, Disarm(timer: Q::Timer));
+    forward_effect!(send, Send(to: NodeId, msg: Q::Msg, order: Order));
+    forward_effect!(reply, Reply(op: OpId, reply: Q::Reply, order: Order));
+    forward_effect!(arm, Arm(timer: Q::Timer, span: Span));
+    forward_effect!(disarm, Disarm(timer: Q::Timer));
     fn choose(&mut self, choice: Choice) -> u32 {
         self.outer.choose(choice)
     }
@@ -651,74 +683,78 @@ impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend
     }
 }
 
-/// One node as an invariant sees it.
+/// A read-only view of one node, for invariant monitors.
 pub struct NodeView<'a, P: Protocol> {
-    /// The live state; `None` while the node is down.
+    /// The in-memory state, or `None` while the node is down.
     pub state: Option<&'a P>,
-    /// What is on its disk, durable or not.
+    /// The disk contents, including writes that are not yet durable.
     pub disk: &'a P::Disk,
-    /// How often it has come up.
+    /// The number of times that the node has started.
     pub incarnation: u32,
-    /// What its hardware clock shows; `None` where there is no time, as in an exploration.
+    /// The reading of the node's hardware clock, or `None` in the model checker, which has no time.
     pub reading: Option<Reading>,
 }
 
-/// All nodes as an invariant sees them. Nodes of other protocols are not there.
+/// A read-only view of all nodes that run protocol `P`, for invariant monitors.
 pub struct View<'a, P: Protocol> {
-    /// How many nodes the world has; ids run below it.
+    /// The number of nodes in the world, of any protocol. Node ids are in `0..len`.
     pub len: u32,
-    /// True time, which no node can see; `None` where there is none, as in an exploration.
+    /// True time, which no node can read, or `None` in the model checker, which has no time.
     pub now: Option<Time>,
-    /// The node with an id, if it is one of `P`'s.
+    /// Returns the node with the given id, if it exists and runs `P`.
     pub get: &'a dyn Fn(NodeId) -> Option<NodeView<'a, P>>,
 }
 
 impl<'a, P: Protocol> View<'a, P> {
-    /// Every node of `P`'s, by id.
+    /// Iterates over the nodes that run `P`, in id order.
     pub fn nodes(&self) -> impl Iterator<Item = (NodeId, NodeView<'a, P>)> + '_ {
         (0..self.len).filter_map(|id| (self.get)(NodeId(id)).map(|node| (NodeId(id), node)))
     }
 }
 
-/// What kind of step an invariant is looking at.
+/// The kind of step that a monitor is checking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepKind {
-    /// A handler ran (start, message, timer or call).
+    /// A handler ran.
     Handler,
-    /// The node crashed: unsynced writes were undone.
+    /// The node crashed. If it lost power, its unsynced writes were undone.
     Crash,
-    /// The node's disk or state was changed from outside.
+    /// The node's disk or state was changed from outside the protocol.
     Edited,
 }
 
-/// Visits the inverses of the writes of one step, in the order in which they were made.
+/// Calls a visitor with the inverse of each write of one step, in the order of the writes.
 pub type EachWrite<'a, W> = &'a dyn Fn(&mut dyn FnMut(&W));
 
-/// What just happened, to one node: nothing else has changed since the last check.
+/// The step that a monitor is checking. It affected one node, and nothing else has changed since the last
+/// check.
 pub struct Step<'a, P: Protocol> {
-    /// Whose step it was.
+    /// The node that took the step.
     pub node: NodeId,
-    /// What kind of step.
+    /// The kind of step.
     pub kind: StepKind,
-    /// The inverses of the writes it made (on a crash: of the undoing writes).
+    /// The inverses of the step's writes. For a crash, these are the inverses of the writes that rolled the
+    /// disk back.
     pub writes: EachWrite<'a, <P::Disk as Storage>::Write>,
 }
 
-/// An invariant that does not hold.
+/// An invariant violation, as reported by a [`Monitor`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Broken {
-    /// Its name.
+    /// The name of the invariant.
     pub invariant: Label,
-    /// The violation in words. Write a node as `{id:?}`: the world replaces that by the name of the node.
+    /// A description of the violation. Format node ids with `{id:?}`: the world replaces them with node
+    /// names.
     pub detail: String,
 }
 
-/// Invariants as a machine: it looks at one step at a time, so that a check costs what changed and not what
-/// is there, and it remembers what a state alone does not show (who led which term, what was committed).
+/// Checks a protocol's invariants incrementally, one step at a time, so that a check costs time proportional
+/// to the change and not to the whole state. A monitor also keeps history variables that the current state
+/// does not show, such as the leader of each term or the committed entries.
 pub trait Monitor<P: Protocol>: Data + Default {
-    /// The names of all invariants it watches.
+    /// The names of all invariants that this monitor checks.
     const INVARIANTS: &'static [&'static str];
-    /// Looks at one step; reports whatever does not hold.
+    /// Checks one step and appends any violations to `report`.
     fn check(&mut self, view: &View<'_, P>, step: &Step<'_, P>, report: &mut Vec<Broken>);
 }
 
@@ -727,7 +763,8 @@ impl<P: Protocol> Monitor<P> for () {
     fn check(&mut self, _: &View<'_, P>, _: &Step<'_, P>, _: &mut Vec<Broken>) {}
 }
 
-/// For a node that has one of several roles: handlers of [`Protocol`] that are those of its role.
+/// Implements the listed [`Protocol`] handlers for an enum of roles, by delegating each to the current
+/// variant.
 ///
 /// ```text
 /// impl Protocol for Node {

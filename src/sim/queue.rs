@@ -1,25 +1,26 @@
-//! The events to come: 16-byte keys in order, the events themselves in a slab beside them, so that sorting
-//! never moves an event and a comparison is one of two integers.
+//! The event queue. It orders 16-byte keys and stores the events in a separate slab, so sorting never moves
+//! an event and each comparison is a single integer comparison.
 use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::Time;
 
-/// Bits of a key that tell where in the slab its event lies.
-const PLACE_BITS: u32 = 24;
-/// Bits that tell how many events were numbered before it.
+/// The number of key bits that hold the event's slab index.
+const SLOT_BITS: u32 = 24;
+/// The number of key bits that hold the event's sequence number.
 const NUMBER_BITS: u32 = 40;
 
-/// The most events that can wait at once.
-pub const MOST_PENDING: usize = 1 << PLACE_BITS;
-/// The most events that can ever be numbered in one world.
-pub const MOST_NUMBERS: u64 = 1 << NUMBER_BITS;
+/// The maximum number of pending events.
+pub const MAX_PENDING: usize = 1 << SLOT_BITS;
+/// The exclusive upper bound of sequence numbers in one world.
+pub const MAX_NUMBERS: u64 = 1 << NUMBER_BITS;
 
-/// Time (64 bits), number (40), place in the slab (24): ordered as one integer.
+/// The time (64 bits), sequence number (40 bits) and slab index (24 bits) of an event, packed so that keys
+/// compare as integers.
 type Key = u128;
 
 #[inline]
-fn key(at: Time, number: u64, place: u32) -> Key {
-    (Key::from(at) << 64) | (Key::from(number) << PLACE_BITS) | Key::from(place)
+fn key(at: Time, number: u64, slot: u32) -> Key {
+    (Key::from(at) << 64) | (Key::from(number) << SLOT_BITS) | Key::from(slot)
 }
 
 #[inline]
@@ -29,41 +30,43 @@ fn time_of(key: Key) -> Time {
 
 #[inline]
 fn number_of(key: Key) -> u64 {
-    (key as u64) >> PLACE_BITS
+    (key as u64) >> SLOT_BITS
 }
 
 #[inline]
-fn place_of(key: Key) -> usize {
-    (key as usize) & (MOST_PENDING - 1)
+fn slot_of(key: Key) -> usize {
+    (key as usize) & (MAX_PENDING - 1)
 }
 
-/// How many keys go straight from a bucket into the front.
-const RUN: usize = 24;
-/// So few keys are all in the front: that costs less than buckets do.
-const FEW: usize = 512;
-/// Among so many keys a place is found faster one by one than by halving.
-const SOON: usize = 32;
-/// How large the front may grow before its keys are spread over the buckets again.
-const FRONT: usize = 1024;
+/// A bucket with at most this many keys is moved to the front without being split.
+const SMALL_BUCKET: usize = 24;
+/// A queue with at most this many keys keeps all of them in the front, which is cheaper than using buckets.
+const SMALL_QUEUE: usize = 512;
+/// A key that belongs among this many first keys is inserted by linear search, which is faster there than
+/// binary search.
+const LINEAR_SEARCH: usize = 32;
+/// The maximum size of the front. Beyond it, the keys are redistributed over the buckets.
+const MAX_FRONT: usize = 1024;
 
-/// A priority queue ordered by (time, number) and nothing else.
+/// A priority queue of events, ordered by (time, sequence number).
 ///
-/// Keys that come next are in `front`, a short list; all others are in buckets, by the highest bit in which
-/// they differ from `base` (a radix heap: Ahuja, Mehlhorn, Orlin, Tarjan 1990). When the front is empty the
-/// lowest bucket is spread over the ones below it, until few enough keys are left to be the front. Keys are
-/// only ever copied from array to array, so a hundred thousand waiting events stay fast where a heap would
-/// miss the cache at every level. A few hundred are all in the front.
+/// The smallest keys are in `front`, a short sorted list. All others are in buckets, indexed by the highest
+/// bit in which they differ from `base` (a radix heap: Ahuja, Mehlhorn, Orlin and Tarjan 1990). When the
+/// front is empty, the lowest bucket is redistributed over lower buckets until one is small enough to become
+/// the front. Keys are only copied sequentially between arrays, so the queue stays fast with a hundred
+/// thousand events, where a binary heap would miss the cache at every level. A queue of a few hundred events
+/// uses only the front.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound(serialize = "T: Serialize + Clone", deserialize = "T: Deserialize<'de>"))]
 #[serde(from = "Saved<T>", into = "Saved<T>")]
 pub struct Queue<T> {
-    /// Every key up to `limit`, in order; empty only if the queue is. Without a limit, all.
+    /// All keys up to `limit`, sorted. Empty only if the whole queue is empty.
     front: Front,
     limit: Key,
-    /// No key in the buckets is below it.
+    /// A lower bound of all keys in the buckets.
     base: Key,
     buckets: Vec<Vec<Key>>,
-    /// Which buckets are not empty.
+    /// A bitmap of the non-empty buckets.
     filled: u128,
     slab: Vec<Option<T>>,
     free: Vec<u32>,
@@ -71,7 +74,7 @@ pub struct Queue<T> {
     len: usize,
 }
 
-/// A queue as it is written down.
+/// The serialized form of a [`Queue`].
 #[derive(Serialize, Deserialize)]
 struct Saved<T> {
     events: Vec<(Time, u64, T)>,
@@ -113,57 +116,57 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T> Queue<T> {
-    /// A number for something that is ordered with the events; never zero, never given twice.
+    /// Allocates the next sequence number. Numbers are unique and start at 1.
     pub fn number(&mut self) -> u64 {
         let number = self.numbers;
-        assert!(number < MOST_NUMBERS, "a world numbers at most {MOST_NUMBERS} events");
+        assert!(number < MAX_NUMBERS, "a world numbers at most {MAX_NUMBERS} events");
         self.numbers += 1;
         number
     }
 
-    /// How many events wait.
+    /// Returns the number of pending events.
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Adds `event` at time `at`; returns its number.
+    /// Adds `event` at time `at`, and returns its sequence number.
     pub fn push(&mut self, at: Time, event: T) -> u64 {
         let number = self.number();
         self.push_numbered(at, number, event);
         number
     }
 
-    /// Adds `event` under a number taken earlier.
+    /// Adds `event` at time `at` with a sequence number that was allocated earlier.
     pub fn push_numbered(&mut self, at: Time, number: u64, event: T) {
-        let place = match self.free.pop() {
-            Some(place) => {
-                self.slab[place as usize] = Some(event);
-                place
+        let slot = match self.free.pop() {
+            Some(slot) => {
+                self.slab[slot as usize] = Some(event);
+                slot
             }
             None => {
-                assert!(self.slab.len() < MOST_PENDING, "at most {MOST_PENDING} events can wait");
+                assert!(self.slab.len() < MAX_PENDING, "at most {MAX_PENDING} events can be pending");
                 self.slab.push(Some(event));
                 (self.slab.len() - 1) as u32
             }
         };
-        let key = key(at, number, place);
+        let key = key(at, number, slot);
         self.len += 1;
         if key > self.limit {
-            self.sort_in(key);
+            self.push_to_bucket(key);
         } else {
             self.front.add(key);
-            if self.front.keys().len() > FRONT {
-                self.spread();
+            if self.front.keys().len() > MAX_FRONT {
+                self.redistribute();
             }
         }
     }
 
-    /// The time of the earliest event.
+    /// Returns the time of the earliest event.
     pub fn next_at(&self) -> Option<Time> {
         self.front.keys().first().map(|&it| time_of(it))
     }
 
-    /// Takes the earliest event, with its time and number.
+    /// Removes the earliest event, and returns it with its time and sequence number.
     pub fn pop(&mut self) -> Option<(Time, u64, T)> {
         let &first = self.front.keys().first()?;
         self.front.drop_first();
@@ -173,10 +176,10 @@ impl<T> Queue<T> {
         Some((time_of(first), number_of(first), self.take(first)))
     }
 
-    /// Takes the event with a number, wherever it is in the order; costs a walk over all.
+    /// Removes the event with the given sequence number, and returns it with its time. Takes O(n) time.
     pub fn remove(&mut self, number: u64) -> Option<(Time, T)> {
-        let is_it = |key: &Key| number_of(*key) == number;
-        if let Some(at) = self.front.keys().iter().position(is_it) {
+        let matches = |key: &Key| number_of(*key) == number;
+        if let Some(at) = self.front.keys().iter().position(matches) {
             let key = self.front.keys()[at];
             self.front.remove(at);
             if self.front.keys().is_empty() {
@@ -184,28 +187,30 @@ impl<T> Queue<T> {
             }
             return Some((time_of(key), self.take(key)));
         }
-        let found = |(which, bucket): (usize, &Vec<Key>)| Some((which, bucket.iter().position(is_it)?));
-        let (which, at) = self.buckets.iter().enumerate().find_map(found)?;
-        let key = self.buckets[which].swap_remove(at);
-        if self.buckets[which].is_empty() {
-            self.filled &= !(1 << which);
+        let found = |(bucket_index, bucket): (usize, &Vec<Key>)| {
+            Some((bucket_index, bucket.iter().position(matches)?))
+        };
+        let (bucket_index, at) = self.buckets.iter().enumerate().find_map(found)?;
+        let key = self.buckets[bucket_index].swap_remove(at);
+        if self.buckets[bucket_index].is_empty() {
+            self.filled &= !(1 << bucket_index);
         }
         Some((time_of(key), self.take(key)))
     }
 
-    /// The event with a number; costs a walk over all.
+    /// Returns the event with the given sequence number, and its time. Takes O(n) time.
     pub fn get(&self, number: u64) -> Option<(Time, &T)> {
         let key = self.keys().find(|&it| number_of(it) == number)?;
         Some((time_of(key), self.event(key)))
     }
 
-    /// The event with a number, to be changed; costs a walk over all.
+    /// Returns a mutable reference to the event with the given sequence number. Takes O(n) time.
     pub fn get_mut(&mut self, number: u64) -> Option<&mut T> {
         let key = self.keys().find(|&it| number_of(it) == number)?;
-        self.slab[place_of(key)].as_mut()
+        self.slab[slot_of(key)].as_mut()
     }
 
-    /// Every event with its time and number, in order.
+    /// Returns all events in order, with their times and sequence numbers.
     pub fn in_order(&self) -> Vec<(Time, u64, &T)> {
         let mut keys: Vec<Key> = self.keys().collect();
         keys.sort_unstable();
@@ -217,63 +222,63 @@ impl<T> Queue<T> {
     }
 
     fn event(&self, key: Key) -> &T {
-        self.slab[place_of(key)].as_ref().expect("a key's place is full")
+        self.slab[slot_of(key)].as_ref().expect("the key's slab entry is occupied")
     }
 
     fn take(&mut self, key: Key) -> T {
-        let place = place_of(key);
+        let slot = slot_of(key);
         self.len -= 1;
-        self.free.push(place as u32);
-        self.slab[place].take().expect("a key's place is full")
+        self.free.push(slot as u32);
+        self.slab[slot].take().expect("the key's slab entry is occupied")
     }
 
-    fn sort_in(&mut self, key: Key) {
+    fn push_to_bucket(&mut self, key: Key) {
         debug_assert!(key > self.base);
-        let which = 127 - (key ^ self.base).leading_zeros();
-        self.buckets[which as usize].push(key);
-        self.filled |= 1 << which;
+        let bucket_index = 127 - (key ^ self.base).leading_zeros();
+        self.buckets[bucket_index as usize].push(key);
+        self.filled |= 1 << bucket_index;
     }
 
-    /// Looks at events that come up soon, all at once, so that their cache misses overlap. An event may end in
-    /// the cache line where the next one begins, so that one is looked at too.
-    fn fetch(&self, keys: &[Key]) {
-        let near = |&key: &Key| self.slab[place_of(key)..].iter().take(2).filter(|it| it.is_some()).count();
+    /// Touches the events that are due soon in one loop, so that their cache misses overlap. An event may
+    /// extend into the cache line in which the next slab entry starts, so that entry is touched too.
+    fn prefetch(&self, keys: &[Key]) {
+        let near = |&key: &Key| self.slab[slot_of(key)..].iter().take(2).filter(|it| it.is_some()).count();
         std::hint::black_box(keys.iter().map(near).sum::<usize>());
     }
 
-    /// Makes the lowest keys of the buckets the front, or all if they are few.
+    /// Moves the smallest keys from the buckets to the front, or all keys if there are few.
     fn refill(&mut self) {
-        if self.len <= FEW {
+        if self.len <= SMALL_QUEUE {
             self.limit = Key::MAX;
             if std::mem::take(&mut self.filled) == 0 {
-                return; // as after every event of a single message that goes to and fro
+                return; // the common case when a single message bounces between two nodes
             }
             return self.front.extend(self.buckets.iter_mut().flat_map(|it| it.drain(..)));
         }
-        while self.front.keys().len() < RUN && self.filled != 0 {
-            let which = self.filled.trailing_zeros();
-            let mut lowest = std::mem::take(&mut self.buckets[which as usize]);
-            self.filled &= !(1 << which);
-            if lowest.len() <= RUN {
-                self.fetch(&lowest);
-                self.limit = self.limit.max(*lowest.iter().max().expect("a filled bucket"));
+        while self.front.keys().len() < SMALL_BUCKET && self.filled != 0 {
+            let bucket_index = self.filled.trailing_zeros();
+            let mut lowest = std::mem::take(&mut self.buckets[bucket_index as usize]);
+            self.filled &= !(1 << bucket_index);
+            if lowest.len() <= SMALL_BUCKET {
+                self.prefetch(&lowest);
+                self.limit = self.limit.max(*lowest.iter().max().expect("the bucket is not empty"));
                 self.front.extend(lowest.drain(..));
-                self.buckets[which as usize] = lowest;
+                self.buckets[bucket_index as usize] = lowest;
                 return;
             }
-            // The least key goes ahead; as the new base it tells the others apart further down.
-            let least = *lowest.iter().min().expect("a filled bucket");
+            // Move the smallest key to the front. As the new base, it spreads the others over lower buckets.
+            let least = *lowest.iter().min().expect("the bucket is not empty");
             self.base = least;
             self.limit = least;
             self.front.add(least);
-            lowest.drain(..).filter(|&key| key != least).for_each(|key| self.sort_in(key));
-            self.buckets[which as usize] = lowest;
+            lowest.drain(..).filter(|&key| key != least).for_each(|key| self.push_to_bucket(key));
+            self.buckets[bucket_index as usize] = lowest;
         }
     }
 
-    /// The front has grown out of its size: spreads all keys over the buckets.
+    /// Redistributes all keys over the buckets, after the front has exceeded its maximum size.
     #[cold]
-    fn spread(&mut self) {
+    fn redistribute(&mut self) {
         let mut keys: Vec<Key> = self.keys().collect();
         self.front.clear();
         self.buckets.iter_mut().for_each(Vec::clear);
@@ -282,41 +287,41 @@ impl<T> Queue<T> {
         (self.base, self.limit) = (least, least);
         self.front.add(least);
         keys.retain(|&key| key != least);
-        keys.into_iter().for_each(|key| self.sort_in(key));
+        keys.into_iter().for_each(|key| self.push_to_bucket(key));
     }
 }
 
-/// Keys in order, the least first. What comes soon is put in near the beginning, and what comes late near the end: so little
-/// has to be moved.
+/// A sorted list of keys, smallest first. Insertions near either end move only a few keys.
 #[derive(Clone, Debug, Default)]
 struct Front {
     keys: Vec<Key>,
-    /// How many of them are gone.
-    gone: usize,
+    /// The number of popped keys at the start of `keys`, whose slots can be reused.
+    popped: usize,
 }
 
 impl Front {
     #[inline]
     fn keys(&self) -> &[Key] {
-        &self.keys[self.gone..]
+        &self.keys[self.popped..]
     }
 
     #[inline]
     fn add(&mut self, key: Key) {
-        let keys = &self.keys[self.gone..];
+        let keys = &self.keys[self.popped..];
         if keys.last().is_none_or(|last| *last < key) {
-            if self.keys.len() == self.keys.capacity() && self.gone > self.keys.len() / 2 {
-                self.close_up();
+            if self.keys.len() == self.keys.capacity() && self.popped > self.keys.len() / 2 {
+                self.compact();
             }
             return self.keys.push(key);
         }
-        if self.gone == 0 || keys.get(SOON).is_some_and(|it| *it < key) {
+        if self.popped == 0 || keys.get(LINEAR_SEARCH).is_some_and(|it| *it < key) {
             return self.add_far(key);
         }
-        // Messages are due before the timers that wait for them: the few keys before it move into the room of one that is gone.
-        self.gone -= 1;
-        let mut keys = &mut self.keys[self.gone..];
-        // Four at a time, and the last three without a question: where a loop over them would end cannot be foreseen.
+        // Messages are usually due before their timeouts, so shift the few smaller keys into a popped slot.
+        self.popped -= 1;
+        let mut keys = &mut self.keys[self.popped..];
+        // Shift four keys at a time, and the last three without branches: a loop's exit would be
+        // mispredicted.
         while let Some(eight) = keys.first_chunk_mut::<8>() {
             if eight[4] > key {
                 let at = eight[1..4].iter().filter(|it| **it < key).count();
@@ -339,39 +344,39 @@ impl Front {
     #[inline(never)]
     fn add_far(&mut self, key: Key) {
         let keys = self.keys();
-        let at = self.gone + keys.partition_point(|it| *it < key);
-        if self.gone > 0 && at - self.gone < self.keys.len() - at {
-            self.keys.copy_within(self.gone..at, self.gone - 1);
-            self.gone -= 1;
+        let at = self.popped + keys.partition_point(|it| *it < key);
+        if self.popped > 0 && at - self.popped < self.keys.len() - at {
+            self.keys.copy_within(self.popped..at, self.popped - 1);
+            self.popped -= 1;
             self.keys[at - 1] = key;
         } else {
             self.keys.insert(at, key);
         }
     }
 
-    /// Adds keys that are not in order.
+    /// Adds keys in any order.
     fn extend(&mut self, keys: impl Iterator<Item = Key>) {
-        self.close_up();
+        self.compact();
         self.keys.extend(keys);
         self.keys.sort_unstable();
     }
 
-    fn close_up(&mut self) {
-        self.keys.drain(..self.gone);
-        self.gone = 0;
+    fn compact(&mut self) {
+        self.keys.drain(..self.popped);
+        self.popped = 0;
     }
 
     fn drop_first(&mut self) {
-        self.gone += 1;
+        self.popped += 1;
     }
 
     fn remove(&mut self, at: usize) {
-        self.keys.remove(self.gone + at);
+        self.keys.remove(self.popped + at);
     }
 
     fn clear(&mut self) {
         self.keys.clear();
-        self.gone = 0;
+        self.popped = 0;
     }
 }
 
@@ -401,7 +406,8 @@ mod tests {
             prop_assert_eq!(popped, expected);
         }
 
-        /// Against the obvious: a sorted set. Times come as they do in a world, never before the last one popped.
+        /// Compares the queue with a `BTreeSet`. As in a world, no event is pushed before the time of the
+        /// last pop.
         #[test]
         fn agrees_with_a_sorted_set(script in prop::collection::vec((any::<bool>(), 0u32..30, 0u64..1 << 20), 1..3_000), burst in 0u64..10_000) {
             let (mut queue, mut plain, mut now) = (Queue::default(), std::collections::BTreeSet::new(), 0);
@@ -422,14 +428,14 @@ mod tests {
     }
 
     #[test]
-    fn a_front_that_grows_is_spread() {
+    fn an_oversized_front_is_redistributed() {
         let mut queue = Queue::default();
         queue.push(1 << 50, 0);
         let mut expected: Vec<Time> = (0..20_000u64).map(|i| (i * 7_919) % 100_003).collect();
         for &at in &expected {
             queue.push(at, 1);
         }
-        assert!(queue.front.keys().len() <= FRONT);
+        assert!(queue.front.keys().len() <= MAX_FRONT);
         expected.sort_unstable();
         let popped: Vec<Time> = std::iter::from_fn(|| queue.pop()).map(|it| it.0).collect();
         assert_eq!(popped[..20_000], expected);

@@ -1,8 +1,8 @@
-//! Chance: independent streams of random numbers, all derived from the one seed of a run.
+//! Independent streams of random numbers, all derived from the seed of a run.
 //!
-//! The generator is named (PCG-XSL-RR-128/64 MCG, `pcg64_fast`) and everything drawn from it uses exact
-//! operations only, so that a seed means the same run on every platform. Who draws has a stream of his own,
-//! so that one more node or fault leaves everybody else's draws as they were.
+//! The generator is fixed (PCG-XSL-RR-128/64 MCG, `pcg64_fast`) and sampling uses only exact operations, so a
+//! seed gives the same run on every platform. Each consumer has its own stream, so adding a node or a fault
+//! does not change the numbers that the others draw.
 use distlab_data::{Deserialize, Serialize};
 use rand_pcg::Pcg64Mcg;
 use rand_pcg::rand_core::Rng as _;
@@ -10,34 +10,35 @@ use rand_pcg::rand_core::Rng as _;
 use super::invalid::Invalid;
 use super::protocol::Span;
 
-/// What a stream is for. The numbers are part of what a seed means: never reuse or change one.
+/// The purpose of a random stream. The discriminants are part of the stream derivation: never reuse or change
+/// one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[repr(u32)]
 pub enum Purpose {
-    /// What a node chooses: [`Cx::choose`](super::Cx::choose), [`Cx::chance`](super::Cx::chance).
+    /// The choices of handlers: [`Cx::choose`](super::Cx::choose) and [`Cx::chance`](super::Cx::chance).
     Node = 1,
-    /// How long a node's timers take within their spans.
+    /// The durations of a node's timers within their spans.
     Timer = 2,
     /// Latency, loss and duplication on the link from one node to another.
     Link = 3,
     /// Sync times and torn writes of a node's disk.
     Disk = 4,
-    /// How long a node takes to handle an input.
+    /// The service times of a node's inputs.
     Service = 5,
-    /// A node's hardware clock.
+    /// The wander of a node's hardware clock.
     Clock = 6,
     /// Faults that happen with some probability.
     Fault = 7,
     /// Arrivals and requests of a workload.
     Workload = 8,
-    /// A random plan of faults.
+    /// The fault plans of a nemesis.
     Nemesis = 9,
-    /// Memory without a world: replacement that draws lots, reference strings.
+    /// The virtual-memory simulator: random replacement policies and reference strings.
     Memory = 10,
-    /// Placements of keys that draw lots.
+    /// Randomized key placement.
     Hashing = 11,
-    /// Goroutines: whose step is next, and what they draw.
+    /// The scheduling of goroutines, and the random numbers that they draw.
     Goroutines = 12,
 }
 
@@ -68,7 +69,8 @@ impl From<Rng> for u128 {
 }
 
 impl Rng {
-    /// The stream of `purpose` that belongs to `a`, or to the pair of `a` and `b`, in the run of `seed`.
+    /// Derives the stream for `purpose` from `seed`. `a` and `b` identify its owner, such as a node or the
+    /// two ends of a link.
     pub fn stream(seed: u64, purpose: Purpose, a: u32, b: u32) -> Self {
         let run = scramble(seed.wrapping_add(GOLDEN)).wrapping_add(purpose as u64);
         let stream = scramble(scramble(run).wrapping_add(u64::from(a) << 32 | u64::from(b)));
@@ -76,16 +78,17 @@ impl Rng {
         Self::from(u128::from(high) << 64 | u128::from(low))
     }
 
-    /// 64 random bits.
+    /// Returns 64 random bits.
     #[inline]
     pub fn next_u64(&mut self) -> u64 {
         self.0.next_u64()
     }
 
-    /// One of `0..n`, all exactly alike (Lemire 2019: multiply, and reject the few that would be too many).
+    /// Returns an exactly uniform number in `0..n`, using multiplication with rejection (Lemire 2019). Panics
+    /// if `n` is 0.
     #[inline]
     pub fn below(&mut self, n: u64) -> u64 {
-        assert!(n > 0, "one of none");
+        assert!(n > 0, "cannot choose from an empty range");
         let mut wide = u128::from(self.next_u64()) * u128::from(n);
         if (wide as u64) < n {
             let excess = n.wrapping_neg() % n;
@@ -96,7 +99,8 @@ impl Rng {
         (wide >> 64) as u64
     }
 
-    /// One of `span.min..=span.max`; draws nothing where there is nothing to choose.
+    /// Returns a uniform number in `span.min..=span.max`. Does not advance the stream if the span has a
+    /// single value.
     #[inline]
     pub fn within(&mut self, span: Span) -> u64 {
         assert!(span.min <= span.max, "a span ends before it begins: {span:?}");
@@ -107,13 +111,13 @@ impl Rng {
         }
     }
 
-    /// A number in `[0, 1)`, a multiple of 2^-53.
+    /// Returns a uniform number in `[0, 1)` that is a multiple of 2^-53.
     #[inline]
     pub fn unit(&mut self) -> f64 {
         (self.next_u64() >> 11) as f64 * STEP
     }
 
-    /// True with probability `p`; draws nothing where that is certain.
+    /// Returns `true` with probability `p`. Does not advance the stream if `p` is 0 or 1.
     #[inline]
     pub fn happens(&mut self, p: Probability) -> bool {
         match p.threshold {
@@ -123,7 +127,7 @@ impl Rng {
         }
     }
 
-    /// A number from the standard normal distribution (Marsaglia's polar method).
+    /// Samples the standard normal distribution with Marsaglia's polar method.
     pub(super) fn normal(&mut self) -> f64 {
         loop {
             let [x, y] = [(); 2].map(|()| self.unit() * 2.0 - 1.0);
@@ -134,27 +138,28 @@ impl Rng {
         }
     }
 
-    /// A number from the exponential distribution of mean 1, by inversion.
+    /// Samples the exponential distribution with mean 1 by inversion.
     pub(super) fn exponential(&mut self) -> f64 {
         -libm::log(1.0 - self.unit())
     }
 }
 
-/// 1 and 2^-53: chance is measured in steps of the latter.
+/// Probability 1 in fixed point, where the unit is `STEP`, or 2^-53.
 const ONE: u64 = 1 << 53;
 const STEP: f64 = 1.0 / ONE as f64;
 
 /// 2^64 divided by the golden ratio.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// The finalizer of SplitMix64 (Steele, Lea and Flood 2014): a bijection that spreads every bit over all.
+/// Mixes the bits with the SplitMix64 finalizer (Steele, Lea and Flood 2014), a bijection in which every
+/// input bit affects every output bit.
 const fn scramble(mut bits: u64) -> u64 {
     bits = (bits ^ bits >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     bits = (bits ^ bits >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
     bits ^ bits >> 31
 }
 
-/// A probability.
+/// A probability between 0 and 1, inclusive.
 ///
 /// ```
 /// use distlab_sim::Probability;
@@ -165,25 +170,25 @@ const fn scramble(mut bits: u64) -> u64 {
 #[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd, Serialize, Deserialize)]
 #[serde(try_from = "f64", into = "f64")]
 pub struct Probability {
-    /// As it was given.
+    /// The value as it was given.
     p: f64,
-    /// In steps of 2^-53, rounded up: what may happen can happen.
+    /// `p` in units of 2^-53, rounded up so that a nonzero probability stays nonzero.
     threshold: u64,
 }
 
 impl Probability {
-    /// It never happens.
+    /// Probability 0.
     pub const NEVER: Self = Self { p: 0.0, threshold: 0 };
-    /// It always happens.
+    /// Probability 1.
     pub const ALWAYS: Self = Self { p: 1.0, threshold: ONE };
 
-    /// As a number.
+    /// Returns the probability as a number.
     pub const fn get(self) -> f64 {
         self.p
     }
 }
 
-/// Never NaN, so equality is an equivalence.
+/// The value is never NaN, so equality is an equivalence relation.
 impl Eq for Probability {}
 
 impl TryFrom<f64> for Probability {
@@ -210,7 +215,8 @@ mod tests {
         Rng::stream(7, Purpose::Node, 0, 0)
     }
 
-    /// Whether `seen` of `n` is what probability `p` gives: within 5 standard deviations.
+    /// Returns `true` if `seen` successes in `n` trials are within 5 standard deviations of the mean for
+    /// probability `p`.
     fn plausible(seen: u64, n: u64, p: f64) -> bool {
         let (mean, variance) = (n as f64 * p, n as f64 * p * (1.0 - p));
         (seen as f64 - mean).abs() <= 5.0 * variance.sqrt()
@@ -243,7 +249,7 @@ mod tests {
                 assert!((8..=56).contains(&(a ^ b).count_ones()), "{a:x} {b:x}");
             }
         }
-        // Pairs are not quite independent of each other: twice the width of a binomial bound.
+        // The pairs are not fully independent, so allow twice the binomial bound.
         let mean = pairs as f64 * 32.0;
         assert!(
             (differing as f64 - mean).abs() < 10.0 * (pairs as f64 * 16.0).sqrt(),
@@ -252,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn all_numbers_below_are_alike() {
+    fn below_is_uniform() {
         let mut rng = rng();
         for n in [1, 2, 3, 10, 1000] {
             let draws = 1000 * n;
@@ -260,7 +266,7 @@ mod tests {
             (0..draws).for_each(|_| seen[rng.below(n) as usize] += 1);
             assert!(seen.iter().all(|&it| plausible(it, draws, 1.0 / n as f64)), "{n}: {seen:?}");
         }
-        // Three quarters of the range: without rejection the lower third would come twice as often.
+        // With three quarters of the range, the lowest third would be twice as likely without rejection.
         let n = 3 << 62;
         let low = (0..10_000).filter(|_| rng.below(n) < 1 << 62).count() as u64;
         assert!(plausible(low, 10_000, 1.0 / 3.0), "{low}");
@@ -279,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_certain_draws_nothing_and_the_rest_happens_as_often_as_it_should() {
+    fn happens_matches_its_probability_and_draws_nothing_for_0_and_1() {
         let mut rng = rng();
         let before = rng.clone();
         assert!(!rng.happens(Probability::NEVER) && rng.happens(Probability::ALWAYS));
@@ -303,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn a_saved_stream_goes_on_where_it_was() {
+    fn a_saved_stream_resumes_at_the_same_state() {
         let mut rng = rng();
         rng.next_u64();
         let bytes = postcard::to_stdvec(&rng).unwrap();

@@ -1,5 +1,6 @@
-//! A node's timers. Heartbeats push election timers back all the time, so re-arming a timer to a later time
-//! only writes the new time down: its old entry in the queue, when it comes up, is put back at the right time.
+//! The timers of a node. Heartbeats postpone election timers constantly, so postponing a timer only updates
+//! its deadline. When its old entry is popped from the event queue, the entry is queued again for the new
+//! deadline.
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,34 +9,34 @@ use serde::Serializer;
 
 use super::protocol::Time;
 
-/// One timer: when it is due, and the entry in the queue that stands for it.
+/// The state of one timer: its deadline and its entry in the event queue.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Slot<T> {
     name: T,
-    /// Counter reading at which it is due; `None`: not armed.
+    /// The deadline as a value of the clock's counter, or `None` if the timer is not armed.
     due: Option<i64>,
-    /// The counter readings between which it can have been due when it was armed.
+    /// The range of counter values from which the deadline was drawn.
     span: (i64, i64),
-    /// The world time of that, as the clock runs now; `Time::MAX`: never.
+    /// The deadline in world time at the clock's current rate. `Time::MAX` means never.
     at: Time,
-    /// The number given when it was armed: equal times fire in this order.
+    /// The sequence number allocated when the timer was armed. It orders timers with equal deadlines.
     number: u64,
-    /// The (time, number) of its entry in the queue, if one is there.
+    /// The time and sequence number of the timer's entry in the event queue, if it has one.
     queued: Option<(Time, u64)>,
 }
 
-/// Slots by name. They are saved as one sorted list.
+/// A map of slots by timer name. It is serialized as one sorted list.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(from = "VecDeque<Slot<T>>")]
 struct Slots<T> {
     /// Sorted by name.
     list: VecDeque<Slot<T>>,
-    /// Slots whose insertion into `list` would have moved more than [`MOST_MOVED`] others.
+    /// Slots whose insertion into `list` would have moved more than [`MAX_MOVED`] others.
     overflow: BTreeMap<T, Slot<T>>,
 }
 
-/// The most slots that arming a timer moves.
-const MOST_MOVED: usize = 32;
+/// The maximum number of slots that arming a timer moves.
+const MAX_MOVED: usize = 32;
 
 impl<T> From<VecDeque<Slot<T>>> for Slots<T> {
     fn from(list: VecDeque<Slot<T>>) -> Self {
@@ -51,7 +52,7 @@ impl<T: Ord + Serialize> Serialize for Slots<T> {
 
 impl<T: Ord> Slots<T> {
     fn find(&self, name: &T) -> Result<usize, usize> {
-        // Names that count up come at the end, and are the ones that are looked for.
+        // Probe the last slot first: names often count up, and the newest is looked up most.
         let (mut low, mut high) = (0, self.list.len());
         let mut at = high.saturating_sub(1);
         while low < high {
@@ -93,14 +94,14 @@ impl<T: Ord> Slots<T> {
 pub struct Timers<T> {
     slots: Slots<T>,
     idle: usize,
-    /// How many idle slots make a sweep worth its walk.
+    /// The number of idle slots above which a sweep runs.
     sweep_at: usize,
 }
 
-/// Of a timer that goes off when something is done, whatever the node's clock does until then.
+/// The `span` of a timer that fires when a task completes, regardless of the node's clock.
 const WHEN_DONE: (i64, i64) = (i64::MIN, i64::MAX);
 
-/// The least number of idle slots worth sweeping.
+/// The minimum number of idle slots for a sweep.
 const SWEEP: usize = 16;
 
 impl<T> Default for Timers<T> {
@@ -109,26 +110,26 @@ impl<T> Default for Timers<T> {
     }
 }
 
-/// What an entry that came up from the queue means.
+/// The action to take for a timer entry that was popped from the event queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Due {
-    /// The timer goes off.
+    /// Fire the timer.
     Now,
-    /// It was pushed back: queue it again at this time, under this number.
+    /// The timer was postponed: queue it again with this time and sequence number.
     Later(Time, u64),
-    /// It was cancelled, or another entry stands for it.
+    /// Ignore the entry: the timer was cancelled, or has another entry.
     Stale,
 }
 
 impl<T: Ord + Clone> Timers<T> {
-    /// Arms a timer; true when it needs an entry in the queue at `(at, number)`.
+    /// Arms a timer. Returns `true` if the caller must add an entry at `(at, number)` to the event queue.
     pub fn arm(&mut self, name: T, due: i64, span: (i64, i64), at: Time, number: u64) -> bool {
         let found = self.slots.find(&name);
         let Slots { list, overflow } = &mut self.slots;
         let new = |name| Slot { name, due: None, span, at, number, queued: None };
         let (slot, is_new) = match found {
             Ok(index) => (&mut list[index], false),
-            Err(index) if index.min(list.len() - index) <= MOST_MOVED && !overflow.contains_key(&name) => {
+            Err(index) if index.min(list.len() - index) <= MAX_MOVED && !overflow.contains_key(&name) => {
                 list.insert(index, new(name));
                 (&mut list[index], true)
             }
@@ -142,12 +143,13 @@ impl<T: Ord + Clone> Timers<T> {
         slot.needs_entry()
     }
 
-    /// Arms a timer for when something is done, at world time `at`; true when it needs an entry in the queue.
-    pub fn await_done(&mut self, name: T, at: Time, number: u64) -> bool {
+    /// Arms a timer for a task that completes at world time `at`. Returns `true` if the caller must add an
+    /// entry to the event queue.
+    pub fn arm_for_work(&mut self, name: T, at: Time, number: u64) -> bool {
         self.arm(name, i64::MAX, WHEN_DONE, at, number)
     }
 
-    /// Whether a timer is armed for when something is done.
+    /// Returns `true` if the timer is armed to fire when a task completes.
     pub fn awaits_work(&self, name: &T) -> bool {
         self.slots.get(name).is_some_and(|it| it.due.is_some() && it.span == WHEN_DONE)
     }
@@ -160,9 +162,9 @@ impl<T: Ord + Clone> Timers<T> {
         }
     }
 
-    /// An entry of the queue came up at `(at, number)`.
-    pub fn came_up(&mut self, name: &T, at: Time, number: u64) -> Due {
-        // Of names that count up, the first comes up first.
+    /// Handles a timer entry that was popped from the event queue at `(at, number)`.
+    pub fn on_entry_popped(&mut self, name: &T, at: Time, number: u64) -> Due {
+        // When names count up, the first slot is usually the next to expire.
         let is_first = self.slots.list.front().is_some_and(|it| it.name == *name);
         let found = if is_first { self.slots.list.front_mut() } else { self.slots.get_mut(name) };
         let Some(slot) = found else { return Due::Stale };
@@ -186,33 +188,35 @@ impl<T: Ord + Clone> Timers<T> {
         Due::Now
     }
 
-    /// Every armed timer with the time it is due (`Time::MAX`: never, as the clock runs), by name.
+    /// Iterates over the armed timers in name order, with their deadlines in world time (`Time::MAX` means
+    /// never).
     pub fn armed(&self) -> impl Iterator<Item = (&T, Time)> {
         self.slots.iter().filter(|it| it.due.is_some()).map(|it| (&it.name, it.at))
     }
 
-    /// Every armed timer by name, with the counter readings between which it can be due, and the number given
-    /// when it was armed.
+    /// Iterates over the armed timers in name order, each with the range of counter values from which its
+    /// deadline was drawn, and its sequence number.
     pub fn spans(&self) -> impl Iterator<Item = (&T, (i64, i64), u64)> {
         self.slots.iter().filter(|it| it.due.is_some()).map(|it| (&it.name, it.span, it.number))
     }
 
-    /// When the timer is due that the queue's entry with this number stands for, and the number given when it was
-    /// armed; `None`: it stands for none.
+    /// Returns the current deadline and sequence number of the timer that the queue entry `entry` represents,
+    /// or `None` if the entry is stale.
     pub fn due(&self, name: &T, entry: u64) -> Option<(Time, u64)> {
         let slot = self.slots.get(name)?;
-        let stands = slot.due.is_some() && slot.queued.is_some_and(|(_, number)| number == entry);
-        stands.then_some((slot.at, slot.number))
+        let is_current = slot.due.is_some() && slot.queued.is_some_and(|(_, number)| number == entry);
+        is_current.then_some((slot.at, slot.number))
     }
 
-    /// The queue's entry with this number is gone without having come up.
+    /// Records that the queue entry `entry` was removed without being handled.
     pub fn forget(&mut self, name: &T, entry: u64) {
         if let Some(slot) = self.slots.get_mut(name) {
             slot.queued = slot.queued.filter(|&(_, number)| number != entry);
         }
     }
 
-    /// The clock's rate changed: computes all times again; returns the entries the queue now needs.
+    /// Recomputes all deadlines after a change of the clock's rate. Returns the entries to add to the event
+    /// queue.
     pub fn reclock(&mut self, now: Time, time_of: impl Fn(i64) -> Option<Time>) -> Vec<(T, Time, u64)> {
         let mut needed = Vec::new();
         for slot in self.slots.list.iter_mut().chain(self.slots.overflow.values_mut()) {
@@ -226,9 +230,9 @@ impl<T: Ord + Clone> Timers<T> {
         needed
     }
 
-    /// Drops idle slots now and then, so that names used once do not pile up. A slot that still has an entry
-    /// in the queue stays, for that entry to find. Constant time amortized: the next sweep waits until the
-    /// slots have doubled.
+    /// Drops idle slots periodically, so that names that are used only once do not accumulate. A slot is kept
+    /// while it has an entry in the event queue. The cost is amortized constant, because the next sweep waits
+    /// until the number of slots has doubled.
     fn sweep(&mut self) {
         let Slots { list, overflow } = &mut self.slots;
         let is_used = |it: &Slot<T>| it.due.is_some() || it.queued.is_some();
@@ -246,7 +250,8 @@ impl<T: Ord + Clone> Timers<T> {
 }
 
 impl<T> Slot<T> {
-    /// Whether no entry comes up early enough; if so, notes that one is being made.
+    /// Returns `true` if the timer has no queue entry at or before its deadline, and records the entry that
+    /// the caller must then add.
     fn needs_entry(&mut self) -> bool {
         if self.at == Time::MAX || self.queued.is_some_and(|(at, _)| at <= self.at) {
             return false;
@@ -268,9 +273,9 @@ mod tests {
         assert!(timers.arm("e", 10, (10, 10), 10, 1));
         assert!(!timers.arm("e", 20, (20, 20), 20, 2));
         assert!(!timers.arm("e", 30, (30, 30), 30, 3));
-        assert_eq!(timers.came_up(&"e", 10, 1), Due::Later(30, 3));
-        assert_eq!(timers.came_up(&"e", 30, 3), Due::Now);
-        assert_eq!(timers.came_up(&"e", 30, 3), Due::Stale);
+        assert_eq!(timers.on_entry_popped(&"e", 10, 1), Due::Later(30, 3));
+        assert_eq!(timers.on_entry_popped(&"e", 30, 3), Due::Now);
+        assert_eq!(timers.on_entry_popped(&"e", 30, 3), Due::Stale);
     }
 
     #[test]
@@ -278,21 +283,21 @@ mod tests {
         let mut timers = Timers::default();
         assert!(timers.arm("e", 30, (30, 30), 30, 1));
         assert!(timers.arm("e", 10, (10, 10), 10, 2));
-        assert_eq!(timers.came_up(&"e", 10, 2), Due::Now);
-        assert_eq!(timers.came_up(&"e", 30, 1), Due::Stale);
+        assert_eq!(timers.on_entry_popped(&"e", 10, 2), Due::Now);
+        assert_eq!(timers.on_entry_popped(&"e", 30, 1), Due::Stale);
     }
 
     proptest! {
-        /// Against the obvious: a map of deadlines, looked at after every tick.
+        /// Compares the timers with a plain map of deadlines that is checked after every tick.
         #[test]
-        fn fires_what_a_plain_map_would(names in 1u8..60, script in prop::collection::vec((0u8..60, prop::option::of(0u64..20)), 1..300)) {
+        fn fires_the_same_timers_as_a_plain_map(names in 1u8..60, script in prop::collection::vec((0u8..60, prop::option::of(0u64..20)), 1..300)) {
             use std::collections::BTreeMap;
             let (mut timers, mut queue, mut plain) = (Timers::default(), crate::queue::Queue::default(), BTreeMap::new());
             for (now, (name, ahead)) in (0u64..).zip(script) {
                 let name = name % names;
                 while queue.next_at().is_some_and(|at| at <= now) {
                     let (at, number, timer) = queue.pop().unwrap();
-                    match timers.came_up(&timer, at, number) {
+                    match timers.on_entry_popped(&timer, at, number) {
                         Due::Now => prop_assert_eq!(plain.remove(&timer), Some(at)),
                         Due::Later(at, number) => queue.push_numbered(at, number, timer),
                         Due::Stale => {}

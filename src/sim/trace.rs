@@ -1,4 +1,4 @@
-//! What happened, as columns: a row of 40 bytes an event, in a ring of bounded size.
+//! The event trace: a bounded ring buffer with one 40-byte row per event.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
@@ -6,62 +6,62 @@ use distlab_data::{Deserialize, Serialize};
 use super::protocol::{Label, NodeId, Time};
 use crate::SortedMap;
 
-/// How much to keep.
+/// The amount of detail that a trace records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TraceLevel {
-    /// Nothing.
+    /// Records nothing.
     Off,
-    /// Faults, crashes and notes: who led when, what was broken.
+    /// Records starts, faults and notes, such as leader elections.
     #[default]
     Summary,
-    /// Every message, timer, call and disk write too.
+    /// Also records every message, timer, client operation and disk write.
     Full,
 }
 
-/// What kind of row.
+/// The kind of event that a row records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[repr(u8)]
 #[serde(rename_all = "snake_case")]
 pub enum RowKind {
-    /// A node came up.
+    /// A node started.
     Start,
-    /// A message left.
+    /// A message was sent.
     Send,
-    /// A message arrived.
+    /// A message was delivered.
     Deliver,
-    /// A message was lost; the label says why.
+    /// A message was dropped. The label gives the reason.
     Drop,
-    /// A message was doubled: `id` is the copy's.
+    /// A message was duplicated. `id` identifies the duplicate.
     Duplicate,
-    /// A timer went off.
+    /// A timer fired.
     Timer,
-    /// An operation was asked.
+    /// An operation was invoked.
     Call,
-    /// An operation was answered.
+    /// An operation got its response.
     Reply,
-    /// Something was written.
+    /// A node wrote to its disk.
     Write,
-    /// A disk has synced.
+    /// A disk sync completed.
     Sync,
-    /// A protocol noted something; `id` is its number.
+    /// A protocol recorded a note. `id` is the associated number.
     Note,
     /// A node crashed.
     Crash,
     /// A node was paused.
     Pause,
-    /// A node goes on.
+    /// A node was resumed.
     Resume,
-    /// Another fault; the label says which.
+    /// Any other fault or repair. The label gives its kind.
     Fault,
-    /// A protocol tells how it comes along; `id` is a number that belongs to it.
+    /// A protocol recorded a remark. `id` is the associated number.
     Remark,
-    /// A node is told that another one, its `peer`, has crashed.
+    /// A node was notified that `peer` has crashed.
     Notice,
 }
 
 impl RowKind {
-    /// The names of all kinds, by code.
+    /// The names of all kinds, indexed by discriminant.
     pub const NAMES: [&'static str; 17] = [
         "start",
         "send",
@@ -83,31 +83,32 @@ impl RowKind {
     ];
 }
 
-/// One row.
+/// One event in a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Row {
-    /// World time.
+    /// The world time of the event.
     pub time: Time,
-    /// The message, timer or operation it is about: equal in a send and its delivery. Of a note: its number.
+    /// The id of the message, timer or operation. A send and its delivery have the same id. For a note, this
+    /// is the associated number.
     pub id: u64,
-    /// The id of the input whose handling caused it; 0: none, it came from outside.
+    /// The id of the input whose handler caused the event, or 0 if it was caused from outside the simulation.
     pub cause: u64,
-    /// Where it happened.
+    /// The node at which the event happened.
     pub node: NodeId,
-    /// The other end of a message; `u32::MAX`: none.
+    /// The other end of a message, or [`NO_NODE`].
     pub peer: NodeId,
-    /// The kind of message, the name of the timer, the words of a note: an index into the labels.
+    /// The message kind, timer name or note text, as an index into [`Trace::labels`].
     pub label: u32,
-    /// What kind of row.
+    /// The kind of event.
     pub kind: RowKind,
 }
 
 const _: () = assert!(size_of::<Row>() <= 40, "a row costs at most 40 bytes");
 
-/// No other end.
-pub const NOBODY: NodeId = NodeId(u32::MAX);
+/// The placeholder for a missing node in a [`Row`].
+pub const NO_NODE: NodeId = NodeId(u32::MAX);
 
-/// The rows of a run, the oldest dropped first once there are more than `capacity`.
+/// The recorded events of a run. Once it holds `capacity` rows, each new row evicts the oldest.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Trace {
     level: TraceLevel,
@@ -130,7 +131,7 @@ impl Trace {
         }
     }
 
-    /// How much is kept.
+    /// Returns the amount of detail that is recorded.
     pub fn level(&self) -> TraceLevel {
         self.level
     }
@@ -149,17 +150,17 @@ impl Trace {
         self.level >= TraceLevel::Summary
     }
 
-    /// The rows, oldest first.
+    /// Iterates over the rows, oldest first.
     pub fn rows(&self) -> impl ExactSizeIterator<Item = &Row> {
         self.rows.iter()
     }
 
-    /// How many rows the ring has dropped.
+    /// Returns the number of rows that have been evicted.
     pub fn dropped(&self) -> u64 {
         self.dropped
     }
 
-    /// The words that rows refer to by index.
+    /// Returns the labels that [`Row::label`] indexes.
     pub fn labels(&self) -> &[Label] {
         &self.labels
     }
@@ -183,7 +184,7 @@ impl Trace {
         number
     }
 
-    /// Forgets the rows, and how many were dropped.
+    /// Removes all rows and resets the count of evicted rows.
     pub fn clear(&mut self) {
         self.rows.clear();
         self.dropped = 0;
@@ -204,7 +205,7 @@ mod tests {
                 id: 0,
                 cause: 0,
                 node: NodeId(0),
-                peer: NOBODY,
+                peer: NO_NODE,
                 label,
                 kind: RowKind::Note,
             });

@@ -1,5 +1,4 @@
-//! The same situation again and again under other chances: forks of one world, each with its own seed, on all
-//! cores.
+//! Monte Carlo trials: runs forks of one world in parallel, each with its own seed.
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use distlab_data::{Deserialize, Serialize};
@@ -10,51 +9,53 @@ use super::fault::Fault;
 use super::protocol::{NodeId, Protocol, Time};
 use super::world::World;
 
-/// What happens in every trial, and when it is over.
+/// The inputs of every trial, and the condition that ends it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(bound = "", deny_unknown_fields)]
 pub struct Plan<P: Protocol> {
-    /// Faults, by time from the trial's beginning.
+    /// The faults to inject, with times relative to the start of the trial.
     #[serde(default = "Vec::new")]
     pub faults: Vec<(Time, Fault)>,
-    /// Messages sent over the network at the trial's beginning, as (from, to, message).
+    /// The messages to send over the network at the start of the trial, as (from, to, message).
     #[serde(default = "Vec::new")]
     pub messages: Vec<(NodeId, NodeId, P::Msg)>,
-    /// The trial is over once this has been noted (again).
+    /// The trial ends when a node records a new note with this label.
     pub until_note: String,
-    /// It is over after this time in any case.
+    /// The maximum duration of a trial, in nanoseconds.
     pub deadline: Time,
 }
 
-/// How one trial went.
+/// The result of one trial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trial {
-    /// Its seed: the trial is the fork with this seed.
+    /// The seed with which the fork was run.
     pub seed: u64,
-    /// How long it took from its beginning; `None`: the deadline came first.
+    /// The time from the start of the trial to the note, or `None` if the deadline came first.
     pub took: Option<Time>,
-    /// Who noted it.
+    /// The node that recorded the note.
     pub node: Option<NodeId>,
-    /// How many events were handled.
+    /// The number of events handled during the trial.
     pub events: u64,
-    /// How many messages were sent.
+    /// The number of messages sent during the trial.
     pub sent: u64,
-    /// The fingerprint at its end.
+    /// The world's fingerprint at the end of the trial.
     pub fingerprint: u64,
 }
 
-/// Runs a trial for every seed, on all cores; the result is in the order of the seeds whatever their number.
+/// Runs one trial per seed, on all cores. The results are in the order of `seeds`, regardless of the number
+/// of threads.
 ///
 /// # Errors
-/// As [`World::run_until`], of the first seed that has one.
+/// Returns the error of a trial that fails, as described for [`World::run_until`].
 pub fn trials<P: Protocol>(world: &World<P>, seeds: &[u64], plan: &Plan<P>) -> Result<Vec<Trial>, Error> {
     cancellable_trials(world, seeds, plan, &AtomicBool::new(false))
 }
 
-/// As [`trials`], but each trial stops after its next event once `cancelled` is set. The results are then meaningless.
+/// Like [`trials`], but each trial stops after its next event once `cancelled` is set. The results are then
+/// meaningless.
 ///
 /// # Errors
-/// As [`trials`].
+/// See [`trials`].
 pub fn cancellable_trials<P: Protocol>(
     world: &World<P>,
     seeds: &[u64],

@@ -1,4 +1,4 @@
-//! Plain values as users know them: what is stored under a key, what an operation returns.
+//! Dynamically typed user values: the values stored under keys, and the arguments and results of operations.
 use std::fmt;
 use std::sync::Arc;
 
@@ -6,9 +6,10 @@ use distlab_data::{Deserialize, Serialize};
 use serde::de::{self, Deserializer, SeqAccess, Visitor};
 use serde::ser::Serializer;
 
-/// A value of the user's: what JSON can say, less floating point (protocol state holds none) and maps.
+/// A user value. It covers JSON except for maps and floating-point numbers, which protocol state must not
+/// contain.
 ///
-/// In self-describing formats (JSON, Python) it is written as itself, `1` and not `{"int": 1}`.
+/// Human-readable formats (JSON, Python) serialize it without a tag: `1`, and not `{"int": 1}`.
 ///
 /// ```
 /// use distlab_sim::Value;
@@ -17,14 +18,14 @@ use serde::ser::Serializer;
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
-    /// Nothing: the value of a key that was never written.
+    /// No value, such as the value of a key that was never written.
     #[default]
     Null,
-    /// A truth value.
+    /// A Boolean.
     Bool(bool),
-    /// A whole number.
+    /// An integer.
     Int(i64),
-    /// Text.
+    /// A string.
     Text(Arc<str>),
     /// A list of values.
     List(Arc<[Value]>),
@@ -79,7 +80,7 @@ impl fmt::Display for Value {
     }
 }
 
-/// The form for formats that do not describe themselves.
+/// The tagged representation, for binary formats.
 #[derive(Deserialize)]
 enum Tagged {
     Null,
@@ -100,7 +101,7 @@ impl Serialize for Value {
                 Self::List(items) => serializer.collect_seq(items.iter()),
             };
         }
-        // As `Tagged`, without a copy.
+        // Serialize like `Tagged`, without building one.
         match self {
             Self::Null => serializer.serialize_unit_variant("Tagged", 0, "Null"),
             Self::Bool(it) => serializer.serialize_newtype_variant("Tagged", 1, "Bool", it),
@@ -114,7 +115,7 @@ impl Serialize for Value {
 impl<'de> Deserialize<'de> for Value {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         if deserializer.is_human_readable() {
-            return deserializer.deserialize_any(Natural);
+            return deserializer.deserialize_any(UntaggedVisitor);
         }
         Ok(match Tagged::deserialize(deserializer)? {
             Tagged::Null => Self::Null,
@@ -126,9 +127,9 @@ impl<'de> Deserialize<'de> for Value {
     }
 }
 
-struct Natural;
+struct UntaggedVisitor;
 
-impl<'de> Visitor<'de> for Natural {
+impl<'de> Visitor<'de> for UntaggedVisitor {
     type Value = Value;
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("None, a bool, a whole number within 64 bits, a string, or a list of these")
@@ -168,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_forms_read_back() {
+    fn both_representations_round_trip() {
         let value: Value = [Value::Null, true.into(), (-3).into(), "x".into(), Value::from_iter([1.into()])]
             .into_iter()
             .collect();

@@ -1,5 +1,5 @@
-//! Histories as they are written down: to people operation by operation; in files, of which they often are the larger half,
-//! as columns in which times and events are differences, and so are small.
+//! Serialization of histories. Human-readable formats list the operations one by one. Saved files, in which
+//! the history is often the largest part, store columns with delta-encoded times and event numbers.
 use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
 use serde::ser::{SerializeSeq, SerializeStruct};
@@ -7,7 +7,7 @@ use serde::ser::{SerializeSeq, SerializeStruct};
 use super::Op;
 use crate::{Chunked, NodeId, Protocol};
 
-/// What is read: one form or the other.
+/// The deserialized form, which accepts both representations.
 #[derive(Deserialize)]
 #[serde(bound = "")]
 pub struct History<P: Protocol> {
@@ -19,23 +19,23 @@ pub struct History<P: Protocol> {
     columns: Option<Columns<P>>,
 }
 
-/// Of each operation a number; sums wrap around.
+/// The numeric columns, with one entry per operation. Deltas use wrapping arithmetic.
 #[derive(Default, Serialize, Deserialize)]
 struct Numbers {
     node: Vec<NodeId>,
-    /// One more, so that none is 0.
+    /// The workload index plus one, so that `NO_LOAD` becomes 0.
     load: Vec<u32>,
-    /// Since the question before.
+    /// The invocation time, relative to the previous invocation.
     called_at: Vec<u64>,
-    /// Since the question; 0 without an answer.
+    /// The response time, relative to the invocation, or 0 if there is no response.
     answered_at: Vec<u64>,
-    /// Since the question before.
+    /// The event number of the invocation, relative to that of the previous invocation.
     question: Vec<u64>,
-    /// Since the question.
+    /// The event number of the response, relative to that of the invocation.
     answer: Vec<u64>,
 }
 
-/// The numbers, what was asked, and what was answered.
+/// The numeric columns, the requests and the responses.
 type Columns<P> = (Numbers, Vec<<P as Protocol>::Call>, Vec<Option<<P as Protocol>::Reply>>);
 
 impl<P: Protocol> TryFrom<History<P>> for super::History<P> {
@@ -75,11 +75,11 @@ impl<P: Protocol> TryFrom<History<P>> for super::History<P> {
 
 impl<P: Protocol> Serialize for super::History<P> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let (ops, for_people) = (&self.ops, serializer.is_human_readable());
-        let mut history = serializer.serialize_struct("History", if for_people { 3 } else { 4 })?;
+        let (ops, human_readable) = (&self.ops, serializer.is_human_readable());
+        let mut history = serializer.serialize_struct("History", if human_readable { 3 } else { 4 })?;
         history.serialize_field("answered", &self.answered)?;
         history.serialize_field("events", &self.events)?;
-        if for_people {
+        if human_readable {
             history.serialize_field("ops", ops)?;
         } else {
             let calls = Column(ops, |op| &op.call);
@@ -108,7 +108,7 @@ fn numbers<P: Protocol>(ops: &Chunked<Op<P>>) -> Numbers {
     all
 }
 
-/// Something of each operation.
+/// Serializes one projected field of every operation as a sequence.
 struct Column<'a, P: Protocol, T>(&'a Chunked<Op<P>>, fn(&'a Op<P>) -> T);
 
 impl<P: Protocol, T: Serialize> Serialize for Column<'_, P, T> {

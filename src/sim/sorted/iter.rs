@@ -1,7 +1,8 @@
-//! Walks over sorted maps and sets, from either end.
+//! Double-ended iterators over sorted maps and sets.
 use super::runs::{IntoItems, Items, ItemsMut};
 
-/// The rest of a run, whole runs, and the beginning of another: what `flatten` does, in less code.
+/// Iterates over the end of one run, some whole runs, and the start of another. Equivalent to `flatten`, but
+/// compiles to less code.
 #[derive(Clone, Debug)]
 pub(super) struct Flat<I, R> {
     front: I,
@@ -42,15 +43,15 @@ where
     }
 }
 
-macro_rules! walk {
-    ($(#[$meta:meta])* $Name:ident[$($generics:tt)*]($inner:ty) -> $Item:ty, $shown:expr) => {
+macro_rules! iterator {
+    ($(#[$meta:meta])* $Name:ident[$($generics:tt)*]($inner:ty) -> $Item:ty, $project:expr) => {
         $(#[$meta])*
         pub struct $Name<$($generics)*>(pub(super) $inner);
 
         impl<$($generics)*> Iterator for $Name<$($generics)*> {
             type Item = $Item;
             fn next(&mut self) -> Option<$Item> {
-                self.0.next().map($shown)
+                self.0.next().map($project)
             }
             fn size_hint(&self) -> (usize, Option<usize>) {
                 self.0.size_hint()
@@ -62,19 +63,28 @@ macro_rules! walk {
 
         impl<$($generics)*> DoubleEndedIterator for $Name<$($generics)*> {
             fn next_back(&mut self) -> Option<$Item> {
-                self.0.next_back().map($shown)
+                self.0.next_back().map($project)
             }
         }
     };
 }
 
-walk! { /** The entries of a map. */ Iter['a, K, V](Items<'a, (K, V)>) -> (&'a K, &'a V), |it| (&it.0, &it.1) }
-walk! { /** The keys of a map, or the items of a set. */ Keys['a, K, V](Items<'a, (K, V)>) -> &'a K, |it| &it.0 }
-walk! {
-    /** The entries of a map, with values to be changed. */
+iterator! {
+    /// An iterator over the entries of a map.
+    Iter['a, K, V](Items<'a, (K, V)>) -> (&'a K, &'a V), |it| (&it.0, &it.1)
+}
+iterator! {
+    /// An iterator over the keys of a map or the items of a set.
+    Keys['a, K, V](Items<'a, (K, V)>) -> &'a K, |it| &it.0
+}
+iterator! {
+    /// An iterator over the entries of a map, with mutable references to the values.
     IterMut['a, K, V](ItemsMut<'a, (K, V)>) -> (&'a K, &'a mut V), |it| (&it.0, &mut it.1)
 }
-walk! { /** The entries that a map had. */ IntoIter[K, V](IntoItems<(K, V)>) -> (K, V), |it| it }
+iterator! {
+    /// An owning iterator over the entries of a map.
+    IntoIter[K, V](IntoItems<(K, V)>) -> (K, V), |it| it
+}
 
 impl<K, V> Clone for Iter<'_, K, V> {
     fn clone(&self) -> Self {

@@ -1,4 +1,4 @@
-//! The map.
+//! [`SortedMap`] and its trait implementations.
 use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::fmt;
@@ -13,19 +13,20 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use super::runs::{At, Runs};
 use super::{Entry, IntoIter, Iter, IterMut, Keys};
 
-/// A map in the order of its keys: see [the module](super).
+/// A map sorted by key. See [the module documentation](super).
 #[derive(Clone)]
 pub struct SortedMap<K, V>(pub(super) Runs<(K, V)>);
 
-/// Where an entry is, until one comes or goes.
+/// The position of an entry. It is valid until the next insertion or removal.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Position(At);
 
-/// A position in a quarter of the room, to be tried first by who looks for a key: in the largest maps it may become another.
+/// A [`Position`] compressed to 32 bits, to try first when looking up a key. In very large maps the
+/// compression is lossy.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Hint(u32);
 
-/// Bits of a hint that tell the place in a run.
+/// The number of hint bits that hold the index within a run.
 const INDEX_BITS: u32 = 9;
 
 impl From<Position> for Hint {
@@ -42,95 +43,96 @@ impl From<Hint> for Position {
 }
 
 impl<K, V> SortedMap<K, V> {
-    /// An empty one, which takes no memory.
+    /// Creates an empty map without allocating.
     pub const fn new() -> Self {
         Self(Runs::new())
     }
-    /// How many entries there are.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.0.len()
     }
-    /// Whether there are none.
+    /// Returns `true` if the map has no entries.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
-    /// Takes all out.
+    /// Removes all entries.
     pub fn clear(&mut self) {
         *self = Self::new();
     }
-    /// All entries, by key.
+    /// Iterates over the entries in key order.
     pub fn iter(&self) -> Iter<'_, K, V> {
         Iter(self.0.iter())
     }
-    /// All entries, with values to be changed.
+    /// Iterates over the entries in key order, with mutable references to the values.
     pub fn iter_mut(&mut self) -> IterMut<'_, K, V> {
         IterMut(self.0.iter_mut())
     }
-    /// All keys.
+    /// Iterates over the keys in order.
     pub fn keys(&self) -> Keys<'_, K, V> {
         Keys(self.0.iter())
     }
-    /// All values, by key.
+    /// Iterates over the values in key order.
     pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> + Clone {
         self.iter().map(|it| it.1)
     }
-    /// All values, to be changed.
+    /// Iterates over mutable references to the values in key order.
     pub fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut V> {
         self.iter_mut().map(|it| it.1)
     }
-    /// The keys that it had.
+    /// Consumes the map and iterates over its keys in order.
     pub fn into_keys(self) -> impl DoubleEndedIterator<Item = K> {
         self.into_iter().map(|it| it.0)
     }
-    /// The values that it had.
+    /// Consumes the map and iterates over its values in key order.
     pub fn into_values(self) -> impl DoubleEndedIterator<Item = V> {
         self.into_iter().map(|it| it.1)
     }
-    /// The entry with the least key.
+    /// Returns the entry with the smallest key.
     pub fn first_key_value(&self) -> Option<(&K, &V)> {
         self.iter().next()
     }
-    /// Another name for [`first_key_value`](Self::first_key_value).
+    /// An alias of [`first_key_value`](Self::first_key_value).
     #[doc(hidden)]
     pub fn first(&self) -> Option<(&K, &V)> {
         self.first_key_value()
     }
-    /// The entry with the greatest key.
+    /// Returns the entry with the largest key.
     pub fn last_key_value(&self) -> Option<(&K, &V)> {
         self.iter().next_back()
     }
-    /// Takes out the entry with the least key.
+    /// Removes and returns the entry with the smallest key.
     pub fn pop_first(&mut self) -> Option<(K, V)> {
         self.0.first().map(|at| self.0.remove(at))
     }
-    /// Takes out the entry with the least key, if `is_due` is true of that.
+    /// Removes and returns the entry with the smallest key, if `is_due` returns `true` for that key.
     pub fn pop_first_if(&mut self, is_due: impl FnOnce(&K) -> bool) -> Option<(K, V)> {
         self.0.first().filter(|at| is_due(&self.0.get(*at).0)).map(|at| self.0.remove(at))
     }
-    /// Takes out the entry with the greatest key.
+    /// Removes and returns the entry with the largest key.
     pub fn pop_last(&mut self) -> Option<(K, V)> {
         self.0.last().map(|at| self.0.remove(at))
     }
-    /// Where the key is that `compare` calls equal; it says of a key how that compares with the one that is looked for.
+    /// Finds a key by binary search, and returns its position. `compare` returns the ordering of its argument
+    /// relative to the target.
     pub fn position_by(&self, compare: impl Fn(&K) -> Ordering) -> Option<Position> {
         self.0.search(|it| compare(&it.0)).ok().map(|(at, _)| Position(at))
     }
-    /// The key that is at a position by now, if any is.
+    /// Returns the key that is currently at `position`, if any.
     pub fn key_at(&self, position: Position) -> Option<&K> {
         self.0.try_get(position.0).map(|it| &it.0)
     }
-    /// The value at a position.
+    /// Returns the value at `position`.
     ///
     /// # Panics
-    /// It may, if entries have come or gone since that was found.
+    /// May panic if entries were inserted or removed after `position` was obtained.
     pub fn value_at(&self, position: Position) -> &V {
         &self.0.get(position.0).1
     }
-    /// As [`value_at`](Self::value_at), to be changed.
+    /// Like [`value_at`](Self::value_at), but returns a mutable reference.
     pub fn value_at_mut(&mut self, position: Position) -> &mut V {
         &mut self.0.get_mut(position.0).1
     }
-    /// Keeps the entries that `keep` is true of; it is asked in their order.
+    /// Keeps only the entries for which `keep` returns `true`. Visits the entries in key order.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.0.retain(|it| keep(&it.0, &mut it.1));
     }
@@ -143,25 +145,25 @@ impl<K: Ord, V> SortedMap<K, V> {
         K: Borrow<Q>,
     {
         if matches!(&self.0, Runs::One(run) if run.is_empty()) {
-            return Err(At::default()); // many are, as long as nothing goes wrong
+            return Err(At::default()); // many maps stay empty in runs without faults
         }
         self.0.search(|it| it.0.borrow().cmp(key))
     }
-    /// The value of a key.
+    /// Returns the value of `key`.
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
     {
         self.get_key_value(key).map(|it| it.1)
     }
-    /// A key as it is kept, and its value.
+    /// Returns the stored key that equals `key`, and its value.
     pub fn get_key_value<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
     where
         K: Borrow<Q>,
     {
         self.search(key).ok().map(|(_, it)| (&it.0, &it.1))
     }
-    /// The value of a key, to be changed.
+    /// Returns a mutable reference to the value of `key`.
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -169,14 +171,14 @@ impl<K: Ord, V> SortedMap<K, V> {
         let (at, _) = self.search(key).ok()?;
         Some(&mut self.0.get_mut(at).1)
     }
-    /// Whether a key is there.
+    /// Returns `true` if the map contains `key`.
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
     {
         self.search(key).is_ok()
     }
-    /// Takes a key out; returns its value.
+    /// Removes `key`, and returns its value if it was present.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -184,7 +186,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         let (at, _) = self.search(key).ok()?;
         Some(self.0.remove(at).1)
     }
-    /// Takes out everything from a key on, and returns it.
+    /// Removes all entries with keys greater than or equal to `key`, and returns them as a new map.
     pub fn split_off<Q: Ord + ?Sized>(&mut self, key: &Q) -> Self
     where
         K: Borrow<Q>,
@@ -193,7 +195,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         Self(self.0.split_off(at))
     }
 
-    /// The place of a key, to look at it and to change it.
+    /// Returns the entry of `key`, for in-place insertion or modification.
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
         let (at, missing) = match self.search(&key) {
             Ok((at, _)) => (at, None),
@@ -202,10 +204,10 @@ impl<K: Ord, V> SortedMap<K, V> {
         Entry { entries: &mut self.0, at, missing }
     }
 
-    /// Gives a key a value; returns the one that it had.
+    /// Sets the value of `key`, and returns the previous value if there was one.
     #[inline(never)]
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        // Keys often come in their order: numbers that count up, maps that are read or collected.
+        // Keys often arrive in ascending order: sequence numbers, or maps being deserialized or collected.
         let is_last = self.0.last().is_none_or(|at| self.0.get(at).0 < key);
         match if is_last { Err(self.0.end()) } else { self.search(&key) } {
             Ok((at, _)) => Some(std::mem::replace(&mut self.0.get_mut(at).1, value)),
@@ -216,34 +218,34 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// The entries whose keys are in a range; none if that ends before it begins.
+    /// Iterates over the entries whose keys are in `range`. An inverted range is empty.
     pub fn range<Q: Ord + ?Sized, R: RangeBounds<Q>>(&self, range: R) -> Iter<'_, K, V>
     where
         K: Borrow<Q>,
     {
-        let (from, to) = self.places(range.start_bound(), range.end_bound());
+        let (from, to) = self.bounds(range.start_bound(), range.end_bound());
         Iter(self.0.between(from, to))
     }
-    /// As [`range`](Self::range), with values to be changed.
+    /// Like [`range`](Self::range), but with mutable references to the values.
     pub fn range_mut<Q: Ord + ?Sized, R: RangeBounds<Q>>(&mut self, range: R) -> IterMut<'_, K, V>
     where
         K: Borrow<Q>,
     {
-        let (from, to) = self.places(range.start_bound(), range.end_bound());
+        let (from, to) = self.bounds(range.start_bound(), range.end_bound());
         IterMut(self.0.between_mut(from, to))
     }
 
-    fn places<Q: Ord + ?Sized>(&self, from: Bound<&Q>, to: Bound<&Q>) -> (At, At)
+    fn bounds<Q: Ord + ?Sized>(&self, from: Bound<&Q>, to: Bound<&Q>) -> (At, At)
     where
         K: Borrow<Q>,
     {
         let from = match from {
             Bound::Included(key) => self.before(key),
-            Bound::Excluded(key) => self.behind(key),
+            Bound::Excluded(key) => self.after(key),
             Bound::Unbounded => At::default(),
         };
         let to = match to {
-            Bound::Included(key) => self.behind(key),
+            Bound::Included(key) => self.after(key),
             Bound::Excluded(key) => self.before(key),
             Bound::Unbounded => self.0.end(),
         };
@@ -255,7 +257,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     {
         self.search(key).map_or_else(|at| at, |(at, _)| at)
     }
-    fn behind<Q: Ord + ?Sized>(&self, key: &Q) -> At
+    fn after<Q: Ord + ?Sized>(&self, key: &Q) -> At
     where
         K: Borrow<Q>,
     {
@@ -318,7 +320,7 @@ impl<'a, K, V> IntoIterator for &'a mut SortedMap<K, V> {
     }
 }
 
-// What is equal, in which order, and what it hashes to does not hang on where runs end.
+// Equality, ordering and hashing do not depend on how the entries are split into runs.
 impl<K: PartialEq, V: PartialEq> PartialEq for SortedMap<K, V> {
     #[inline(never)]
     fn eq(&self, other: &Self) -> bool {

@@ -1,7 +1,8 @@
-//! Sorted maps and sets for the state of nodes: sorted vectors, split into runs when they grow long.
+//! Sorted maps and sets for node state, implemented as sorted vectors that are split into runs when they
+//! grow.
 //!
-//! They are hand-written to save build time: a map is compiled anew for each of some two hundred entry types, and
-//! [`BTreeMap`](std::collections::BTreeMap) made up nearly a fifth of the native code.
+//! They exist to reduce build time: a map is compiled separately for each of about two hundred entry types,
+//! and [`BTreeMap`](std::collections::BTreeMap) made up nearly a fifth of the native code.
 //!
 //! They compare, hash, print and are saved like `BTreeMap` and `BTreeSet`, and offer their usual methods, so a protocol may use
 //! either. Cloning a [`SortedMap`] copies its entries; clones of a [`SharedMap`] share them.

@@ -1,10 +1,10 @@
-//! A list in runs of bounded length: an item is put in or taken out anywhere by moving the rest of its run.
+//! A list stored in runs of bounded length, so that an insertion or removal moves only the rest of one run.
 use std::cmp::Ordering;
 use std::{mem, slice, vec};
 
 use super::iter::Flat;
 
-/// One run, which may be empty; or several, of which none is.
+/// Either a single run, which may be empty, or several non-empty runs.
 pub(super) enum Runs<T> {
     One(Vec<T>),
     Many(Box<Many<T>>),
@@ -15,7 +15,7 @@ pub(super) struct Many<T> {
     len: usize,
 }
 
-/// Where an item is, or would be: that may be at the end of a run.
+/// The position of an item, or an insertion point, which may be at the end of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct At {
     pub run: usize,
@@ -27,8 +27,8 @@ pub(super) type ItemsMut<'a, T> = Flat<slice::IterMut<'a, T>, slice::IterMut<'a,
 pub(super) type IntoItems<T> = Flat<vec::IntoIter<T>, vec::IntoIter<Vec<T>>>;
 
 impl<T> Runs<T> {
-    /// The most items of a run: few enough to be moved in the time of a miss of the cache.
-    pub const LONGEST: usize = if size_of::<T>() > 256 { 16 } else { 4096 / (size_of::<T>() + 8) };
+    /// The maximum length of a run. Moving this many items takes about as long as a cache miss.
+    pub const MAX_RUN_LEN: usize = if size_of::<T>() > 256 { 16 } else { 4096 / (size_of::<T>() + 8) };
 
     pub const fn new() -> Self {
         Self::One(Vec::new())
@@ -41,7 +41,7 @@ impl<T> Runs<T> {
         }
     }
 
-    /// One at least.
+    /// Returns the runs. There is always at least one.
     pub fn runs(&self) -> &[Vec<T>] {
         match self {
             Self::One(run) => slice::from_ref(run),
@@ -68,7 +68,7 @@ impl<T> Runs<T> {
         &mut self.runs_mut()[at.run][at.index]
     }
 
-    /// Behind the last item.
+    /// Returns the position after the last item.
     pub fn end(&self) -> At {
         let runs = self.runs();
         At { run: runs.len() - 1, index: runs.last().map_or(0, Vec::len) }
@@ -83,7 +83,8 @@ impl<T> Runs<T> {
         Some(At { run, index: index.checked_sub(1)? })
     }
 
-    /// Where the item is that `compare` calls equal, or else where it would be. Items are in its order.
+    /// Finds an item by binary search with `compare`. Returns the item and its position, or the insertion
+    /// point if there is no match.
     pub fn search(&self, compare: impl Fn(&T) -> Ordering) -> Result<(At, &T), At> {
         let (run, items) = match self {
             Self::One(items) => (0, items),
@@ -98,11 +99,11 @@ impl<T> Runs<T> {
         }
     }
 
-    /// Puts an item in; returns it.
+    /// Inserts `item` at `at`, and returns a mutable reference to it.
     #[inline(never)]
     pub fn insert(&mut self, mut at: At, item: T) -> &mut T {
-        if self.runs()[at.run].len() >= Self::LONGEST {
-            at = self.make_room(at);
+        if self.runs()[at.run].len() >= Self::MAX_RUN_LEN {
+            at = self.split_run(at);
         }
         let run = match self {
             Self::One(run) => run,
@@ -115,11 +116,11 @@ impl<T> Runs<T> {
         &mut run[at.index]
     }
 
-    /// Cuts a full run in two; where a place in it is then.
+    /// Splits the full run that contains `at`, and returns the new position that corresponds to `at`.
     #[cold]
-    fn make_room(&mut self, at: At) -> At {
-        // Items that come in their order fill runs.
-        let cut = if at == self.end() { at.index } else { Self::LONGEST / 2 };
+    fn split_run(&mut self, at: At) -> At {
+        // When appending, start a new run, so that ascending insertions leave full runs.
+        let cut = if at == self.end() { at.index } else { Self::MAX_RUN_LEN / 2 };
         let len = self.len();
         let mut runs = self.take_runs();
         let rest = runs[at.run].split_off(cut);
@@ -133,21 +134,22 @@ impl<T> Runs<T> {
         let item = self.runs_mut()[at.run].remove(at.index);
         if let Self::Many(many) = self {
             many.len -= 1;
-            if many.runs[at.run].len() < Self::LONGEST / 4 {
-                self.close_up(at.run);
+            if many.runs[at.run].len() < Self::MAX_RUN_LEN / 4 {
+                self.merge_run(at.run);
             }
         }
         item
     }
 
-    /// Joins a short run with a neighbour that has room, so that memory and time go with what is left.
+    /// Merges a short run with a neighbor that has room, so that memory and time stay proportional to the
+    /// number of items.
     #[cold]
-    fn close_up(&mut self, run: usize) {
+    fn merge_run(&mut self, run: usize) {
         let Self::Many(many) = self else { return };
         let (runs, first) = (&mut many.runs, run.saturating_sub(1));
         if runs[run].is_empty() {
             runs.remove(run);
-        } else if runs[first].len() + runs[first + 1].len() <= Self::LONGEST / 2 {
+        } else if runs[first].len() + runs[first + 1].len() <= Self::MAX_RUN_LEN / 2 {
             let mut second = runs.remove(first + 1);
             runs[first].append(&mut second);
         }
@@ -163,15 +165,15 @@ impl<T> Runs<T> {
         }
     }
 
-    /// Of runs that may be short, or empty.
+    /// Builds a list from runs that may be short or empty, merging them where possible.
     #[cold]
-    fn of_runs(runs: Vec<Vec<T>>) -> Self {
+    fn from_runs(runs: Vec<Vec<T>>) -> Self {
         let mut many = Many { runs: Vec::<Vec<T>>::new(), len: 0 };
         for mut run in runs {
             many.len += run.len();
             match many.runs.last_mut() {
                 _ if run.is_empty() => {}
-                Some(last) if last.len() + run.len() <= Self::LONGEST / 2 => last.append(&mut run),
+                Some(last) if last.len() + run.len() <= Self::MAX_RUN_LEN / 2 => last.append(&mut run),
                 _ => many.runs.push(run),
             }
         }
@@ -185,18 +187,18 @@ impl<T> Runs<T> {
     pub fn retain(&mut self, mut keep: impl FnMut(&mut T) -> bool) {
         self.runs_mut().iter_mut().for_each(|run| run.retain_mut(&mut keep));
         if let Self::Many(many) = self {
-            *self = Self::of_runs(mem::take(&mut many.runs));
+            *self = Self::from_runs(mem::take(&mut many.runs));
         }
     }
 
-    /// Takes out everything from a place on.
+    /// Removes and returns all items from `at` on.
     pub fn split_off(&mut self, at: At) -> Self {
         let rest = self.runs_mut()[at.run].split_off(at.index);
         let Self::Many(many) = self else { return Self::One(rest) };
         let mut later = vec![rest];
         later.append(&mut many.runs.split_off(at.run + 1));
-        *self = Self::of_runs(mem::take(&mut many.runs));
-        Self::of_runs(later)
+        *self = Self::from_runs(mem::take(&mut many.runs));
+        Self::from_runs(later)
     }
 
     pub fn iter(&self) -> Items<'_, T> {
@@ -218,7 +220,7 @@ impl<T> Runs<T> {
         Flat::new(front.into_iter(), runs.into_iter(), vec::IntoIter::default())
     }
 
-    /// The items from a place up to before another one, which is no earlier.
+    /// Iterates over the items in `from..to`. Requires `from <= to`.
     pub fn between(&self, from: At, to: At) -> Items<'_, T> {
         match &self.runs()[from.run..=to.run] {
             [first, middle @ .., last] => {
@@ -228,7 +230,7 @@ impl<T> Runs<T> {
         }
     }
 
-    /// As [`between`](Self::between).
+    /// Like [`between`](Self::between), but with mutable references.
     pub fn between_mut(&mut self, from: At, to: At) -> ItemsMut<'_, T> {
         match &mut self.runs_mut()[from.run..=to.run] {
             [first, middle @ .., last] => {
@@ -240,7 +242,7 @@ impl<T> Runs<T> {
 }
 
 impl At {
-    /// Behind the item that is here.
+    /// Returns the position after this one, in the same run.
     pub fn next(self) -> Self {
         Self { index: self.index + 1, ..self }
     }
@@ -260,7 +262,7 @@ impl<T: Clone> Clone for Runs<T> {
     }
 }
 
-/// Apart, so that the code that copies an item stands once.
+/// Clones a run. Not inlined, so that the code that clones an item is generated only once.
 #[inline(never)]
 fn copy<T: Clone>(run: &[T]) -> Vec<T> {
     run.to_vec()

@@ -1,4 +1,4 @@
-//! The set: a map without values.
+//! [`SortedSet`], implemented as a map with `()` values.
 use std::borrow::Borrow;
 use std::fmt;
 use std::iter::Map;
@@ -11,84 +11,84 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{IntoIter, Keys, SortedMap};
 
-/// A set in the order of its items: see [the module](super).
+/// A sorted set. See [the module documentation](super).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SortedSet<T>(SortedMap<T, ()>);
 
 impl<T> SortedSet<T> {
-    /// An empty one, which takes no memory.
+    /// Creates an empty set without allocating.
     pub const fn new() -> Self {
         Self(SortedMap::new())
     }
-    /// How many items there are.
+    /// Returns the number of items.
     pub fn len(&self) -> usize {
         self.0.len()
     }
-    /// Whether there are none.
+    /// Returns `true` if the set has no items.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
-    /// Takes all out.
+    /// Removes all items.
     pub fn clear(&mut self) {
         self.0.clear();
     }
-    /// All items, in order.
+    /// Iterates over the items in ascending order.
     pub fn iter(&self) -> Keys<'_, T, ()> {
         self.0.keys()
     }
-    /// The least item.
+    /// Returns the smallest item.
     pub fn first(&self) -> Option<&T> {
         self.iter().next()
     }
-    /// The greatest item.
+    /// Returns the largest item.
     pub fn last(&self) -> Option<&T> {
         self.iter().next_back()
     }
-    /// Takes out the least item.
+    /// Removes and returns the smallest item.
     pub fn pop_first(&mut self) -> Option<T> {
         self.0.pop_first().map(|it| it.0)
     }
-    /// Takes out the greatest item.
+    /// Removes and returns the largest item.
     pub fn pop_last(&mut self) -> Option<T> {
         self.0.pop_last().map(|it| it.0)
     }
-    /// Keeps the items that `keep` is true of; it is asked in their order.
+    /// Keeps only the items for which `keep` returns `true`. Visits the items in ascending order.
     pub fn retain(&mut self, mut keep: impl FnMut(&T) -> bool) {
         self.0.retain(|it, ()| keep(it));
     }
 }
 
 impl<T: Ord> SortedSet<T> {
-    /// Puts an item in; whether it is new.
+    /// Adds `item`. Returns `true` if it was not already in the set.
     pub fn insert(&mut self, item: T) -> bool {
         self.0.insert(item, ()).is_none()
     }
-    /// Whether an item is there.
+    /// Returns `true` if the set contains `item`.
     pub fn contains<Q: Ord + ?Sized>(&self, item: &Q) -> bool
     where
         T: Borrow<Q>,
     {
         self.0.contains_key(item)
     }
-    /// Takes an item out; whether it was there.
+    /// Removes `item`. Returns `true` if it was in the set.
     pub fn remove<Q: Ord + ?Sized>(&mut self, item: &Q) -> bool
     where
         T: Borrow<Q>,
     {
         self.0.remove(item).is_some()
     }
-    /// The items in a range; none if that ends before it begins.
+    /// Iterates over the items in `range`. An inverted range is empty.
     pub fn range<Q: Ord + ?Sized, R: RangeBounds<Q>>(&self, range: R) -> Keys<'_, T, ()>
     where
         T: Borrow<Q>,
     {
         Keys(self.0.range(range).0)
     }
-    /// The items that another set does not have.
+    /// Iterates over the items that are not in `other`.
     pub fn difference<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a T> {
         self.iter().filter(|it| !other.contains(*it))
     }
-    /// Whether another set has all of its items.
+    /// Returns `true` if `other` contains every item of this set.
     pub fn is_subset(&self, other: &Self) -> bool {
         self.difference(other).next().is_none()
     }

@@ -10,9 +10,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use triomphe::Arc;
 
 use super::SortedMap;
-use crate::chunked::own;
+use crate::chunked::make_mut;
 
-/// The most entries in a chunk.
+/// The maximum number of entries in a chunk.
 const CHUNK: usize = 128;
 
 /// A map in chunks that clones share: the first write after a clone copies the list of chunks and one chunk.
@@ -20,14 +20,14 @@ const CHUNK: usize = 128;
 /// It compares, hashes, prints and is saved like a [`SortedMap`].
 #[derive(Clone)]
 pub struct SharedMap<K, V> {
-    /// In key order. None is empty.
+    /// The chunks in key order. No chunk is empty.
     chunks: Arc<Vec<Chunk<K, V>>>,
     len: usize,
 }
 
 #[derive(Clone)]
 struct Chunk<K, V> {
-    /// Separates it from the chunk before, whose keys are all less than this one. Unused in the first chunk.
+    /// All keys of earlier chunks are less than this key. Unused in the first chunk.
     bound: K,
     entries: Arc<Vec<(K, V)>>,
 }
@@ -84,7 +84,7 @@ impl<K: Ord, V> SharedMap<K, V> {
 
 impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     fn entries_mut(&mut self, chunk: usize) -> &mut Vec<(K, V)> {
-        own(&mut own(&mut self.chunks)[chunk].entries)
+        make_mut(&mut make_mut(&mut self.chunks)[chunk].entries)
     }
 
     /// Sets the value of a key, and returns the previous one.
@@ -101,7 +101,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     fn insert_at(&mut self, chunk: usize, index: usize, entry: (K, V)) {
         self.len += 1;
         if self.chunks.is_empty() {
-            return own(&mut self.chunks).push(Chunk::of(vec![entry]));
+            return make_mut(&mut self.chunks).push(Chunk::of(vec![entry]));
         }
         let is_last = chunk + 1 == self.chunks.len();
         let entries = self.entries_mut(chunk);
@@ -114,7 +114,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
             Some(index) => rest.insert(index, entry),
             None => entries.insert(index, entry),
         }
-        own(&mut self.chunks).insert(chunk + 1, Chunk::of(rest));
+        make_mut(&mut self.chunks).insert(chunk + 1, Chunk::of(rest));
     }
 
     /// Removes a key, and returns its value.
@@ -124,7 +124,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         let entries = self.entries_mut(chunk);
         let (_, value) = entries.remove(index);
         if entries.is_empty() {
-            own(&mut self.chunks).remove(chunk);
+            make_mut(&mut self.chunks).remove(chunk);
         }
         Some(value)
     }
@@ -143,7 +143,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         }
     }
 
-    /// Iterates over all entries in a circle: first those with keys greater than `key`, then the others.
+    /// Iterates over all entries cyclically: first those with keys greater than `key`, then the others.
     pub fn iter_after(&self, key: K) -> impl Iterator<Item = (&K, &V)> {
         self.iter_from(move |it| *it <= key).chain(self.iter()).take(self.len)
     }

@@ -1,4 +1,4 @@
-//! Against the obvious: the maps and sets of the standard library.
+//! Differential tests against the standard library's `BTreeMap` and `BTreeSet`.
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
@@ -6,7 +6,7 @@ use super::runs::Runs;
 use super::{SharedMap, SortedMap, SortedSet};
 use crate::{Fingerprint, Purpose, Rng};
 
-/// So large that runs are as short as they get.
+/// A value type that is large enough to give runs their smallest maximum length.
 type Large = [[u64; 8]; 5];
 type Both = (SortedMap<u16, Large>, BTreeMap<u16, Large>);
 
@@ -14,7 +14,8 @@ fn bound(rng: &mut Rng, key: u16) -> Bound<u16> {
     [Bound::Included(key), Bound::Excluded(key), Bound::Unbounded][rng.below(3) as usize]
 }
 
-/// Does the same to both, something else each time. `grows`: in how many of 100 steps an entry comes.
+/// Applies one random operation to both maps and compares them. `grows` is the percentage of steps that
+/// insert.
 fn step((ours, plain): &mut Both, rng: &mut Rng, keys: u64, grows: u64) {
     let (key, value) = (rng.below(keys) as u16, [[rng.below(1000); 8]; 5]);
     let range = (bound(rng, key), {
@@ -55,16 +56,16 @@ fn step((ours, plain): &mut Both, rng: &mut Rng, keys: u64, grows: u64) {
     assert_eq!(ours.last_key_value(), plain.last_key_value());
     let (mut walk, mut other) = (ours.range(range), plain.range(range));
     for turn in 0..rng.below(40) {
-        let from_behind = u64::from(key) >> (turn % 4) & 1 == 1;
+        let from_back = u64::from(key) >> (turn % 4) & 1 == 1;
         let both =
-            if from_behind { (walk.next_back(), other.next_back()) } else { (walk.next(), other.next()) };
+            if from_back { (walk.next_back(), other.next_back()) } else { (walk.next(), other.next()) };
         assert_eq!(both.0, both.1);
     }
 }
 
 #[test]
-fn a_map_is_what_any_map_is() {
-    let mut most_runs = 0;
+fn sorted_map_behaves_like_a_btree_map() {
+    let mut max_runs = 0;
     for seed in 0..300 {
         let mut rng = Rng::stream(seed, Purpose::Node, 0, 0);
         let (mut both, keys) = (Both::default(), 4 << rng.below(8));
@@ -78,14 +79,14 @@ fn a_map_is_what_any_map_is() {
             assert_eq!((ours.cmp(&before.0), *ours == before.0), (plain.cmp(&before.1), *plain == before.1));
             assert_eq!(ours, &plain.clone().into_iter().rev().collect(), "seed {seed}");
             assert_eq!(Fingerprint::of(ours), Fingerprint::of(plain), "seed {seed}");
-            most_runs = most_runs.max(ours.0.runs().len());
+            max_runs = max_runs.max(ours.0.runs().len());
         }
     }
-    assert!(most_runs > 10);
+    assert!(max_runs > 10);
 }
 
 #[test]
-fn a_set_is_what_any_set_is() {
+fn sorted_set_behaves_like_a_btree_set() {
     let mut rng = Rng::stream(1, Purpose::Node, 0, 0);
     let mut sets = [(); 2].map(|()| (SortedSet::new(), BTreeSet::new()));
     for turn in 0..4000 {
@@ -111,7 +112,7 @@ fn a_set_is_what_any_set_is() {
 }
 
 #[test]
-fn both_are_saved_and_shown_as_any_are() {
+fn serialization_and_debug_output_match_the_standard_library() {
     let entries = || (0..2000_u32).map(|it| (it * 7 % 1009, it.to_string()));
     let ours: (SortedMap<_, _>, SortedSet<_>) = (entries().collect(), entries().collect());
     let plain: (BTreeMap<_, _>, BTreeSet<_>) = (entries().collect(), entries().collect());
@@ -129,8 +130,8 @@ fn a_range_that_ends_before_it_begins_is_empty() {
 }
 
 #[test]
-fn runs_are_as_many_as_the_entries_need() {
-    let longest = Runs::<(u64, u64)>::LONGEST;
+fn number_of_runs_is_proportional_to_the_entries() {
+    let longest = Runs::<(u64, u64)>::MAX_RUN_LEN;
     let mut map: SortedMap<u64, u64> = (0..100 * longest as u64).map(|it| (it, it)).collect();
     assert_eq!(map.0.runs().len(), 100);
     let mut kept = map.clone();

@@ -1,4 +1,4 @@
-//! Which keys a workload asks for.
+//! The key distributions of workloads.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -6,53 +6,54 @@ use distlab_data::{Deserialize, Serialize};
 use crate::invalid::Invalid;
 use crate::rng::Rng;
 
-/// A distribution over keys `k0`, `k1`, … The names of YCSB (Cooper et al. 2010) are used where it has one;
-/// unlike there, popular keys are not scattered: the lower its number, the more popular a key.
+/// A distribution over the keys `k0`, `k1`, … The names follow YCSB (Cooper et al. 2010). Unlike in YCSB,
+/// popular keys are not scattered: a lower number means a more popular key.
 ///
-/// Inserted keys join the others: they count as the least popular ones, or, for `Latest`, the most.
+/// Inserted keys join the distribution as the least popular keys or, for `Latest`, as the most popular.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Keys {
-    /// All alike.
+    /// All keys are equally likely.
     Uniform {
-        /// How many keys there are to begin with.
+        /// The initial number of keys.
         n: u32,
     },
-    /// The i-th key in proportion to `1 / i^exponent`.
+    /// The probability of the i-th key is proportional to `1 / i^exponent`.
     Zipf {
-        /// How many keys there are to begin with.
+        /// The initial number of keys.
         n: u32,
-        /// How much more popular the first ones are; YCSB has 0.99.
+        /// The skew. 0 is uniform, and YCSB uses 0.99.
         exponent: f64,
     },
-    /// Some keys are hot, the rest is not; alike among themselves.
+    /// A hot set of keys gets a given share of the requests. Keys are uniform within the hot set and within
+    /// the rest.
     Hotspot {
-        /// How many keys there are to begin with.
+        /// The initial number of keys.
         n: u32,
-        /// The share of the keys that are hot; at least one is.
+        /// The fraction of keys that are hot. At least one key is always hot.
         hot_fraction: f64,
-        /// How often the key is a hot one.
+        /// The probability that a request picks a hot key.
         hot_probability: f64,
     },
-    /// One after the other, and again from the beginning.
+    /// Cycles through the keys in order.
     Sequential {
-        /// How many keys there are to begin with.
+        /// The initial number of keys.
         n: u32,
     },
-    /// The last inserted key is the most popular, then the one before it, … as in `Zipf`.
+    /// Like `Zipf`, but the most recently inserted key is the most popular.
     Latest {
-        /// How many keys there are to begin with.
+        /// The initial number of keys.
         n: u32,
-        /// How much more popular the last ones are; YCSB has 0.99.
+        /// The skew. 0 is uniform, and YCSB uses 0.99.
         exponent: f64,
     },
 }
 
 impl Keys {
-    /// The most keys there can be to begin with.
-    pub const MOST: u32 = 10_000_000;
+    /// The maximum initial number of keys.
+    pub const MAX_KEYS: u32 = 10_000_000;
 
-    /// How many keys there are to begin with.
+    /// Returns the initial number of keys.
     pub const fn n(&self) -> u32 {
         match *self {
             Self::Uniform { n }
@@ -63,9 +64,9 @@ impl Keys {
         }
     }
 
-    /// Whether the parameters make sense; the complaint names the first that does not.
+    /// Validates the parameters. The error names the first invalid one.
     pub fn check(&self) -> Result<(), Invalid> {
-        if !(1..=Self::MOST).contains(&self.n()) {
+        if !(1..=Self::MAX_KEYS).contains(&self.n()) {
             return Err(Invalid::new("n", self.n(), "a whole number from 1 to 10,000,000"));
         }
         match *self {
@@ -85,20 +86,20 @@ impl Keys {
     }
 }
 
-/// Draws keys. Names are made once; a draw allocates nothing.
+/// Draws keys from a distribution. Key names are created once, so a draw does not allocate.
 #[derive(Clone, Debug)]
 pub(super) struct KeySource {
     keys: Keys,
-    /// Shared between forks; those inserted later come after.
+    /// The names of the initial keys, shared between forks. The keys in `inserted` follow them.
     names: Arc<[Arc<str>]>,
     inserted: Vec<Arc<str>>,
-    /// Sums of the first popularities, by rank; empty where all that matters is how many keys there are.
+    /// The cumulative weights by rank. Empty for distributions that depend only on the number of keys.
     cumulative: Arc<Vec<f64>>,
-    /// The next key of a sequence.
+    /// The counter from which `Keys::Sequential` derives the next key.
     next: u64,
 }
 
-/// What of a source is not implied by its [`Keys`].
+/// The mutable state of a [`KeySource`]. Together with its [`Keys`], this is enough to rebuild it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Position {
     inserted: u64,
@@ -106,7 +107,7 @@ pub(super) struct Position {
 }
 
 impl KeySource {
-    /// The keys must have passed [`Keys::check`].
+    /// Creates a source in the state `at`. `keys` must have passed [`Keys::check`].
     pub(super) fn new(keys: Keys, at: Position) -> Self {
         let mut source = Self {
             names: (0..u64::from(keys.n())).map(name).collect(),
@@ -124,7 +125,7 @@ impl KeySource {
         Position { inserted: self.inserted.len() as u64, next: self.next }
     }
 
-    /// A key that is there.
+    /// Draws an existing key.
     pub(super) fn pick(&mut self, rng: &mut Rng) -> Arc<str> {
         let count = self.count();
         let index = match self.keys {
@@ -150,9 +151,10 @@ impl KeySource {
         }
     }
 
-    /// A key that is there and is none of `taken`, which are fewer than there are.
+    /// Draws an existing key that is not in `taken`. There must be such a key among the initial ones.
     ///
-    /// Where hardly any other is ever drawn, it is the one of the lowest number.
+    /// If 100 draws find none, as with a very skewed distribution, returns the lowest-numbered key that is
+    /// not taken.
     pub(super) fn pick_another(&mut self, rng: &mut Rng, taken: &[Arc<str>]) -> Arc<str> {
         const TRIES: u32 = 100;
         let drawn = (0..TRIES).map(|_| self.pick(rng)).find(|key| !taken.contains(key));
@@ -161,7 +163,7 @@ impl KeySource {
         drawn.unwrap_or_else(rest)
     }
 
-    /// A new key, there from now on.
+    /// Creates and returns a new key, which later draws can pick.
     pub(super) fn insert(&mut self) -> Arc<str> {
         let key = name(self.count());
         self.inserted.push(key.clone());
@@ -173,7 +175,7 @@ impl KeySource {
         (self.names.len() + self.inserted.len()) as u64
     }
 
-    /// The popularity of the next rank is added to those there are.
+    /// Appends the cumulative weight of the next rank.
     fn extend_popularity(&mut self) {
         if let Keys::Zipf { exponent, .. } | Keys::Latest { exponent, .. } = self.keys {
             let sums = Arc::make_mut(&mut self.cumulative);
@@ -182,7 +184,7 @@ impl KeySource {
         }
     }
 
-    /// How popular the drawn key is: 0 is the most.
+    /// Draws a popularity rank, where 0 is the most popular.
     fn rank(&self, rng: &mut Rng) -> u64 {
         let sums = &self.cumulative;
         let drawn = rng.unit() * sums.last().expect("there is a key");
@@ -205,7 +207,7 @@ mod tests {
         KeySource::new(keys, Position::default())
     }
 
-    /// Draws from `source` and compares with the probabilities of `k0`, `k1`, …
+    /// Draws from `source` and compares the frequencies with the probabilities of `k0`, `k1`, …
     fn check(mut source: KeySource, probabilities: &[f64]) {
         let mut rng = Rng::stream(3, Purpose::Workload, 0, 0);
         let mut seen = vec![0; probabilities.len()];
@@ -222,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_as_popular_as_they_should_be() {
+    fn key_frequencies_match_their_distribution() {
         check(source(Keys::Uniform { n: 20 }), &[0.05; 20]);
         check(source(Keys::Zipf { n: 50, exponent: 0.99 }), &zipf(50, 0.99));
         check(source(Keys::Zipf { n: 10, exponent: 2.5 }), &zipf(10, 2.5));
@@ -249,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sequence_begins_again_at_its_end() {
+    fn sequential_keys_wrap_around() {
         let mut source = source(Keys::Sequential { n: 3 });
         let mut rng = Rng::stream(3, Purpose::Workload, 0, 0);
         let before = rng.clone();
@@ -259,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_is_made_again_from_its_position() {
+    fn a_source_is_rebuilt_from_its_position() {
         let mut rng = Rng::stream(3, Purpose::Workload, 0, 0);
         let mut ours = source(Keys::Latest { n: 3, exponent: 1.0 });
         ours.insert();
@@ -272,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused_by_name() {
+    fn errors_name_the_invalid_parameter() {
         let cases = [
             (Keys::Uniform { n: 0 }, "n is 0; allowed: a whole number from 1 to 10,000,000"),
             (Keys::Zipf { n: 1, exponent: f64::NAN }, "exponent is NaN; allowed: a number from 0 to 100"),
@@ -286,8 +288,8 @@ mod tests {
                 "hot_probability is -0.5; allowed: a number from 0 to 1",
             ),
         ];
-        for (keys, complaint) in cases {
-            assert_eq!(keys.check().unwrap_err().to_string(), complaint);
+        for (keys, message) in cases {
+            assert_eq!(keys.check().unwrap_err().to_string(), message);
         }
     }
 }

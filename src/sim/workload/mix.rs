@@ -1,4 +1,4 @@
-//! What kinds of access a workload consists of.
+//! The operation mix of a workload, and the YCSB presets.
 use distlab_data::{Deserialize, Serialize};
 
 use super::keys::Keys;
@@ -6,7 +6,7 @@ use crate::invalid::Invalid;
 use crate::operation::{Access, Verb};
 use crate::rng::Rng;
 
-/// The kinds of access, in proportion to these weights.
+/// The relative weights of the kinds of request in a workload.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Mix {
@@ -14,33 +14,33 @@ pub struct Mix {
     pub read: f64,
     /// Overwrite one key.
     pub update: f64,
-    /// Write a key that is new.
+    /// Write a new key.
     pub insert: f64,
-    /// Read some keys in order, from one on.
+    /// Read a range of keys.
     pub scan: f64,
-    /// Read a key and overwrite it, as one step.
+    /// Read a key and overwrite it atomically.
     pub read_modify_write: f64,
-    /// Move an amount from one key to another.
+    /// Transfer an amount from one key to another.
     pub transfer: f64,
-    /// Put a value at the end of a list.
+    /// Append a value to a list.
     pub append: f64,
-    /// Add one to a counter.
+    /// Increment a counter.
     pub add: f64,
     /// Read a counter.
     pub count: f64,
-    /// Take a lock.
+    /// Acquire a lock.
     pub acquire: f64,
-    /// Give a lock back.
+    /// Release a lock.
     pub release: f64,
-    /// Read who holds a lock.
+    /// Read the holder of a lock.
     pub holder: f64,
-    /// Put a value at the end of a queue.
+    /// Add a value to the back of a queue.
     pub enqueue: f64,
-    /// Take the first value of a queue.
+    /// Remove the value at the front of a queue.
     pub dequeue: f64,
-    /// Read the first value of a queue.
+    /// Read the value at the front of a queue.
     pub peek: f64,
-    /// The next of the workload's own commands.
+    /// Run the next of the workload's custom commands.
     pub command: f64,
 }
 
@@ -63,7 +63,7 @@ pub enum Ycsb {
 }
 
 impl Ycsb {
-    /// Its kinds of access.
+    /// Returns the operation mix of this workload.
     pub fn mix(self) -> Mix {
         let none = Mix::default();
         match self {
@@ -76,7 +76,7 @@ impl Ycsb {
         }
     }
 
-    /// Its keys, of which there are `n` to begin with.
+    /// Returns the key distribution of this workload, with `n` initial keys.
     pub fn keys(self, n: u32) -> Keys {
         match self {
             Self::D => Keys::Latest { n, exponent: 0.99 },
@@ -86,12 +86,12 @@ impl Ycsb {
 }
 
 impl Mix {
-    /// Reads with this probability, updates otherwise.
+    /// Returns a mix of reads, with the given probability, and updates.
     pub fn reads(probability: f64) -> Self {
         Self { read: probability, update: 1.0 - probability, ..Self::default() }
     }
 
-    /// The kinds with their weights, in the order of declaration.
+    /// Returns each kind with its name and weight, in declaration order.
     fn weights(&self) -> [(Access, &'static str, f64); 16] {
         [
             (Access::Read, "read", self.read),
@@ -117,7 +117,7 @@ impl Mix {
         self.weights().iter().map(|(.., weight)| weight).sum()
     }
 
-    /// Whether the weights make sense; the complaint names the first that does not.
+    /// Validates the weights. The error names the first invalid one.
     pub fn check(&self) -> Result<(), Invalid> {
         for (_, name, weight) in self.weights() {
             if !(0.0..f64::INFINITY).contains(&weight) {
@@ -130,14 +130,15 @@ impl Mix {
         Err(Invalid::new("weights", format_args!("{} in all", self.total()), "a finite sum above 0"))
     }
 
-    /// The kinds that there are, to draw from. The weights must have passed [`check`](Self::check).
+    /// Returns a sampler for the kinds with a positive weight. The weights must have passed
+    /// [`check`](Self::check).
     pub(super) fn kinds(&self) -> Kinds {
-        let there = self.weights().into_iter().filter(|(.., weight)| *weight > 0.0);
-        Kinds { weights: there.map(|(access, _, weight)| (access, weight)).collect(), total: self.total() }
+        let present = self.weights().into_iter().filter(|(.., weight)| *weight > 0.0);
+        Kinds { weights: present.map(|(access, _, weight)| (access, weight)).collect(), total: self.total() }
     }
 }
 
-/// Those kinds of a [`Mix`] that have a weight.
+/// A sampler for the kinds of a [`Mix`] that have a positive weight.
 #[derive(Clone, Debug)]
 pub(super) struct Kinds {
     weights: Vec<(Access, f64)>,
@@ -145,7 +146,7 @@ pub(super) struct Kinds {
 }
 
 impl Kinds {
-    /// One of them.
+    /// Draws a kind in proportion to its weight.
     pub(super) fn pick(&self, rng: &mut Rng) -> Access {
         let mut left = rng.unit() * self.total;
         let mut chosen = Access::Read;
@@ -191,14 +192,14 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused_by_name() {
+    fn errors_name_the_invalid_parameter() {
         let cases = [
             (Mix::reads(1.5), "update is -0.5; allowed: a finite number, 0 or more"),
             (Mix { scan: f64::NAN, ..Mix::default() }, "scan is NaN; allowed: a finite number, 0 or more"),
             (Mix::default(), "weights is 0 in all; allowed: a finite sum above 0"),
         ];
-        for (mix, complaint) in cases {
-            assert_eq!(mix.check().unwrap_err().to_string(), complaint);
+        for (mix, message) in cases {
+            assert_eq!(mix.check().unwrap_err().to_string(), message);
         }
     }
 }

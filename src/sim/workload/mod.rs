@@ -1,4 +1,5 @@
-//! Workloads: who asks for what, and when. Nothing here knows a world: it says what should happen next.
+//! Workload generators, which decide which client sends which request, and when. They do not depend on the
+//! world: the caller schedules what they return.
 mod keys;
 mod mix;
 
@@ -17,42 +18,44 @@ use super::protocol::{NodeId, Span, Time};
 use super::rng::{Purpose, Rng};
 use super::value::Value;
 
-/// A load on some clients, as data.
+/// The description of a workload.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Workload {
-    /// Who asks.
+    /// The nodes at which requests are invoked.
     pub clients: Vec<NodeId>,
-    /// When they ask.
+    /// The arrival process, which determines when requests are invoked.
     pub arrivals: Arrivals,
-    /// For which keys.
+    /// The distribution of keys.
     pub keys: Keys,
-    /// For which kinds of access.
+    /// The relative frequencies of the kinds of request.
     pub mix: Mix,
-    /// How many keys a scan reads, all numbers alike.
+    /// The number of keys that a scan reads, drawn uniformly from this range.
     #[serde(default = "scan_length")]
     pub scan_length: Span,
-    /// How many different keys a request is about, all numbers alike; more than one makes it a transaction.
+    /// The number of distinct keys per request, drawn uniformly from this range. More than one makes the
+    /// request a transaction.
     #[serde(default = "one")]
     pub width: Span,
-    /// When it begins.
+    /// The start time.
     #[serde(default)]
     pub from: Time,
-    /// When it ends: nothing is asked from then on.
+    /// The end time (exclusive), or `None` for no end.
     #[serde(default)]
     pub until: Option<Time>,
-    /// How many operations there are at most.
+    /// The maximum number of operations, or `None` for no limit.
     #[serde(default)]
     pub limit: Option<u64>,
-    /// The first value written; each write adds one, so that a read shows which write it saw.
+    /// The first value written. Each write uses the next integer, so that a read identifies the write that it
+    /// saw.
     #[serde(default)]
     pub first_value: i64,
-    /// Commands of its own, taken in turn and again from the first, where the mix has any.
+    /// The custom commands, used in round-robin order if the mix contains commands.
     #[serde(default)]
     pub commands: Arc<[Value]>,
 }
 
-/// YCSB's.
+/// Returns YCSB's default range of scan lengths.
 const fn scan_length() -> Span {
     Span { min: 1, max: 100 }
 }
@@ -61,39 +64,40 @@ const fn one() -> Span {
     Span::exactly(1)
 }
 
-/// When operations begin.
+/// The arrival process of a workload.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Arrivals {
-    /// Open loop: at random times, whether or not earlier operations are over; each time a random client.
+    /// Open loop with Poisson arrivals: each request goes to a random client, regardless of outstanding
+    /// requests.
     Poisson {
-        /// How many a second, on average, of all clients together.
+        /// The mean number of requests per second, over all clients.
         rate: f64,
     },
-    /// Open loop: at even intervals; the clients take turns.
+    /// Open loop with evenly spaced arrivals, assigned to the clients in round-robin order.
     Fixed {
-        /// How many a second, of all clients together.
+        /// The number of requests per second, over all clients.
         rate: f64,
     },
-    /// Closed loop: each client thinks, asks, and waits for the answer.
+    /// Closed loop: each client waits for a think time, sends a request, and waits for the response.
     Closed {
-        /// How long a client thinks.
+        /// The think time before each request.
         think: Distribution,
     },
 }
 
-/// A client should ask for something at this time.
+/// A scheduled request of a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Arrival {
-    /// When.
+    /// The time of the request.
     pub at: Time,
-    /// Who.
+    /// The client that issues the request.
     pub client: NodeId,
 }
 
 impl Workload {
-    /// Uniform keys and half reads, half updates, in a closed loop without thinking, from the beginning and
-    /// for ever: to be changed where something else is wanted.
+    /// Returns the default workload for `clients`: an endless closed loop without think time, with half reads
+    /// and half updates of 100 uniformly chosen keys.
     pub fn of(clients: Vec<NodeId>) -> Self {
         Self {
             clients,
@@ -110,7 +114,7 @@ impl Workload {
         }
     }
 
-    /// Whether the parameters make sense; the complaint names the first that does not.
+    /// Validates the parameters. The error names the first invalid one.
     pub fn check(&self) -> Result<(), Invalid> {
         let mut clients = self.clients.clone();
         clients.sort_unstable();
@@ -130,18 +134,22 @@ impl Workload {
         self.mix.check().map_err(|error| error.within("mix"))?;
         let Span { min, max } = self.scan_length;
         if !(1 <= min && min <= max && max <= u64::from(u32::MAX)) {
-            return Err(Invalid::new("scan_length", format_args!("{min} to {max}"), "from 1 up, in order"));
+            return Err(Invalid::new(
+                "scan_length",
+                format_args!("{min} to {max}"),
+                "a range with 1 <= min <= max",
+            ));
         }
         let Span { min, max } = self.width;
         if !(1 <= min && min <= max && max <= u64::from(self.keys.n())) {
-            let allowed = "from 1 up to the number of keys, in order";
+            let allowed = "a range with 1 <= min <= max <= the number of keys";
             return Err(Invalid::new("width", format_args!("{min} to {max}"), allowed));
         }
         if self.mix.transfer > 0.0 && min < 2 {
-            return Err(Invalid::new("width", min, "2 or more, where something is transferred"));
+            return Err(Invalid::new("width", min, "2 or more if the mix has transfers"));
         }
         if self.mix.command > 0.0 && self.commands.is_empty() {
-            return Err(Invalid::new("commands", "none", "one or more, where the mix has commands"));
+            return Err(Invalid::new("commands", "none", "one or more if the mix has commands"));
         }
         match self.until {
             Some(until) if until <= self.from => Err(Invalid::new(
@@ -154,31 +162,33 @@ impl Workload {
     }
 }
 
-/// A workload that runs.
+/// The state of a running workload.
 ///
-/// Whoever runs it schedules what [`start`](Self::start) says; at each arrival asks the client for what
-/// [`next_request`](Self::next_request) says, then schedules what [`after_arrival`](Self::after_arrival) says;
-/// and when an operation of a client is over, what [`after_reply`](Self::after_reply) says.
+/// The caller first schedules the arrivals from [`start`](Self::start). At each arrival, it submits
+/// [`next_request`](Self::next_request) to the client and schedules [`after_arrival`](Self::after_arrival).
+/// When an operation completes, it schedules [`after_reply`](Self::after_reply).
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(try_from = "Saved", into = "Saved")]
 pub struct Generator {
     workload: Workload,
-    /// Two streams, so that other keys do not mean other times.
+    /// The random stream for arrival times. It is separate from `requests`, so that changing the keys or the
+    /// mix does not change the times.
     times: Rng,
     requests: Rng,
     kinds: Kinds,
     keys: KeySource,
-    /// How many arrivals were given out.
+    /// The number of arrivals generated so far.
     arrivals: u64,
     next_value: i64,
-    /// How many commands were given out.
+    /// The number of custom commands generated so far.
     commanded: u64,
-    /// The latest request: the next one is written over it.
+    /// The latest request. It is overwritten in place by the next one.
     request: Request,
 }
 
 impl Generator {
-    /// Begins `workload`, the `index`-th in the run of `seed`.
+    /// Creates the generator for `workload`. Its random streams are derived from `seed` and from `index`, the
+    /// workload's number in the run.
     pub fn new(workload: Workload, seed: u64, index: u32) -> Result<Self, Invalid> {
         let [times, requests] = [0, 1].map(|part| Rng::stream(seed, Purpose::Workload, index, part));
         let next_value = workload.first_value;
@@ -193,17 +203,17 @@ impl Generator {
         })
     }
 
-    /// Draws from new streams from now on.
+    /// Replaces the random streams with ones derived from `seed` and `index`.
     pub fn reseed(&mut self, seed: u64, index: u32) {
         [self.times, self.requests] = [0, 1].map(|part| Rng::stream(seed, Purpose::Workload, index, part));
     }
 
-    /// What runs.
+    /// Returns the description of the workload.
     pub fn workload(&self) -> &Workload {
         &self.workload
     }
 
-    /// The first arrivals: in an open loop one, in a closed loop one of each client.
+    /// Returns the first arrivals: one in an open loop, and one per client in a closed loop.
     pub fn start(&mut self) -> Vec<Arrival> {
         if self.is_open() {
             return self.open_arrival(self.workload.from).into_iter().collect();
@@ -212,12 +222,12 @@ impl Generator {
         clients.into_iter().filter_map(|client| self.after_reply(client, self.workload.from)).collect()
     }
 
-    /// What is asked for at an arrival.
+    /// Generates the request for the current arrival.
     pub fn next_request(&mut self) -> Request {
         self.draw_request().clone()
     }
 
-    /// As [`next_request`](Self::next_request), for who only looks at it.
+    /// Like [`next_request`](Self::next_request), but returns a reference instead of a clone.
     pub(crate) fn draw_request(&mut self) -> &mut Request {
         let kind = self.kinds.pick(&mut self.requests);
         let key = match kind {
@@ -249,12 +259,12 @@ impl Generator {
 
     fn next_command(&mut self) -> Value {
         let commands = &self.workload.commands;
-        let turn = self.commanded % commands.len() as u64; // `check` has seen that there are some
+        let turn = self.commanded % commands.len() as u64; // `check` ensures that there are commands
         self.commanded += 1;
         commands[turn as usize].clone()
     }
 
-    /// The keys besides the first one.
+    /// Draws the keys of a transaction other than `first`.
     fn further_keys(&mut self, first: &Arc<str>) -> Arc<[Arc<str>]> {
         let width = self.requests.within(self.workload.width) as usize;
         let mut keys = vec![first.clone()];
@@ -264,12 +274,14 @@ impl Generator {
         keys.drain(1..).collect()
     }
 
-    /// The arrival after the one that happens `now`, if that does not hang on a reply and there is one.
+    /// Returns the arrival that follows the one at `now` in an open loop. Returns `None` in a closed loop, or
+    /// if the workload has ended.
     pub fn after_arrival(&mut self, now: Time) -> Option<Arrival> {
         if self.is_open() { self.open_arrival(now) } else { None }
     }
 
-    /// The arrival after an operation of `client` that is over `now`, if it hangs on that and there is one.
+    /// Returns the next arrival of `client` in a closed loop, given that its operation completed at `now`.
+    /// Returns `None` in an open loop, or if the workload has ended.
     pub fn after_reply(&mut self, client: NodeId, now: Time) -> Option<Arrival> {
         let Arrivals::Closed { think } = &self.workload.arrivals else { return None };
         let at = now.max(self.workload.from).saturating_add(think.sample(&mut self.times));
@@ -304,7 +316,7 @@ impl Generator {
         self.admit(Arrival { at, client: self.workload.clients[turn as usize] })
     }
 
-    /// Whether the arrival is still within the workload's bounds.
+    /// Counts and returns `arrival`, unless it is beyond the workload's end time or operation limit.
     fn admit(&mut self, arrival: Arrival) -> Option<Arrival> {
         if self.workload.until.is_some_and(|until| arrival.at >= until)
             || self.workload.limit.is_some_and(|limit| self.arrivals >= limit)
@@ -316,7 +328,7 @@ impl Generator {
     }
 }
 
-/// A generator without what follows from the rest.
+/// The serialized form of a [`Generator`], without the state that can be recomputed.
 #[derive(Clone, Serialize, Deserialize)]
 struct Saved {
     workload: Workload,

@@ -1,16 +1,16 @@
-//! Tests of workloads as a whole, and the frequency test shared with the parts.
+//! Tests of whole workloads, and a frequency test that the submodules share.
 use super::*;
 
 const SECOND: Time = 1_000_000_000;
 
-/// Pearson's chi-square test at a significance of about one in a million. What cannot happen must not, and
-/// rare cases are pooled until each class expects at least 10.
+/// Runs Pearson's chi-square test at a significance level of about one in a million. Cases with probability 0
+/// must not occur, and rare cases are pooled until each class has an expected count of at least 10.
 pub(super) fn check_frequencies(seen: &[u64], probabilities: &[f64]) {
     let n = seen.iter().sum::<u64>() as f64;
     let (mut statistic, mut classes) = (0.0, 0);
     let (mut pooled_seen, mut pooled) = (0.0, 0.0);
     for (&seen, &p) in seen.iter().zip(probabilities) {
-        assert!(p > 0.0 || seen == 0, "the impossible happened");
+        assert!(p > 0.0 || seen == 0, "a case with probability 0 occurred");
         pooled_seen += seen as f64;
         pooled += p * n;
         if pooled >= 10.0 {
@@ -19,7 +19,8 @@ pub(super) fn check_frequencies(seen: &[u64], probabilities: &[f64]) {
             (pooled_seen, pooled) = (0.0, 0.0);
         }
     }
-    // Wilson and Hilferty: the cube root of chi-square over its degrees of freedom is nearly normal.
+    // Wilson-Hilferty approximation: the cube root of chi-square divided by its degrees of freedom is nearly
+    // normal.
     let freedom = f64::from((classes - 1).max(1));
     let spread = 2.0 / (9.0 * freedom);
     let bound = freedom * (1.0 - spread + 4.75 * spread.sqrt()).powi(3);
@@ -37,7 +38,7 @@ fn open(arrivals: Arrivals) -> Workload {
     Workload { arrivals, ..Workload::of(clients(4)) }
 }
 
-/// All arrivals of an open loop.
+/// Returns all arrivals of an open-loop workload.
 fn run(workload: Workload) -> Vec<Arrival> {
     let mut generator = Generator::new(workload, 5, 0).unwrap();
     let mut next = generator.start().pop();
@@ -62,7 +63,7 @@ fn poisson_arrivals_come_at_their_rate_and_to_all_clients() {
     let mut seen = [0; 4];
     all.iter().for_each(|it| seen[it.client.index()] += 1);
     check_frequencies(&seen, &[0.25; 4]);
-    // Gaps are exponential: deciles are hit alike.
+    // The gaps are exponentially distributed, so all deciles are equally frequent.
     let mut deciles = [0; 10];
     for pair in all.windows(2) {
         let gap = (pair[1].at - pair[0].at) as f64 / SECOND as f64;
@@ -96,13 +97,13 @@ fn a_closed_loop_waits_for_replies() {
     assert_eq!(generator.after_arrival(110), None);
     let next = |generator: &mut Generator, now| generator.after_reply(NodeId(2), now).map(|it| it.at);
     assert_eq!(next(&mut generator, 139), Some(149));
-    assert_eq!(next(&mut generator, 140), None, "it would begin at the end");
+    assert_eq!(next(&mut generator, 140), None, "the arrival would be at the end time");
     assert_eq!(next(&mut generator, 120), Some(130));
-    assert_eq!(next(&mut generator, 120), None, "that was the sixth");
+    assert_eq!(next(&mut generator, 120), None, "the limit of six operations is reached");
 }
 
 #[test]
-fn requests_are_what_their_kind_needs() {
+fn requests_have_the_fields_of_their_kind() {
     let one = Mix { read: 1.0, update: 1.0, insert: 1.0, ..Mix::default() };
     let mix = Mix { scan: 1.0, read_modify_write: 1.0, ..one };
     let keys = Keys::Uniform { n: 10 };
@@ -128,13 +129,13 @@ fn requests_are_what_their_kind_needs() {
 }
 
 #[test]
-fn other_requests_do_not_mean_other_times() {
+fn the_mix_does_not_change_arrival_times() {
     let times = |mix| run(Workload { mix, limit: Some(100), ..open(Arrivals::Poisson { rate: 10.0 }) });
     assert_eq!(times(Ycsb::A.mix()), times(Ycsb::E.mix()));
 }
 
 #[test]
-fn a_saved_generator_goes_on_where_it_was() {
+fn a_saved_generator_resumes_at_the_same_state() {
     let keys = Keys::Latest { n: 10, exponent: 0.99 };
     let mut ours =
         Generator::new(Workload { mix: Ycsb::D.mix(), keys, ..open(Arrivals::Poisson { rate: 9.0 }) }, 5, 0)
@@ -149,7 +150,7 @@ fn a_saved_generator_goes_on_where_it_was() {
 }
 
 #[test]
-fn nonsense_is_refused_by_name() {
+fn errors_name_the_invalid_parameter() {
     let fine = Workload::of(clients(2));
     let cases = [
         (
@@ -179,20 +180,20 @@ fn nonsense_is_refused_by_name() {
         ),
         (
             Workload { scan_length: Span { min: 0, max: 1 }, ..fine.clone() },
-            "scan_length is 0 to 1; allowed: from 1 up, in order",
+            "scan_length is 0 to 1; allowed: a range with 1 <= min <= max",
         ),
         (
             Workload { from: 5, until: Some(5), ..fine },
             "until is 5 ns, with from 5 ns; allowed: a time after from",
         ),
     ];
-    for (workload, complaint) in cases {
-        assert_eq!(workload.check().unwrap_err().to_string(), complaint);
+    for (workload, message) in cases {
+        assert_eq!(workload.check().unwrap_err().to_string(), message);
     }
 }
 
 #[test]
-fn a_request_is_about_as_many_different_keys_as_it_should() {
+fn requests_have_width_distinct_keys() {
     let mix = Mix { transfer: 1.0, ..Mix::default() };
     for keys in [Keys::Uniform { n: 5 }, Keys::Zipf { n: 5, exponent: 100.0 }, Keys::Sequential { n: 5 }] {
         let workload = Workload { keys, mix, width: Span { min: 2, max: 5 }, ..Workload::of(clients(1)) };
@@ -211,7 +212,7 @@ fn a_request_is_about_as_many_different_keys_as_it_should() {
     let wide =
         Workload { keys: Keys::Uniform { n: 5 }, width: Span { min: 2, max: 6 }, ..Workload::of(clients(1)) };
     let error = wide.check().unwrap_err().to_string();
-    assert_eq!(error, "width is 2 to 6; allowed: from 1 up to the number of keys, in order");
+    assert_eq!(error, "width is 2 to 6; allowed: a range with 1 <= min <= max <= the number of keys");
     let error = Workload { mix, ..Workload::of(clients(1)) }.check().unwrap_err().to_string();
-    assert_eq!(error, "width is 1; allowed: 2 or more, where something is transferred");
+    assert_eq!(error, "width is 1; allowed: 2 or more if the mix has transfers");
 }

@@ -1,4 +1,4 @@
-//! Invariants, looked at after every step of a node.
+//! Checks invariants after every step of a node.
 use std::collections::BTreeSet;
 
 use distlab_data::{Deserialize, Serialize};
@@ -8,17 +8,17 @@ use crate::error::{Error, Violation};
 use crate::node::Node;
 use crate::protocol::{Broken, Monitor, NodeId, NodeView, Protocol, Step, StepKind, Storage, Time, View};
 
-/// Which invariants to look at.
+/// Selects the invariants to check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Invariants {
-    /// All that the protocols have.
+    /// All invariants of the protocols.
     All,
-    /// Those with these names.
+    /// Only the invariants with these names.
     Named(BTreeSet<String>),
 }
 
-/// The monitor, and what of its reports counts.
+/// The invariant monitor, and the selection of invariants whose violations stop the world.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub(super) struct Watch<P: Protocol> {
@@ -29,10 +29,11 @@ pub(super) struct Watch<P: Protocol> {
 }
 
 impl<P: Protocol> World<P> {
-    /// Looks at invariants after every step from now on. A broken one stops the world.
+    /// Checks the selected invariants now and after every later step. A violation stops the world.
     ///
     /// # Errors
-    /// [`Error::Parameter`] if a name is not that of an invariant; [`Error::Invariant`] if one does not hold now.
+    /// [`Error::Parameter`] for an unknown invariant name; [`Error::Invariant`] if an invariant is already
+    /// violated.
     pub fn watch(&mut self, which: Invariants) -> Result<(), Error> {
         if let Invariants::Named(names) = &which {
             let unknown = names.iter().find(|&name| !P::Monitor::INVARIANTS.contains(&name.as_str()));
@@ -46,37 +47,40 @@ impl<P: Protocol> World<P> {
         }
         self.core.collecting = true;
         self.watch = Some(Watch { monitor: P::Monitor::default(), which, report: Vec::new() });
-        (0..self.nodes.len() as u32).try_for_each(|id| self.look(NodeId(id), StepKind::Edited))
+        (0..self.nodes.len() as u32).try_for_each(|id| self.check_invariants(NodeId(id), StepKind::Edited))
     }
 
-    /// Looks at no invariants any more, and lets a world that broke one go on.
+    /// Stops checking invariants, and lets a world that was stopped by a violation continue.
     pub fn unwatch(&mut self) {
         (self.watch, self.violation, self.core.collecting) = (None, None, false);
         self.core.collected.clear();
     }
 
-    /// Which invariants are looked at, and what they remember.
+    /// Returns a copy of the monitor and the selection of invariants, if invariants are being checked.
     pub(super) fn watched(&self) -> Option<(P::Monitor, Invariants)> {
         self.watch.as_ref().map(|it| (it.monitor.clone(), it.which.clone()))
     }
 
-    /// Looks at the invariants after a step of `node`.
-    pub(super) fn look(&mut self, node: NodeId, kind: StepKind) -> Result<(), Error> {
+    /// Checks the invariants after a step of `node`.
+    pub(super) fn check_invariants(&mut self, node: NodeId, kind: StepKind) -> Result<(), Error> {
         let Some(watch) = &mut self.watch else { return Ok(()) };
         let nodes = &self.nodes;
         let (len, now) = (nodes.len() as u32, self.core.now);
-        let view =
-            View { len, now: Some(now), get: &|id: NodeId| nodes.get(id.index()).map(|it| see(it, now)) };
+        let view = View {
+            len,
+            now: Some(now),
+            get: &|id: NodeId| nodes.get(id.index()).map(|it| node_view(it, now)),
+        };
         let collected = std::mem::take(&mut self.core.collected);
         let writes = |visit: &mut dyn FnMut(&<P::Disk as Storage>::Write)| collected.iter().for_each(visit);
         watch.monitor.check(&view, &Step { node, kind, writes: &writes }, &mut watch.report);
         self.core.collected = collected;
         self.core.collected.clear();
-        let counts = |it: &Broken| match &watch.which {
+        let is_selected = |it: &Broken| match &watch.which {
             Invariants::All => true,
             Invariants::Named(names) => names.contains(&*it.invariant),
         };
-        let broken = watch.report.drain(..).find(counts);
+        let broken = watch.report.drain(..).find(is_selected);
         let Some(Broken { invariant, detail }) = broken else { return Ok(()) };
         let detail = with_names(&detail, nodes);
         let (seed, step, time) = (self.seed, self.core.metrics.events, self.core.now);
@@ -86,7 +90,7 @@ impl<P: Protocol> World<P> {
     }
 }
 
-/// Replaces each `NodeId(4)` in the detail of a violation by the name of that node, which monitors do not know.
+/// Replaces each `NodeId(4)` in a violation's description with the node's name, which monitors do not have.
 fn with_names<P: Protocol>(detail: &str, nodes: &[Node<P>]) -> String {
     const MARK: &str = "NodeId(";
     let mut parts = detail.split(MARK);
@@ -99,7 +103,7 @@ fn with_names<P: Protocol>(detail: &str, nodes: &[Node<P>]) -> String {
     })
 }
 
-fn see<P: Protocol>(node: &Node<P>, now: Time) -> NodeView<'_, P> {
+fn node_view<P: Protocol>(node: &Node<P>, now: Time) -> NodeView<'_, P> {
     let reading = Some(node.clock().reading(now));
     NodeView { state: node.state(), disk: node.disk(), incarnation: node.incarnation(), reading }
 }

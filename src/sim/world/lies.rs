@@ -1,37 +1,39 @@
-//! Nodes that lie: what leaves them in place of what they should say.
+//! Byzantine faults: validates them, and falsifies the outgoing messages of affected nodes.
 use super::{Core, World};
 use crate::error::Error;
 use crate::fault::Fault;
 use crate::label::label;
-use crate::lie::{self, How};
+use crate::lie::{self, LieKind};
 use crate::node::{Lie, Machine};
 use crate::protocol::{NodeId, Protocol};
 use crate::rng::Probability;
 use crate::trace::RowKind;
 
-/// How many messages a node that repeats itself remembers.
-const REMEMBERED: usize = 32;
+/// The number of sent messages that a node keeps for replay.
+const REPLAY_BUFFER: usize = 32;
 
 impl<P: Protocol> World<P> {
-    /// Whether there can be such a lie: some kind of message has these fields, and they can have these values.
-    pub(super) fn check_lie(&self, how: &How, kind: Option<&str>) -> Result<(), Error> {
-        let Some(mut messages) = self.messages(kind)? else { return Ok(()) };
+    /// Validates a Byzantine fault: for each field that it sets, some matching kind of message must accept
+    /// the value.
+    pub(super) fn check_lie(&self, how: &LieKind, kind: Option<&str>) -> Result<(), Error> {
+        let Some(mut messages) = self.message_samples(kind)? else { return Ok(()) };
         if let Some(kind) = kind {
             messages.retain(|msg| label(msg) == kind);
         }
-        let How::Set(values) = how else { return Ok(()) };
+        let LieKind::Set(values) = how else { return Ok(()) };
         for (path, value) in values {
             if !messages.iter().any(|msg| lie::may_have(msg, path, value)) {
-                let allowed = "a field of such a message, with a value that it can have";
+                let allowed = "a field of a matching message, with a value of that field's type";
                 return Err(Error::parameter(format!("set.{path}"), value, allowed));
             }
         }
         Ok(())
     }
 
-    /// The least message of every kind that nodes here say, of which the given one must be one. None: what nodes from outside
-    /// say is known to nobody.
-    pub(super) fn messages(&self, kind: Option<&str>) -> Result<Option<Vec<P::Msg>>, Error> {
+    /// Returns a minimal sample of each kind of message that the nodes of this world send, and fails if
+    /// `kind` is not among them. Returns `None` if a node runs user-supplied code, whose messages are not
+    /// known in advance.
+    pub(super) fn message_samples(&self, kind: Option<&str>) -> Result<Option<Vec<P::Msg>>, Error> {
         if self.nodes.iter().any(|node| node.spawned().calls_out()) {
             return Ok(None);
         }
@@ -41,18 +43,18 @@ impl<P: Protocol> World<P> {
             Some(kind) if messages.iter().all(|msg| label(msg) != kind) => Err(Error::parameter(
                 "kind",
                 kind,
-                "a kind of message that nodes here send, as traces call them",
+                "a kind of message that these nodes send, named as in traces",
             )),
             _ => Ok(Some(messages)),
         }
     }
 
-    /// From now on a node lies so, or not any more.
+    /// Starts, replaces or ends the Byzantine fault of a node.
     pub(super) fn set_lie(&mut self, fault: &Fault) {
         let Fault::Lie { node, how, peer, kind, rate } = fault else { return };
         let lies = &mut self.nodes[node.index()].machine.lies;
         lies.retain(|it| (it.peer, &it.kind) != (*peer, kind));
-        if *how != How::Truth && *rate != Probability::NEVER {
+        if *how != LieKind::Truth && *rate != Probability::NEVER {
             let (how, peer, kind) = (how.clone(), *peer, kind.clone());
             lies.push(Lie { how, peer, kind, rate: *rate, said: Default::default() });
         }
@@ -60,7 +62,8 @@ impl<P: Protocol> World<P> {
 }
 
 impl<P: Protocol> Core<P> {
-    /// What a node says in place of a message to a node, and in whose name.
+    /// Applies a node's Byzantine faults to an outgoing message. Returns the claimed sender and the message
+    /// to send.
     #[cold]
     pub(super) fn falsify(
         &mut self,
@@ -70,11 +73,11 @@ impl<P: Protocol> Core<P> {
         machine: &mut Machine<P>,
     ) -> (NodeId, P::Msg) {
         let Machine { lies, processor, .. } = machine;
-        let mut name = from;
+        let mut sender = from;
         for lie in lies {
-            let concerns =
+            let applies =
                 lie.peer.is_none_or(|it| it == to) && lie.kind.as_ref().is_none_or(|it| it == label(&msg));
-            if !concerns {
+            if !applies {
                 continue;
             }
             let rng = &mut processor.rng;
@@ -85,24 +88,24 @@ impl<P: Protocol> Core<P> {
             let other =
                 match &lie.how {
                     _ if !lies => None,
-                    How::Truth => None,
-                    // Where a message has no such field it stays as it is.
-                    How::Set(values) => Some(values.iter().fold(msg.clone(), |msg, (path, value)| {
+                    LieKind::Truth => None,
+                    // A message that lacks the field stays unchanged.
+                    LieKind::Set(values) => Some(values.iter().fold(msg.clone(), |msg, (path, value)| {
                         P::changed(&msg, path, value).unwrap_or(msg)
                     })),
-                    How::Slight => P::slight_lie(&msg, &mut |n| rng.below(n)),
-                    How::Replay => {
+                    LieKind::Slight => P::slight_lie(&msg, &mut |n| rng.below(n)),
+                    LieKind::Replay => {
                         one_of(lie.said.iter().filter(|it| it.0 == to).map(|it| it.1.clone()).collect())
                     }
-                    How::As(other) => {
-                        name = if *other == to { name } else { *other };
+                    LieKind::As(other) => {
+                        sender = if *other == to { sender } else { *other };
                         None
                     }
-                    How::Own(number) => P::own_lie(*number, to, &msg),
+                    LieKind::Own(number) => P::own_lie(*number, to, &msg),
                 };
-            if lie.how == How::Replay {
+            if lie.how == LieKind::Replay {
                 lie.said.push_back((to, msg.clone()));
-                lie.said.drain(..lie.said.len().saturating_sub(REMEMBERED));
+                lie.said.drain(..lie.said.len().saturating_sub(REPLAY_BUFFER));
             }
             if let Some(other) = other.filter(|it| *it != msg) {
                 self.record(RowKind::Remark, from, to, 0, || "lie");
@@ -110,11 +113,11 @@ impl<P: Protocol> Core<P> {
                 msg = other;
             }
         }
-        if name != from {
+        if sender != from {
             self.record(RowKind::Remark, from, to, 0, || "false name");
             self.metrics.lied += 1;
         }
-        (name, msg)
+        (sender, msg)
     }
 }
 
@@ -125,9 +128,9 @@ mod tests {
     use super::*;
     use crate::{Config, Cx, Json, TraceLevel};
 
-    /// Notes who tells it what.
+    /// Records every message that it receives, with its sender.
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-    struct Ear(Vec<(NodeId, Msg)>);
+    struct Recorder(Vec<(NodeId, Msg)>);
 
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
@@ -136,7 +139,7 @@ mod tests {
         Ping,
     }
 
-    impl Protocol for Ear {
+    impl Protocol for Recorder {
         type Msg = Msg;
         type Timer = ();
         type Call = ();
@@ -152,103 +155,103 @@ mod tests {
         Msg::Vote { term, granted }
     }
 
-    fn lie(how: How, peer: Option<u32>) -> Fault {
+    fn lie(how: LieKind, peer: Option<u32>) -> Fault {
         Fault::Lie { node: NodeId(0), how, peer: peer.map(NodeId), kind: None, rate: Probability::ALWAYS }
     }
 
-    fn set(path: &str, value: impl Into<serde_json::Value>) -> How {
-        How::Set([(path.to_owned(), Json(value.into()))].into())
+    fn set(path: &str, value: impl Into<serde_json::Value>) -> LieKind {
+        LieKind::Set([(path.to_owned(), Json(value.into()))].into())
     }
 
-    fn world() -> World<Ear> {
+    fn world() -> World<Recorder> {
         let mut world = World::new(Config { trace: TraceLevel::Full, ..Config::default() });
         for id in 0..3 {
-            world.spawn(&format!("n{id}"), Ear(vec![])).unwrap();
+            world.spawn(&format!("n{id}"), Recorder(vec![])).unwrap();
         }
         world.run_until(0).unwrap();
         world
     }
 
-    /// What a node hears when node 0 says this to all others, one after the other.
-    fn heard(world: &mut World<Ear>, node: u32, says: &[Msg]) -> Vec<(u32, Msg)> {
-        for msg in says {
+    /// Sends each message from node 0 to all other nodes, and returns all messages that `node` has received.
+    fn received(world: &mut World<Recorder>, node: u32, messages_sent: &[Msg]) -> Vec<(u32, Msg)> {
+        for msg in messages_sent {
             for to in 1..3 {
                 world.post(NodeId(0), NodeId(to), msg.clone()).unwrap();
             }
             world.run_until(world.now() + 1_000_000_000).unwrap();
         }
-        let heard = &world.node(NodeId(node)).state().unwrap().0;
-        heard.iter().map(|(from, msg)| (from.0, msg.clone())).collect()
+        let received = &world.node(NodeId(node)).state().unwrap().0;
+        received.iter().map(|(from, msg)| (from.0, msg.clone())).collect()
     }
 
     #[test]
-    fn different_peers_are_told_different_things() {
+    fn different_peers_get_different_falsified_messages() {
         let mut world = world();
         world.apply(&lie(set("granted", true), Some(1))).unwrap();
         world.apply(&lie(set("term", 9), Some(2))).unwrap();
-        let says = [vote(3, false), Msg::Ping];
-        assert_eq!(heard(&mut world.clone(), 1, &says), [(0, vote(3, true)), (0, Msg::Ping)]);
-        assert_eq!(heard(&mut world, 2, &says), [(0, vote(9, false)), (0, Msg::Ping)]);
+        let messages_sent = [vote(3, false), Msg::Ping];
+        assert_eq!(received(&mut world.clone(), 1, &messages_sent), [(0, vote(3, true)), (0, Msg::Ping)]);
+        assert_eq!(received(&mut world, 2, &messages_sent), [(0, vote(9, false)), (0, Msg::Ping)]);
         assert_eq!(world.metrics().lied, 2);
-        world.apply(&lie(How::Truth, Some(2))).unwrap();
-        assert_eq!(heard(&mut world, 2, &says[..1])[2], (0, vote(3, false)));
+        world.apply(&lie(LieKind::Truth, Some(2))).unwrap();
+        assert_eq!(received(&mut world, 2, &messages_sent[..1])[2], (0, vote(3, false)));
     }
 
     #[test]
-    fn it_says_again_what_it_has_said_or_speaks_in_anothers_name() {
+    fn a_byzantine_node_replays_messages_or_spoofs_the_sender() {
         let mut world = world();
-        world.apply(&lie(How::Replay, None)).unwrap();
-        let says: Vec<Msg> = (0..40).map(|term| vote(term, true)).collect();
-        let heard_1 = heard(&mut world, 1, &says);
-        assert_eq!(heard_1[0], (0, vote(0, true)), "there was nothing to repeat");
+        world.apply(&lie(LieKind::Replay, None)).unwrap();
+        let messages_sent: Vec<Msg> = (0..40).map(|term| vote(term, true)).collect();
+        let received_1 = received(&mut world, 1, &messages_sent);
+        assert_eq!(received_1[0], (0, vote(0, true)), "there was no earlier message to replay");
         let repeats =
             |(term, (_, said)): (u64, &(u32, Msg))| matches!(said, Msg::Vote { term: it, .. } if *it < term);
-        assert!((0..).zip(&heard_1).skip(1).all(repeats), "{heard_1:?}");
-        world.apply(&lie(How::As(NodeId(2)), None)).unwrap();
-        assert_eq!(heard(&mut world, 1, &[Msg::Ping]).last(), Some(&(2, Msg::Ping)));
+        assert!((0..).zip(&received_1).skip(1).all(repeats), "{received_1:?}");
+        world.apply(&lie(LieKind::As(NodeId(2)), None)).unwrap();
+        assert_eq!(received(&mut world, 1, &[Msg::Ping]).last(), Some(&(2, Msg::Ping)));
         assert_eq!(
-            heard(&mut world, 2, &[]).last(),
+            received(&mut world, 2, &[]).last(),
             Some(&(0, Msg::Ping)),
-            "not in one's own name to oneself"
+            "the receiver is never used as the spoofed sender"
         );
     }
 
     #[test]
-    fn a_slight_lie_differs_in_a_detail() {
+    fn a_slight_lie_changes_one_value() {
         let mut world = world();
         let slight = Fault::Lie {
             node: NodeId(0),
-            how: How::Slight,
+            how: LieKind::Slight,
             peer: None,
             kind: Some("vote".into()),
             rate: 0.5_f64.try_into().unwrap(),
         };
         world.apply(&slight).unwrap();
-        let heard = heard(&mut world, 1, &vec![vote(5, true); 400]);
-        let count = |msg: Msg| heard.iter().filter(|it| it.1 == msg).count();
+        let received = received(&mut world, 1, &vec![vote(5, true); 400]);
+        let count = |msg: Msg| received.iter().filter(|it| it.1 == msg).count();
         let counts = [vote(5, true), vote(5, false), vote(4, true), vote(6, true)].map(count);
         assert_eq!(counts.iter().sum::<usize>(), 400);
         assert!(
             counts[0].abs_diff(200) < 50 && counts[1..].iter().all(|it| it.abs_diff(67) < 40),
             "{counts:?}"
         );
-        assert!(world.moment().unwrap_err().to_string().contains("it lies"));
+        assert!(world.snapshot().unwrap_err().to_string().contains("it lies"));
     }
 
     #[test]
-    fn lies_that_no_message_can_tell_are_refused() {
+    fn lies_that_fit_no_message_are_rejected() {
         let mut world = world();
         for (how, kind, parameter) in [
             (set("votes", true), None, "set.votes"),
             (set("granted", 3), None, "set.granted"),
             (set("granted", true), Some("ping"), "set.granted"),
-            (How::Replay, Some("vot"), "kind"),
+            (LieKind::Replay, Some("vot"), "kind"),
         ] {
             let kind = kind.map(str::to_owned);
             let fault = Fault::Lie { node: NodeId(0), how, peer: None, kind, rate: Probability::ALWAYS };
             let error = world.apply(&fault).unwrap_err();
             assert!(matches!(&error, Error::Parameter(it) if it.parameter == parameter), "{error}");
         }
-        assert!(matches!(world.apply(&lie(How::As(NodeId(9)), None)), Err(Error::UnknownNode { .. })));
+        assert!(matches!(world.apply(&lie(LieKind::As(NodeId(9)), None)), Err(Error::UnknownNode { .. })));
     }
 }

@@ -1,70 +1,71 @@
-//! Moving a world by hand: see what waits, let one thing happen or not happen, change what is there.
+//! Manual mode: lists pending events, delivers or drops them one by one, and edits node state.
 use super::port::Port;
 use super::{Event, World};
 use crate::error::Error;
 use crate::label::label;
-use crate::passing::{Stage, Transit};
 use crate::protocol::{Input, NodeId, OpId, Protocol, Span, StepKind, Time};
 use crate::trace::RowKind;
+use crate::transfer::{Stage, Transit};
 
-/// Something that waits to happen.
+/// A pending event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pending<'a, P: Protocol> {
-    /// Its id, for [`World::deliver`] and its like.
+    /// The id of the event, for [`World::deliver`] and related methods.
     pub id: u64,
-    /// When it will happen, if the world runs by itself.
+    /// The time at which the event is due if the world runs automatically.
     pub at: Time,
-    /// Another number whenever a timer is armed anew, though it keeps its id; otherwise the id.
+    /// For a timer, a number that changes whenever it is re-armed, even if `id` stays the same. For other
+    /// events, equal to `id`.
     pub armed: u64,
-    /// The node it will happen to; none: the world as a whole.
+    /// The node that the event affects, or `None` for a scheduled fault.
     pub node: Option<NodeId>,
-    /// What it is.
+    /// The kind and content of the event.
     pub kind: PendingKind<'a, P>,
 }
 
-/// What waits.
+/// The kind and content of a pending event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PendingKind<'a, P: Protocol> {
-    /// A message from a node (also from the node to itself).
+    /// A message from the given node, which may be the receiver itself.
     Message(NodeId, &'a P::Msg),
-    /// An input that waits for the processor.
+    /// An input that is queued for the node's processor.
     Service(&'a Input<P>),
-    /// A timer.
+    /// An armed timer.
     Timer(&'a P::Timer),
-    /// A sync of the disk.
+    /// The completion of a disk sync.
     Sync,
-    /// A node that will come up.
+    /// The first start of a node.
     Start,
-    /// An operation that will be asked.
+    /// A client request that has not yet reached its node.
     Call(&'a P::Call),
-    /// A fault, by name.
+    /// A scheduled fault, given by the name of its kind.
     Fault(&'static str),
-    /// The news that a node has crashed.
+    /// A notification that the given node has crashed.
     Notice(NodeId),
     /// A workload's next request.
     Load,
 }
 
 impl<P: Protocol> World<P> {
-    /// Everything that waits, in the order in which it will happen by itself. Costs a walk over all.
+    /// Returns all pending events in queue order. Takes O(n log n) time.
     pub fn pending(&self) -> Vec<Pending<'_, P>> {
         self.core
             .queue
             .in_order()
             .into_iter()
-            .filter_map(|(at, id, event)| self.see_event(at, id, event))
+            .filter_map(|(at, id, event)| self.to_pending(at, id, event))
             .collect()
     }
 
-    /// The id of what will put an operation to its node that has not reached it yet.
+    /// Returns the id of the event that delivers the request `op`, if it has not yet reached its node.
     pub fn pending_call(&self, op: OpId) -> Option<u64> {
-        let is_it = |event: &Event<P>| matches!(event, Event::Call { op: of, .. } if *of == op);
-        self.core.queue.in_order().into_iter().find(|(_, _, event)| is_it(event)).map(|(_, id, _)| id)
+        let matches = |event: &Event<P>| matches!(event, Event::Call { op: of, .. } if *of == op);
+        self.core.queue.in_order().into_iter().find(|(_, _, event)| matches(event)).map(|(_, id, _)| id)
     }
 
-    fn see_event<'a>(&'a self, at: Time, id: u64, event: &'a Event<P>) -> Option<Pending<'a, P>> {
+    fn to_pending<'a>(&'a self, at: Time, id: u64, event: &'a Event<P>) -> Option<Pending<'a, P>> {
         let (node, kind) = match event {
-            // What a crash took with it never happens, though its event is still there.
+            // Events of a crashed incarnation are still in the queue, but have no effect.
             Event::Loopback { node, incarnation, .. } | Event::Served { node, incarnation, .. }
                 if !self.is_current(*node, *incarnation) =>
             {
@@ -100,8 +101,8 @@ impl<P: Protocol> World<P> {
         Some(Pending { id, at, armed: id, node: Some(node), kind })
     }
 
-    /// Lets one thing that waits happen next, whatever waits before it. The world's time moves on to the
-    /// thing's own if that is later.
+    /// Executes the pending event `id`, ahead of any earlier ones. Time advances to the event's due time if
+    /// that is in the future.
     ///
     /// # Errors
     /// [`Error::NotPending`]; [`Error::Invariant`]; [`Error::Budget`].
@@ -115,17 +116,19 @@ impl<P: Protocol> World<P> {
                 self.core.now = self.core.now.max(at);
                 self.fire(node, &timer)
             }
-            // By hand a message arrives at once, however far it was.
+            // A manually delivered message skips its remaining hops.
             Event::Transit { from, to, msg, transit } => {
-                let there = Transit { stage: Stage::Whole, torn: false, ..self.core.transits.take(transit) };
-                let transit = self.core.transits.add(there);
-                self.happen(at, id, Event::Transit { from, to, msg, transit }).map(drop)
+                let arrived =
+                    Transit { stage: Stage::Whole, torn: false, ..self.core.transits.take(transit) };
+                let transit = self.core.transits.add(arrived);
+                self.execute(at, id, Event::Transit { from, to, msg, transit }).map(drop)
             }
-            event => self.happen(at, id, event).map(drop),
+            event => self.execute(at, id, event).map(drop),
         }
     }
 
-    /// Lets one thing that waits never happen: a lost message, a skipped fault. A timer is cancelled.
+    /// Removes the pending event `id` without executing it: a message is lost, a fault is skipped, and a
+    /// timer is cancelled.
     ///
     /// # Errors
     /// [`Error::NotPending`].
@@ -149,24 +152,24 @@ impl<P: Protocol> World<P> {
         Ok(())
     }
 
-    /// Another message in the place of one that is on its way: a lie.
+    /// Replaces the content of a message in flight, as a Byzantine sender could.
     ///
     /// # Errors
-    /// [`Error::NotPending`], also if it is no message.
-    pub fn replace(&mut self, id: u64, instead: P::Msg) -> Result<(), Error> {
+    /// [`Error::NotPending`] if `id` is not a message in flight.
+    pub fn replace(&mut self, id: u64, replacement: P::Msg) -> Result<(), Error> {
         let message = self.core.queue.get_mut(id);
         let Some(Event::Arrive { msg, .. } | Event::Transit { msg, .. }) = message else {
             return Err(Error::NotPending { id });
         };
-        *msg = instead;
+        *msg = replacement;
         self.core.metrics.lied += 1;
         Ok(())
     }
 
-    /// Makes a message on its way arrive a second time; returns the copy's id.
+    /// Duplicates a message in flight, and returns the id of the duplicate.
     ///
     /// # Errors
-    /// [`Error::NotPending`], also if it is no message.
+    /// [`Error::NotPending`] if `id` is not a message in flight.
     pub fn duplicate(&mut self, id: u64) -> Result<u64, Error> {
         let (at, mut copy) = match self.core.queue.get(id) {
             Some((at, event @ (Event::Arrive { .. } | Event::Transit { .. }))) => (at, event.clone()),
@@ -178,18 +181,18 @@ impl<P: Protocol> World<P> {
         self.core.metrics.duplicated += 1;
         let (Event::Arrive { from, to, ref msg, .. } | Event::Transit { from, to, ref msg, .. }) = copy
         else {
-            unreachable!("it was a message")
+            unreachable!("the event is a message")
         };
         let kind = if self.core.trace.full() { label(msg) } else { "" };
         let copy = self.core.queue.push(at, copy);
-        // The row names the message as its cause: nothing that is being handled has made the copy.
+        // No handler caused the duplicate, so the row gives the original message as its cause.
         let cause = std::mem::replace(&mut self.core.cause, id);
         self.core.record(RowKind::Duplicate, from, to, copy, || kind);
         self.core.cause = cause;
         Ok(copy)
     }
 
-    /// Every node that was added and has not come up yet comes up now, in the order in which they were added.
+    /// Starts all nodes whose first start is still pending, in the order in which they were added.
     ///
     /// # Errors
     /// [`Error::Invariant`]; [`Error::Budget`].
@@ -203,13 +206,13 @@ impl<P: Protocol> World<P> {
         Ok(())
     }
 
-    /// A timer goes off now, whether it was armed or not.
+    /// Fires a timer now, whether or not it is armed.
     ///
     /// # Errors
     /// [`Error::UnknownNode`]; [`Error::Node`] if the node is down; [`Error::Invariant`].
     pub fn fire(&mut self, node: NodeId, timer: &P::Timer) -> Result<(), Error> {
-        self.known(node)?;
-        self.up(node)?;
+        self.check_node(node)?;
+        self.ensure_up(node)?;
         self.nodes[node.index()].machine.timers.disarm(timer);
         let number = self.core.queue.number();
         self.core.cause = number;
@@ -218,48 +221,48 @@ impl<P: Protocol> World<P> {
         fired
     }
 
-    /// A timer is set from outside, as its node would set it: to go off once within a span, on the node's clock.
+    /// Arms a timer as if the node had called [`Cx::arm`](crate::Cx::arm).
     ///
     /// # Errors
     /// [`Error::UnknownNode`]; [`Error::Node`] if the node is down.
     pub fn arm(&mut self, id: NodeId, timer: P::Timer, span: Span) -> Result<(), Error> {
-        self.known(id)?;
-        self.up(id)?;
+        self.check_node(id)?;
+        self.ensure_up(id)?;
         let count = self.nodes.len() as u32;
         let machine = &mut self.nodes[id.index()].machine;
         Port { id, core: &mut self.core, machine, count, effects: 0 }.set_timer(timer, span);
         Ok(())
     }
 
-    /// A timer will not go off, if it was armed.
+    /// Cancels a timer if it is armed.
     ///
     /// # Errors
     /// [`Error::UnknownNode`]; [`Error::Node`] if the node is down.
     pub fn disarm(&mut self, id: NodeId, timer: &P::Timer) -> Result<(), Error> {
-        self.known(id)?;
-        self.up(id)?;
+        self.check_node(id)?;
+        self.ensure_up(id)?;
         self.nodes[id.index()].machine.timers.disarm(timer);
         Ok(())
     }
 
-    /// The sync of a node's disk that is under way completes now.
+    /// Completes the disk sync that is in progress at `node`.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`]; [`Error::Node`] if no sync is under way.
+    /// [`Error::UnknownNode`]; [`Error::Node`] if no sync is in progress.
     pub fn complete_write(&mut self, node: NodeId) -> Result<(), Error> {
-        self.known(node)?;
-        let disk = &self.nodes[node.index()].machine.disk; // what was under way before power failed never completes
+        self.check_node(node)?;
+        let disk = &self.nodes[node.index()].machine.disk; // syncs from before a power loss are ignored
         let is_sync = |event: &Event<P>| matches!(event, Event::Sync { node: of, boot } if *of == node && disk.is_syncing(*boot));
         let found =
             self.core.queue.in_order().into_iter().find(|(_, _, event)| is_sync(event)).map(|(_, id, _)| id);
         match found {
             Some(id) => self.deliver(id),
-            None => Err(self.not_so(node, "no write is waiting for the disk")),
+            None => Err(self.node_error(node, "no write is waiting for the disk")),
         }
     }
 
-    /// From now on only whoever moves the world by hand decides what happens: the network itself loses and doubles
-    /// nothing, and no input waits for a processor. What waits for one is on its way again.
+    /// Turns off random message loss, duplication and service times, so that in manual mode only the caller
+    /// decides what happens. Messages and requests that are queued for a processor are put back in flight.
     pub fn calm(&mut self) {
         let network = &mut self.core.links.network;
         (network.loss, network.duplicate) = Default::default();
@@ -290,42 +293,41 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// The next questions that handlers ask ([`Cx::choose`](crate::Cx::choose) and
-    /// [`Cx::chance`](crate::Cx::chance): 1 is true) get these answers, in order, instead of random ones. An
-    /// answer that a question does not allow becomes the highest that it does. Replaces what is left of an earlier
-    /// script.
+    /// Scripts the results of the next calls of [`Cx::choose`](crate::Cx::choose) and
+    /// [`Cx::chance`](crate::Cx::chance) (where 1 means `true`), in order. A result that is out of range is
+    /// clamped to the largest valid one. Replaces the rest of an earlier script.
     pub fn script(&mut self, answers: impl IntoIterator<Item = u32>) {
         self.core.script = answers.into_iter().collect();
     }
 
-    /// How many answers of the script nobody has asked for yet.
+    /// Returns the number of scripted results that have not been used yet.
     pub fn scripted(&self) -> usize {
         self.core.script.len()
     }
 
-    /// Changes a node's state and disk from outside; what was not durable is taken to be so.
+    /// Lets `change` modify a node's state and disk directly. All writes so far become durable.
     ///
     /// # Errors
     /// [`Error::UnknownNode`]; [`Error::Node`] if the node is down; [`Error::Invariant`].
     pub fn edit(&mut self, id: NodeId, change: impl FnOnce(&mut P, &mut P::Disk)) -> Result<(), Error> {
-        self.known(id)?;
-        self.up(id)?;
+        self.check_node(id)?;
+        self.ensure_up(id)?;
         let node = &mut self.nodes[id.index()];
         let state = node.state.as_mut().expect("the node is up");
         change(state, &mut node.content);
         state.edited(&node.content);
-        node.machine.disk.settle_all();
+        node.machine.disk.mark_all_durable();
         self.settle_disk(id);
-        self.look(id, StepKind::Edited)
+        self.check_invariants(id, StepKind::Edited)
     }
 
-    /// Lets everything that waits happen except timers, faults and workloads, in order, until nothing is left.
-    /// Returns the number of events.
+    /// Delivers pending events in order until only timers, faults and workload arrivals are left. Returns the
+    /// number of events delivered.
     ///
     /// # Errors
-    /// As [`World::step`]; [`Error::Budget`] after more than `most` events.
-    pub fn settle(&mut self, most: u64) -> Result<u64, Error> {
-        self.settle_from(0, most)
+    /// See [`World::step`]. Also returns [`Error::Budget`] if more than `max_events` events would be needed.
+    pub fn settle(&mut self, max_events: u64) -> Result<u64, Error> {
+        self.settle_from(0, max_events)
     }
 
     /// Returns the event that [`settle`](Self::settle) would deliver next.
@@ -337,17 +339,17 @@ impl<P: Protocol> World<P> {
         self.core.queue.in_order().into_iter().find(|(_, _, event)| !is_quiet(event)).map(|(_, id, _)| id)
     }
 
-    /// As [`settle`](Self::settle), when the caller has already delivered `events` of the `most`.
+    /// Like [`settle`](Self::settle), when the caller has already delivered `events` of the `max_events`.
     #[doc(hidden)]
-    pub fn settle_from(&mut self, mut events: u64, most: u64) -> Result<u64, Error> {
+    pub fn settle_from(&mut self, mut events: u64, max_events: u64) -> Result<u64, Error> {
         loop {
             let Some(id) = self.next_to_settle() else { return Ok(events) };
-            if events == most {
+            if events == max_events {
                 let (what, name) = ("events to settle".into(), "(any)".into());
                 return Err(Error::Budget {
                     time: self.core.now,
                     what,
-                    limit: most,
+                    limit: max_events,
                     event: "settle".into(),
                     name,
                 });
@@ -357,7 +359,8 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// After a change of a node's disk: lets go what need not wait any more, and begins a sync if one is due.
+    /// Releases the messages and replies that no longer wait for the node's disk, and starts a sync if one is
+    /// needed.
     pub(super) fn settle_disk(&mut self, id: NodeId) {
         let count = self.nodes.len() as u32;
         let node = &mut self.nodes[id.index()];
@@ -366,11 +369,11 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    fn up(&self, node: NodeId) -> Result<(), Error> {
-        if self.nodes[node.index()].is_up() { Ok(()) } else { Err(self.not_so(node, "it is down")) }
+    fn ensure_up(&self, node: NodeId) -> Result<(), Error> {
+        if self.nodes[node.index()].is_up() { Ok(()) } else { Err(self.node_error(node, "it is down")) }
     }
 
-    fn not_so(&self, node: NodeId, why: &str) -> Error {
+    fn node_error(&self, node: NodeId, why: &str) -> Error {
         Error::Node { name: self.nodes[node.index()].name.clone(), why: why.into() }
     }
 }

@@ -1,22 +1,22 @@
-//! The world: every node, every event to come and every random stream, as one value.
+//! The simulated world: all nodes, pending events and random streams in a single value.
 //!
-//! Time is virtual, in whole nanoseconds; events happen in the order of (time, number) and nothing else
-//! decides. Clone the world to fork a run; serialize it to travel back in it.
-mod change;
+//! Time is virtual, in integer nanoseconds. Events are ordered only by (time, sequence number), so runs are
+//! deterministic. Clone the world to fork a run, and serialize it to save a checkpoint.
+mod faults;
 mod invariants;
 mod lies;
-mod loads;
 mod manual;
-mod moment;
 mod notices;
 mod port;
 mod restore;
+mod roles;
 mod run;
 mod service;
+mod snapshot;
 #[cfg(test)]
 mod tests;
 mod transit;
-mod whoever;
+mod workloads;
 
 use std::collections::VecDeque;
 
@@ -24,10 +24,10 @@ use distlab_data::{Deserialize, Serialize};
 pub use invariants::Invariants;
 use invariants::Watch;
 pub use manual::{Pending, PendingKind};
-pub use moment::{ArmedTimer, Moment, NodeMoment};
 use notices::Watchers;
 pub use restore::Restored;
 pub use service::Service;
+pub use snapshot::{ArmedTimer, NodeSnapshot, WorldSnapshot};
 
 use super::disk::DiskModel;
 use super::distribution::Distribution;
@@ -35,42 +35,43 @@ use super::error::{Error, Violation};
 use super::fault::Fault;
 use super::fingerprint::Fingerprint;
 use super::history::{History, NO_LOAD, Op};
-use super::links::{Foretold, Links};
+use super::links::{Links, ScriptedFate};
 use super::metrics::Metrics;
 use super::network::Network;
 use super::node::Node;
-use super::passing::{Passing, Transits};
 use super::protocol::{Input, NodeId, OpId, Protocol, Storage, Time};
-use super::queue::{MOST_PENDING, Queue};
-use super::trace::{NOBODY, Row, RowKind, Trace, TraceLevel};
+use super::queue::{MAX_PENDING, Queue};
+use super::trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
+use super::transfer::{Transfer, Transits};
 use super::workload::Generator;
 use crate::{SortedMap, SortedSet};
 
-/// What a world is made with.
+/// The configuration of a [`World`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Where all chance comes from.
+    /// The seed from which all random streams are derived.
     pub seed: u64,
-    /// How messages travel.
+    /// The network model.
     pub network: Network,
-    /// How disks behave.
+    /// The disk model.
     pub disk: DiskModel,
-    /// How long a node takes for each message or call; one after another. None: no time at all.
+    /// The service time of each message or request. A node handles its inputs one at a time. `None` means
+    /// zero.
     pub service: Option<Distribution>,
-    /// What to record.
+    /// The amount of detail that the trace records.
     pub trace: TraceLevel,
-    /// What a world may use up.
+    /// The resource limits.
     pub limits: Limits,
-    /// Whether the world moves only by hand.
+    /// Whether the world starts in manual mode, where the caller picks each event.
     pub manual: bool,
 }
 
 impl Config {
-    /// Whether all parameters make sense.
+    /// Validates the parameters.
     ///
     /// # Errors
-    /// [`Error::Parameter`] with the first that does not.
+    /// Returns [`Error::Parameter`] for the first invalid parameter.
     pub fn check(&self) -> Result<(), Error> {
         self.network.check()?;
         self.disk.check()?;
@@ -81,17 +82,17 @@ impl Config {
     }
 }
 
-/// What a world may use up before it is stopped.
+/// Resource limits, which stop a runaway simulation and bound the size of the trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
-    /// Events waiting at once.
+    /// The maximum number of pending events.
     pub pending: u64,
-    /// Events handled in one instant.
+    /// The maximum number of events handled at a single instant.
     pub instant: u64,
-    /// Effects of one handler call.
+    /// The maximum number of effects of one handler call.
     pub effects: u64,
-    /// Rows the trace keeps.
+    /// The maximum number of rows that the trace keeps.
     pub trace_rows: u64,
 }
 
@@ -102,19 +103,19 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// The most that any of them may be: far more would not fit into the queue.
-    const MOST: u64 = MOST_PENDING as u64 / 4;
+    /// The upper bound for `pending` and `effects`. It leaves headroom below the capacity of the event queue.
+    const MAX: u64 = MAX_PENDING as u64 / 4;
 
     fn check(&self) -> Result<(), Error> {
         let bounded = [("limits.pending", self.pending), ("limits.effects", self.effects)];
-        match bounded.into_iter().find(|(_, limit)| !(1..=Self::MOST).contains(limit)) {
+        match bounded.into_iter().find(|(_, limit)| !(1..=Self::MAX).contains(limit)) {
             Some((name, limit)) => Err(Error::parameter(name, limit, "a whole number from 1 to 4,194,304")),
             None => Ok(()),
         }
     }
 }
 
-/// Something that will happen.
+/// An entry of the event queue.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 enum Event<P: Protocol> {
@@ -123,40 +124,42 @@ enum Event<P: Protocol> {
         from: NodeId,
         to: NodeId,
         msg: P::Msg,
-        /// From its first byte to its last.
+        /// The time from the message's first byte to its last.
         #[serde(default)]
         lasted: Time,
     },
-    /// A message that needs time to pass comes to its next place.
+    /// A message in transit reaches its next hop.
     Transit { from: NodeId, to: NodeId, msg: P::Msg, transit: u32 },
-    /// A node's message to itself.
+    /// A node's message to itself arrives.
     Loopback { node: NodeId, incarnation: u32, msg: P::Msg },
-    /// An input whose service is done. In a box: all events pay for the largest, and few are of these.
+    /// The service time of an input ends. The input is boxed, because this variant is rare and would
+    /// otherwise enlarge all events.
     Served { node: NodeId, incarnation: u32, input: Box<Input<P>> },
-    /// A timer may be due.
+    /// A timer may be due, unless it was postponed or cancelled.
     Timer { node: NodeId, timer: P::Timer },
     /// A sync completes.
     Sync { node: NodeId, boot: u32 },
-    /// A node comes up.
+    /// A node starts for the first time.
     Start { node: NodeId },
-    /// An operation reaches the node that is asked.
+    /// A client request reaches its node.
     Call { node: NodeId, op: OpId },
-    /// A fault that was scheduled.
+    /// A scheduled fault is injected.
     Fault(Box<Fault>),
-    /// A workload asks the next thing.
+    /// A workload issues its next request.
     Next { load: u32, client: NodeId },
-    /// The rate of a clock changes by itself.
+    /// A wandering clock changes its drift.
     Wander { node: NodeId, turn: u32 },
-    /// A node is told that another one has crashed, in this life.
+    /// `node` is notified that incarnation `life` of the node `of` has crashed.
     Notice { node: NodeId, incarnation: u32, of: NodeId, life: u32 },
 }
 
-/// Everything but the nodes, which a handler's effects change.
+/// The world's state other than the nodes. It is separate so that a handler's effects can change it while the
+/// node is borrowed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 struct Core<P: Protocol> {
     now: Time,
-    /// The id of the input being handled; 0: none.
+    /// The id of the input being handled, or 0 if there is none.
     cause: u64,
     queue: Queue<Event<P>>,
     links: Links,
@@ -166,15 +169,15 @@ struct Core<P: Protocol> {
     history: History<P>,
     loads: Vec<Generator>,
     limits: Limits,
-    /// Whether the inverses of writes are collected, for invariants.
+    /// Whether the inverses of writes are collected for the invariant monitor.
     collecting: bool,
     #[serde(skip, default = "Vec::new")]
     collected: Vec<<P::Disk as Storage>::Write>,
-    /// Answers to the next questions that handlers ask, given beforehand.
+    /// Scripted results for the next nondeterministic choices of handlers.
     script: VecDeque<u32>,
     #[serde(default)]
     transits: Transits,
-    /// How long the message took to arrive that is being handled, from its first byte to its last.
+    /// The time from the first to the last byte of the message being handled.
     #[serde(default)]
     lasted: Time,
     #[serde(default)]
@@ -184,14 +187,14 @@ struct Core<P: Protocol> {
     abandoned: SortedSet<OpId>,
 }
 
-/// A deterministic world of nodes.
+/// A deterministic discrete-event simulation of nodes that run protocol `P`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct World<P: Protocol> {
     seed: u64,
     manual: bool,
     service: Option<Distribution>,
-    /// Where it is another for some nodes or kinds of input.
+    /// Overrides of `service` for specific nodes or kinds of input.
     #[serde(default)]
     services: Vec<Service>,
     core: Core<P>,
@@ -200,20 +203,20 @@ pub struct World<P: Protocol> {
     watch: Option<Watch<P>>,
     violation: Option<Violation>,
     last_node: Option<NodeId>,
-    /// How many events were handled since time last moved.
+    /// The number of events handled since time last advanced.
     at_this_instant: u64,
-    /// Whoever had a role and was hit, and is to be repaired.
+    /// The faults that were injected by role and are not yet repaired.
     #[serde(default = "Vec::new")]
-    struck: Vec<whoever::Struck>,
+    struck: Vec<roles::RoleFault>,
 }
 
 impl<P: Protocol> World<P> {
-    /// An empty world.
+    /// Creates a world without nodes.
     ///
     /// # Panics
-    /// Where [`Config::check`] would complain.
+    /// Panics if [`Config::check`] fails.
     pub fn new(config: Config) -> Self {
-        config.check().expect("the configuration is checked");
+        config.check().expect("the configuration is valid");
         let Config { seed, network, disk, service, trace, limits, manual } = config;
         let core = Core {
             now: 0,
@@ -250,7 +253,7 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// Adds a node. It starts before anything else happens.
+    /// Adds a node and returns its id. Its start is scheduled for the current time.
     ///
     /// # Errors
     /// [`Error::Parameter`] if the name is empty or taken.
@@ -265,8 +268,8 @@ impl<P: Protocol> World<P> {
         Ok(self.spawn_new(name, node))
     }
 
-    /// As [`spawn`](Self::spawn), for whoever knows that no node has this name: nobody looks for it, which among
-    /// thousands takes a while.
+    /// Like [`spawn`](Self::spawn), but the caller guarantees that the name is unique. This skips a linear
+    /// search, which is slow with thousands of nodes.
     pub fn spawn_new(&mut self, name: &str, node: P) -> NodeId {
         let id = NodeId(self.nodes.len() as u32);
         let mut node = Node::new(name.to_owned(), node, id, self.seed);
@@ -275,24 +278,26 @@ impl<P: Protocol> World<P> {
         id
     }
 
-    /// Asks something of a node, now. The answer, when there is one, is in [`op`](Self::op).
+    /// Submits a client request to `node` at the current time. The response, once there is one, is available
+    /// from [`op`](Self::op).
     ///
     /// # Errors
     /// [`Error::UnknownNode`].
     pub fn call(&mut self, node: NodeId, call: P::Call) -> Result<OpId, Error> {
-        self.known(node)?;
-        let id = self.core.ask(Op::new(node, NO_LOAD, self.core.now, call));
+        self.check_node(node)?;
+        let id = self.core.invoke(Op::new(node, NO_LOAD, self.core.now, call));
         self.core.queue.push(self.core.now, Event::Call { node, op: id });
         Ok(id)
     }
 
-    /// Puts a message on its way to `to` as if `from` had sent it: it arrives now.
+    /// Injects a message from `from` to `to` that arrives at the current time, without network delay. Returns
+    /// the id of its event.
     ///
     /// # Errors
     /// [`Error::UnknownNode`].
     pub fn inject(&mut self, from: NodeId, to: NodeId, msg: P::Msg) -> Result<u64, Error> {
-        self.known(from)?;
-        self.known(to)?;
+        self.check_node(from)?;
+        self.check_node(to)?;
         Ok(self.core.queue.push(self.core.now, Event::Arrive { from, to, msg, lasted: 0 }))
     }
 
@@ -301,121 +306,128 @@ impl<P: Protocol> World<P> {
     /// # Errors
     /// [`Error::UnknownNode`].
     pub fn post(&mut self, from: NodeId, to: NodeId, msg: P::Msg) -> Result<(), Error> {
-        self.known(from)?;
-        self.known(to)?;
+        self.check_node(from)?;
+        self.check_node(to)?;
         let count = self.nodes.len() as u32;
-        let left = Passing::at(self.core.now);
+        let left = Transfer::at(self.core.now);
         self.core.transmit(from, to, msg, left, &mut self.nodes[from.index()].machine, count);
         Ok(())
     }
 
-    /// The node that last handled an input.
+    /// Returns the node that most recently handled an input.
     pub fn last_node(&self) -> Option<NodeId> {
         self.last_node
     }
 
-    /// The world's time.
+    /// Returns the current simulated time.
     pub fn now(&self) -> Time {
         self.core.now
     }
-    /// The seed all chance comes from.
+    /// Returns the seed from which all random streams are derived.
     pub fn seed(&self) -> u64 {
         self.seed
     }
-    /// A hash of every input of every node so far: runs that differ anywhere differ here.
+    /// Returns a hash of all inputs that nodes have handled so far. Equal fingerprints indicate identical
+    /// runs.
     pub fn fingerprint(&self) -> u64 {
         use std::hash::Hasher;
         self.fingerprint.finish()
     }
 
-    /// A hash of every input of some nodes, in whatever order they are named: two runs in which these nodes were told the
-    /// same at the same times are equal here, whatever became of the others.
+    /// Returns a hash of all inputs of `nodes`, which may be listed in any order. Two runs have the same
+    /// value if these nodes handled the same inputs at the same times, regardless of the other nodes.
     ///
     /// # Errors
     /// [`Error::UnknownNode`].
     pub fn fingerprint_of(&self, nodes: &[NodeId]) -> Result<u64, Error> {
-        nodes.iter().try_for_each(|&node| self.known(node))?;
+        nodes.iter().try_for_each(|&node| self.check_node(node))?;
         let own: SortedMap<_, _> = nodes.iter().map(|&node| (node, self.node(node).fingerprint)).collect();
         Ok(Fingerprint::of(&own))
     }
 
-    /// Says what becomes of the next messages from one node to another, one after the other, after those of which that was
-    /// said before: as if chance had it so. What a cut link takes does not count.
+    /// Scripts the outcomes of the next messages from `from` to `to`, in order, overriding the network's
+    /// random behavior. They are appended to any outcomes scripted earlier. A message sent over a cut link
+    /// does not use up an outcome.
     ///
     /// # Errors
     /// [`Error::UnknownNode`]; [`Error::Parameter`] if both are the same node.
-    pub fn foretell(&mut self, from: NodeId, to: NodeId, fates: Vec<Foretold>) -> Result<(), Error> {
-        self.known(from)?;
-        self.known(to)?;
+    pub fn script_fates(&mut self, from: NodeId, to: NodeId, fates: Vec<ScriptedFate>) -> Result<(), Error> {
+        self.check_node(from)?;
+        self.check_node(to)?;
         if from == to {
-            return Err(Error::parameter("dst", &self.nodes[to.index()].name, "another node than `src`"));
+            return Err(Error::parameter(
+                "dst",
+                &self.nodes[to.index()].name,
+                "another node, different from `src`",
+            ));
         }
-        self.core.links.foretell(from, to, fates);
+        self.core.links.script_fates(from, to, fates);
         Ok(())
     }
 
-    /// The nodes, by id.
+    /// Returns all nodes, indexed by id.
     pub fn nodes(&self) -> &[Node<P>] {
         &self.nodes
     }
-    /// A node.
+    /// Returns the node with the given id.
     ///
     /// # Panics
-    /// If there is no such node.
+    /// Panics if there is no such node.
     pub fn node(&self, id: NodeId) -> &Node<P> {
         &self.nodes[id.index()]
     }
-    /// The node with a name.
+    /// Returns the id of the node with the given name.
     pub fn find(&self, name: &str) -> Option<NodeId> {
         self.nodes.iter().position(|it| it.name == name).map(|index| NodeId(index as u32))
     }
-    /// An operation.
+    /// Returns the operation with the given id.
     pub fn op(&self, id: OpId) -> Option<&Op<P>> {
         self.core.history.op(id)
     }
-    /// Every operation so far.
+    /// Returns the history of all client operations so far.
     pub fn history(&self) -> &History<P> {
         &self.core.history
     }
-    /// What was counted so far.
+    /// Returns the event counters.
     pub fn metrics(&self) -> &Metrics {
         &self.core.metrics
     }
-    /// What was recorded so far.
+    /// Returns the recorded trace.
     pub fn trace(&self) -> &Trace {
         &self.core.trace
     }
-    /// Forgets what was recorded so far.
+    /// Discards the rows recorded so far.
     pub fn clear_trace(&mut self) {
         self.core.trace.clear();
     }
-    /// Records more or less from now on.
+    /// Sets the amount of detail that the trace records from now on.
     pub fn set_trace(&mut self, level: TraceLevel) {
         self.core.trace.set_level(level);
     }
-    /// How many events wait (timers that were pushed back or cancelled may be among them).
+    /// Returns the number of entries in the event queue. This may include entries of postponed or cancelled
+    /// timers.
     pub fn waiting(&self) -> usize {
         self.core.queue.len()
     }
-    /// Every cut link, as (from, to).
+    /// Returns all cut links as (from, to).
     pub fn cuts(&self) -> Vec<(NodeId, NodeId)> {
         self.core.links.cuts()
     }
-    /// Whether the world moves only by hand.
+    /// Returns `true` if the world is in manual mode.
     pub fn is_manual(&self) -> bool {
         self.manual
     }
-    /// From now on the world moves only by hand, or by itself again.
+    /// Enters or leaves manual mode.
     pub fn set_manual(&mut self, manual: bool) {
         self.manual = manual;
     }
-    /// The invariant that was broken, if one was: the world stands still since.
+    /// Returns the invariant violation that stopped the world, if there was one.
     pub fn violation(&self) -> Option<&Violation> {
         self.violation.as_ref()
     }
 
-    /// Draws everything from here on from new streams, as if the world had been made with `seed`.
-    /// Two forks with different seeds share their past and not their future.
+    /// Replaces all random streams with new ones derived from `seed`. Two forks with different seeds share
+    /// their past and diverge from here on.
     pub fn reseed(&mut self, seed: u64) {
         self.seed = seed;
         self.core.links.reseed(seed);
@@ -427,18 +439,18 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    fn known(&self, node: NodeId) -> Result<(), Error> {
+    fn check_node(&self, node: NodeId) -> Result<(), Error> {
         if node.index() < self.nodes.len() { Ok(()) } else { Err(Error::unknown(node, self.nodes.len())) }
     }
 }
 
 impl<P: Protocol> Core<P> {
-    fn ask(&mut self, op: Op<P>) -> OpId {
+    fn invoke(&mut self, op: Op<P>) -> OpId {
         self.metrics.calls += 1;
-        self.history.ask(op)
+        self.history.invoke(op)
     }
 
-    /// Records a row, if everything is recorded. The label is only worked out then.
+    /// Records a row if the trace level is `Full`. `label` is evaluated only in that case.
     fn record<'a>(
         &mut self,
         kind: RowKind,
@@ -452,10 +464,10 @@ impl<P: Protocol> Core<P> {
         }
     }
 
-    /// Records a row of the summary.
+    /// Records a row if the trace level is at least `Summary`.
     fn summarize(&mut self, kind: RowKind, node: NodeId, id: u64, label: &str) {
         if self.trace.summary() {
-            self.row(kind, node, NOBODY, id, label);
+            self.row(kind, node, NO_NODE, id, label);
         }
     }
 

@@ -1,4 +1,5 @@
-//! Notices of crashes: whoever watches a node is told when it has crashed, as late as it wanted and never wrongly.
+//! Crash notifications: a perfect failure detector that reports each crash to the watchers after their chosen
+//! delay.
 
 use distlab_data::{Deserialize, Serialize};
 
@@ -6,26 +7,28 @@ use super::{Event, World};
 use crate::SortedMap;
 use crate::protocol::{NodeId, Protocol, Time};
 
-/// Who is to be told of whose crashes.
+/// The subscriptions to crash notifications.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Watchers {
-    /// By who is watched.
+    /// The watchers of each watched node.
     of: SortedMap<NodeId, Vec<Watcher>>,
-    /// Who has begun to watch whom in the handler that runs, or has just run.
+    /// The subscriptions made by the current handler, which have not yet been checked for targets that are
+    /// already down.
     new: Vec<(Watcher, NodeId)>,
 }
 
-/// A node in one of its lives: a crash ends its watching.
+/// A subscriber. The subscription ends when this incarnation of the node crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Watcher {
     node: NodeId,
     incarnation: u32,
-    /// How long after a crash it is told.
+    /// The delay between a crash and its notification, in nanoseconds.
     after: Time,
 }
 
 impl Watchers {
-    /// A node in one of its lives wants to be told of crashes of another one, or not any more.
+    /// Subscribes an incarnation of a node to the crashes of `watched`, or unsubscribes it if `after` is
+    /// `None`.
     pub fn set(&mut self, (node, incarnation): (NodeId, u32), watched: NodeId, after: Option<Time>) {
         let all = self.of.entry(watched).or_default();
         all.retain(|it| it.node != node);
@@ -37,7 +40,7 @@ impl Watchers {
         }
     }
 
-    /// Whether somebody has just begun to watch.
+    /// Returns `true` if the current handler has added a subscription.
     #[inline]
     pub fn has_new(&self) -> bool {
         !self.new.is_empty()
@@ -45,17 +48,17 @@ impl Watchers {
 }
 
 impl<P: Protocol> World<P> {
-    /// Whoever watches a node is told that it has crashed.
-    pub(super) fn tell_of_crash(&mut self, id: NodeId) {
+    /// Schedules a notification of the crash of `id` for each of its watchers.
+    pub(super) fn notify_watchers(&mut self, id: NodeId) {
         let Some(mut watchers) = self.core.watchers.of.remove(&id) else { return };
         watchers.retain(|it| self.is_current(it.node, it.incarnation));
         watchers.iter().for_each(|it| self.notify(*it, id));
         self.core.watchers.of.insert(id, watchers);
     }
 
-    /// Whoever has begun to watch a node that is down is told of that.
+    /// Schedules notifications for the new subscriptions whose target is already down.
     #[cold]
-    pub(super) fn tell_new_watchers(&mut self) {
+    pub(super) fn notify_new_watchers(&mut self) {
         for (watcher, of) in std::mem::take(&mut self.core.watchers.new) {
             if self.nodes.get(of.index()).is_some_and(|it| it.machine.down) {
                 self.notify(watcher, of);
@@ -70,7 +73,7 @@ impl<P: Protocol> World<P> {
         self.core.queue.push(at, Event::Notice { node, incarnation, of, life });
     }
 
-    /// Who watches whom, as (watcher, watched).
+    /// Returns the active subscriptions as (watcher, watched).
     pub(super) fn watching(&self) -> Vec<(NodeId, NodeId)> {
         let all = self.core.watchers.of.iter().flat_map(|(of, all)| all.iter().map(|it| (*it, *of)));
         all.filter(|(it, _)| self.is_current(it.node, it.incarnation)).map(|(it, of)| (it.node, of)).collect()
@@ -86,13 +89,13 @@ mod tests {
 
     const MS: Time = 1_000_000;
 
-    /// Watches a node, and notes what it is told.
+    /// Watches node 0, and records the notifications that it receives.
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-    struct Guard {
-        told: Vec<(NodeId, u32, i64)>,
+    struct Subscriber {
+        notices: Vec<(NodeId, u32, i64)>,
     }
 
-    impl Protocol for Guard {
+    impl Protocol for Subscriber {
         type Msg = bool;
         type Timer = ();
         type Call = ();
@@ -105,34 +108,34 @@ mod tests {
                 cx.watch(NodeId(0), 10 * MS);
             }
         }
-        /// Somebody says whether to watch.
+        /// Subscribes or unsubscribes, depending on the message.
         fn on_message(&mut self, cx: &mut Cx<'_, Self>, _: NodeId, watch: bool) {
             if watch { cx.watch(NodeId(0), 3 * MS) } else { cx.unwatch(NodeId(0)) }
         }
         fn on_down(&mut self, cx: &mut Cx<'_, Self>, node: NodeId, incarnation: u32) {
-            self.told.push((node, incarnation, cx.now() / MS as i64));
+            self.notices.push((node, incarnation, cx.now() / MS as i64));
         }
     }
 
-    fn world() -> World<Guard> {
+    fn world() -> World<Subscriber> {
         let mut world = World::new(Config { trace: TraceLevel::Full, ..Config::default() });
         for id in 0..3 {
-            world.spawn(&format!("n{id}"), Guard { told: vec![] }).unwrap();
+            world.spawn(&format!("n{id}"), Subscriber { notices: vec![] }).unwrap();
         }
         world.run_until(MS).unwrap();
         world
     }
 
-    /// Applies faults to node 0, or to who is named, each at its time in ms.
-    fn run(world: &mut World<Guard>, faults: &[(Time, Fault)]) {
+    /// Injects each fault at its time in milliseconds, and runs the world until 1 s.
+    fn run(world: &mut World<Subscriber>, faults: &[(Time, Fault)]) {
         for (at, fault) in faults {
             world.schedule(at * MS, fault.clone()).unwrap();
         }
         world.run_until(1_000 * MS).unwrap();
     }
 
-    fn told(world: &World<Guard>, node: u32) -> Vec<(u32, i64)> {
-        world.node(NodeId(node)).state().unwrap().told.iter().map(|(_, life, at)| (*life, *at)).collect()
+    fn notices(world: &World<Subscriber>, node: u32) -> Vec<(u32, i64)> {
+        world.node(NodeId(node)).state().unwrap().notices.iter().map(|(_, life, at)| (*life, *at)).collect()
     }
 
     fn recover(node: u32) -> Fault {
@@ -140,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn every_crash_is_told_once_and_nothing_else_is() {
+    fn each_crash_is_reported_once_and_pauses_are_not() {
         let mut world = world();
         let killed = Fault::Crash { node: NodeId(0), lose_unsynced: false, torn: false, corrupt: false };
         let pause = Fault::Pause { node: NodeId(0) };
@@ -156,8 +159,8 @@ mod tests {
                 (60, pause),
             ],
         );
-        assert_eq!(told(&world, 1), [(1, 30), (2, 35)]);
-        assert_eq!(told(&world, 1), told(&world, 2));
+        assert_eq!(notices(&world, 1), [(1, 30), (2, 35)]);
+        assert_eq!(notices(&world, 1), notices(&world, 2));
         let rows = world.trace().rows().filter(|row| row.kind == RowKind::Notice);
         assert_eq!(
             rows.map(|row| (row.node.0, row.peer.0)).collect::<Vec<_>>(),
@@ -166,32 +169,36 @@ mod tests {
     }
 
     #[test]
-    fn who_begins_to_watch_is_told_of_who_is_down() {
+    fn a_new_watcher_is_notified_if_its_target_is_down() {
         let mut world = world();
         world.inject(NodeId(2), NodeId(2), false).unwrap();
         run(&mut world, &[(20, Fault::crash(NodeId(0)))]);
-        assert_eq!(told(&world, 2), []);
+        assert_eq!(notices(&world, 2), []);
         world.inject(NodeId(2), NodeId(2), true).unwrap();
         world.run_until(2_000 * MS).unwrap();
-        assert_eq!(told(&world, 2), [(1, 1_003)]);
+        assert_eq!(notices(&world, 2), [(1, 1_003)]);
     }
 
     #[test]
-    fn a_crash_ends_watching_and_what_was_on_its_way() {
+    fn a_watchers_crash_cancels_its_subscriptions_and_notices() {
         let mut world = world();
         run(&mut world, &[(20, Fault::crash(NodeId(0))), (25, Fault::crash(NodeId(1))), (26, recover(1))]);
-        assert_eq!(told(&world, 1), [(1, 36)], "it watches again, and is told anew");
-        assert_eq!(told(&world, 2), [(1, 30)]);
+        assert_eq!(
+            notices(&world, 1),
+            [(1, 36)],
+            "the restarted node subscribes again and gets a new notification"
+        );
+        assert_eq!(notices(&world, 2), [(1, 30)]);
     }
 
     #[test]
-    fn a_node_that_never_came_up_is_down_too() {
+    fn a_crash_before_the_first_start_is_reported() {
         let mut world = world();
-        let id = world.spawn("late", Guard { told: vec![] }).unwrap();
+        let id = world.spawn("late", Subscriber { notices: vec![] }).unwrap();
         world.core.watchers.set((NodeId(1), 1), id, Some(MS));
-        world.tell_new_watchers();
+        world.notify_new_watchers();
         world.apply(&Fault::crash(id)).unwrap();
         world.run_until(100 * MS).unwrap();
-        assert_eq!(told(&world, 1), [(0, 2)]);
+        assert_eq!(notices(&world, 1), [(0, 2)]);
     }
 }

@@ -1,25 +1,25 @@
-//! Carries out what a handler does: the simulator's side of [`Cx`].
-use super::transit::Way;
+//! Executes the effects of handlers: the simulator's [`Backend`].
+use super::transit::Route;
 use super::{Core, Event};
-use crate::aside::When;
 use crate::disk::Held;
+use crate::ghost::When;
 use crate::label::label;
 use crate::links::Fate;
 use crate::node::Machine;
-use crate::passing::Passing;
 use crate::protocol::{Backend, Choice, Effect, Label, NodeId, OpId, Order, Protocol, Span, Work};
 use crate::rng::Rng;
-use crate::trace::{NOBODY, RowKind};
+use crate::trace::{NO_NODE, RowKind};
+use crate::transfer::Transfer;
 use crate::workload::Arrival;
 
-/// One node's door to the world, open while its handler runs.
+/// The backend of one node for the duration of one handler call.
 pub(super) struct Port<'a, P: Protocol> {
     pub(super) id: NodeId,
     pub(super) core: &'a mut Core<P>,
     pub(super) machine: &'a mut Machine<P>,
-    /// How many nodes there are to send to.
+    /// The number of nodes in the world. Messages to higher ids are dropped.
     pub(super) count: u32,
-    /// How many effects the handler has had.
+    /// The number of effects that the handler has emitted so far.
     pub(super) effects: u64,
 }
 
@@ -30,18 +30,18 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
             Effect::Reply(op, reply, order) => self.reply(op, reply, order),
             Effect::Arm(timer, span) => self.arm(timer, span),
             Effect::Disarm(timer) => self.disarm(timer),
-            // Does not count: whether there are any hangs on who looks on.
+            // Remarks do not count towards the limit, because they are emitted only at some trace levels.
             Effect::Remark(what, number) => {
-                self.core.record(RowKind::Remark, self.id, NOBODY, number, || what)
+                self.core.record(RowKind::Remark, self.id, NO_NODE, number, || what)
             }
-            _ if !self.has_effect() => {}
+            _ if !self.admit_effect() => {}
             Effect::Work(timer, work) => self.work(timer, work),
             Effect::Watch(node, after) => {
                 self.core.watchers.set((self.id, self.machine.incarnation), node, after)
             }
             Effect::Wrote(inverse) => {
                 self.core.metrics.writes += 1;
-                self.core.record(RowKind::Write, self.id, NOBODY, 0, || label(&inverse));
+                self.core.record(RowKind::Write, self.id, NO_NODE, 0, || label(&inverse));
                 if self.core.collecting {
                     self.core.collected.push(inverse.clone());
                 }
@@ -52,14 +52,14 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
     }
 
     fn send(&mut self, to: NodeId, msg: P::Msg, order: Order) {
-        if self.has_effect() {
-            self.send_in(order, to, msg);
+        if self.admit_effect() {
+            self.send_ordered(order, to, msg);
         }
     }
 
     fn reply(&mut self, op: OpId, reply: P::Reply, order: Order) {
         match order {
-            _ if !self.has_effect() => {}
+            _ if !self.admit_effect() => {}
             Order::AfterWrites if !self.machine.disk.durable() => {
                 self.machine.disk.hold(Held::Reply(op, reply))
             }
@@ -68,13 +68,13 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
     }
 
     fn arm(&mut self, timer: P::Timer, span: Span) {
-        if self.has_effect() {
+        if self.admit_effect() {
             self.set_timer(timer, span);
         }
     }
 
     fn disarm(&mut self, timer: P::Timer) {
-        if self.has_effect() {
+        if self.admit_effect() {
             self.machine.timers.disarm(&timer);
         }
     }
@@ -110,7 +110,7 @@ fn choose(rng: &mut Rng, choice: Choice) -> u32 {
     }
 }
 
-/// An answer that was given beforehand, as one that the question allows.
+/// Clamps a scripted result to the range of `choice`.
 fn scripted(answer: u32, choice: Choice) -> u32 {
     match choice {
         Choice::OneOf(n) => answer.min(n - 1),
@@ -119,20 +119,21 @@ fn scripted(answer: u32, choice: Choice) -> u32 {
 }
 
 impl<P: Protocol> Port<'_, P> {
-    /// Whether nobody wants what takes a write back.
-    pub(super) fn forgets_writes(&self) -> bool {
+    /// Returns `true` if neither the trace, the monitor nor the disk needs the inverses of writes.
+    pub(super) fn needs_no_undo(&self) -> bool {
         let Core { trace, collecting, disk_model, .. } = &*self.core;
-        !trace.full() && !collecting && self.machine.disk.forgets(disk_model)
+        !trace.full() && !collecting && self.machine.disk.needs_no_undo(disk_model)
     }
 
-    /// Counts an effect. False: there are too many, and the world is stopped as soon as the handler returns.
-    fn has_effect(&mut self) -> bool {
+    /// Counts an effect. Returns `false` if it exceeds the limit, in which case the world stops when the
+    /// handler returns.
+    fn admit_effect(&mut self) -> bool {
         self.effects += 1;
         self.effects <= self.core.limits.effects
     }
 
     #[inline]
-    fn send_in(&mut self, order: Order, to: NodeId, msg: P::Msg) {
+    fn send_ordered(&mut self, order: Order, to: NodeId, msg: P::Msg) {
         let now = self.core.now;
         let first = match order {
             Order::AfterWrites if !self.machine.disk.durable() => {
@@ -141,7 +142,7 @@ impl<P: Protocol> Port<'_, P> {
             Order::AsItComes => now.saturating_sub(self.core.lasted),
             _ => now,
         };
-        self.core.transmit(self.id, to, msg, Passing { first, last: now }, self.machine, self.count);
+        self.core.transmit(self.id, to, msg, Transfer { first, last: now }, self.machine, self.count);
     }
 
     pub(super) fn set_timer(&mut self, timer: P::Timer, span: Span) {
@@ -160,7 +161,7 @@ impl<P: Protocol> Port<'_, P> {
     fn work(&mut self, timer: P::Timer, Work::Disk(bytes): Work) {
         let at = self.machine.disk.work(bytes, &self.core.disk_model, self.core.now);
         let number = self.core.queue.number();
-        if self.machine.timers.await_done(timer.clone(), at, number) {
+        if self.machine.timers.arm_for_work(timer.clone(), at, number) {
             self.core.queue.push_numbered(at, number, Event::Timer { node: self.id, timer });
         }
     }
@@ -175,29 +176,30 @@ impl<P: Protocol> Port<'_, P> {
         }
     }
 
-    /// After a handler, or a sync: what waited and need not wait any more leaves; a sync begins if one is due.
+    /// Releases the messages and replies whose writes are durable, and starts a sync if one is needed. Called
+    /// after every handler and sync.
     pub(super) fn settle(&mut self) {
         while let Some(held) = self.machine.disk.release() {
             match held {
-                Held::Send(to, msg) => self.send_in(Order::AtOnce, to, msg),
+                Held::Send(to, msg) => self.send_ordered(Order::AtOnce, to, msg),
                 Held::Reply(op, reply) => self.core.answer(self.id, op, reply),
             }
         }
-        if let Some(takes) = self.machine.disk.begin_sync(&self.core.disk_model, self.core.now) {
+        if let Some(duration) = self.machine.disk.begin_sync(&self.core.disk_model, self.core.now) {
             let (node, boot) = (self.id, self.machine.disk.boot());
-            self.core.queue.push(self.core.now.saturating_add(takes), Event::Sync { node, boot });
+            self.core.queue.push(self.core.now.saturating_add(duration), Event::Sync { node, boot });
         }
     }
 }
 
 impl<P: Protocol> Core<P> {
-    /// A message leaves its node.
+    /// Sends a message, after applying the sender's omission and Byzantine faults.
     pub(super) fn transmit(
         &mut self,
         from: NodeId,
         to: NodeId,
         msg: P::Msg,
-        left: Passing,
+        left: Transfer,
         machine: &mut Machine<P>,
         count: u32,
     ) {
@@ -212,35 +214,42 @@ impl<P: Protocol> Core<P> {
         }
         if to.0 >= count {
             self.metrics.unheard += 1;
-            return self.never_arrives(from, to, kind, "no such node");
+            return self.trace_dropped(from, to, kind, "no such node");
         }
         if !machine.omissions.is_empty() && machine.omits(&msg, to, true) {
             self.metrics.omitted += 1;
-            return self.never_arrives(from, to, kind, "omitted");
+            return self.trace_dropped(from, to, kind, "omitted");
         }
         if !machine.lies.is_empty() {
-            let (name, msg) = self.falsify(from, to, msg, machine);
-            return self.carry((name, to), from, msg, left, machine);
+            let (sender, msg) = self.falsify(from, to, msg, machine);
+            return self.send_over_network((sender, to), from, msg, left, machine);
         }
-        self.carry((from, to), from, msg, left, machine);
+        self.send_over_network((from, to), from, msg, left, machine);
     }
 
-    /// The network takes a message over.
+    /// Hands a message to the network. `sender` is the claimed sender, and `from` the actual one.
     #[inline]
-    fn carry(&mut self, (name, to): Way, from: NodeId, msg: P::Msg, left: Passing, machine: &mut Machine<P>) {
+    fn send_over_network(
+        &mut self,
+        (sender, to): Route,
+        from: NodeId,
+        msg: P::Msg,
+        left: Transfer,
+        machine: &mut Machine<P>,
+    ) {
         let kind = if self.trace.full() { label(&msg) } else { "" };
         let size = if self.links.network.needs_sizes() { self.measure(&msg) } else { 0 };
-        if self.links.network.has_capacity() || name != from {
-            return self.set_out((name, to), from, msg, size, left, machine);
+        if self.links.network.has_shared_bandwidth() || sender != from {
+            return self.start_transfer((sender, to), from, msg, size, left, machine);
         }
         match self.links.send(left, from, to, size) {
             Fate::Arrives(it) => {
-                let id = self.queue.push(it.last, Event::Arrive { from, to, msg, lasted: it.lasts() });
+                let id = self.queue.push(it.last, Event::Arrive { from, to, msg, lasted: it.duration() });
                 self.record(RowKind::Send, from, to, id, || kind);
             }
             Fate::Twice(first, second) => {
                 self.metrics.duplicated += 1;
-                let arrive = |msg, it: Passing| Event::Arrive { from, to, msg, lasted: it.lasts() };
+                let arrive = |msg, it: Transfer| Event::Arrive { from, to, msg, lasted: it.duration() };
                 let id = self.queue.push(first.last, arrive(msg.clone(), first));
                 self.record(RowKind::Send, from, to, id, || kind);
                 let copy = self.queue.push(second.last, arrive(msg, second));
@@ -248,21 +257,22 @@ impl<P: Protocol> Core<P> {
             }
             Fate::Cut => {
                 self.metrics.cut += 1;
-                self.never_arrives(from, to, kind, "cut");
+                self.trace_dropped(from, to, kind, "cut");
             }
             Fate::Lost => {
                 self.metrics.lost += 1;
-                self.never_arrives(from, to, kind, "lost");
+                self.trace_dropped(from, to, kind, "lost");
             }
             Fate::Corrupt => {
                 self.metrics.corrupt += 1;
-                self.never_arrives(from, to, kind, "corrupt");
+                self.trace_dropped(from, to, kind, "corrupt");
             }
         }
     }
 
-    /// Records a message that was sent and will not arrive: the send under its kind, the drop under the reason.
-    fn never_arrives(&mut self, from: NodeId, to: NodeId, kind: &'static str, why: &'static str) {
+    /// Traces a message that is dropped when it is sent: a send row labeled with its kind, and a drop row
+    /// labeled with the reason.
+    fn trace_dropped(&mut self, from: NodeId, to: NodeId, kind: &'static str, why: &'static str) {
         if self.trace.full() {
             let id = self.queue.number();
             self.row(RowKind::Send, from, to, id, kind);
@@ -270,24 +280,26 @@ impl<P: Protocol> Core<P> {
         }
     }
 
-    /// What a message weighs: as its protocol says, or as it would be written.
+    /// Returns the size of a message in bytes, from [`Protocol::weight`] or by serializing it, and adds it to
+    /// the metrics.
     fn measure(&mut self, msg: &P::Msg) -> u64 {
         let size = P::weight(msg).unwrap_or_else(|| {
             let counter = postcard::ser_flavors::Size::default();
-            postcard::serialize_with_flavor(msg, counter).expect("data can be written") as u64
+            postcard::serialize_with_flavor(msg, counter).expect("messages are serializable") as u64
         });
         self.metrics.bytes += size;
         size
     }
 
-    /// An operation is answered; only the first answer counts. A workload's client may ask the next thing.
+    /// Records the first response to an operation, and schedules the client's next request if it runs a
+    /// closed loop.
     fn answer(&mut self, node: NodeId, op: OpId, reply: P::Reply) {
-        self.record(RowKind::Reply, node, NOBODY, op.0, || label(&reply));
+        self.record(RowKind::Reply, node, NO_NODE, op.0, || label(&reply));
         let Some(answered) = self.history.answer(op, self.now, reply) else { return };
         let (load, client) = (answered.load, answered.node);
         self.metrics.replies += 1;
         if !self.abandoned.is_empty() && self.abandoned.remove(&op) {
-            return; // the client has already gone on
+            return; // the client's loop resumed when it restarted
         }
         let Some(generator) = self.loads.get_mut(load as usize) else { return };
         if let Some(Arrival { at, client }) = generator.after_reply(client, self.now) {
@@ -297,13 +309,13 @@ impl<P: Protocol> Core<P> {
 }
 
 impl<P: Protocol> Machine<P> {
-    /// Whether this node drops a message it should send or receive.
+    /// Returns `true` if an omission fault drops this outgoing or incoming message.
     pub(super) fn omits(&mut self, msg: &P::Msg, peer: NodeId, sending: bool) -> bool {
         let Self { omissions, processor, .. } = self;
         omissions.iter().any(|it| {
-            let concerns =
+            let applies =
                 it.peer.is_none_or(|of| of == peer) && it.kind.as_ref().is_none_or(|of| of == label(msg));
-            concerns && processor.rng.happens(if sending { it.send } else { it.receive })
+            applies && processor.rng.happens(if sending { it.send } else { it.receive })
         })
     }
 }

@@ -1,44 +1,46 @@
-//! Putting a world where it was not: another value around every node, and a whole state that was recorded.
+//! Support for global snapshots: lists in-flight messages, wraps the state of all nodes, and restores a
+//! recorded state.
 use super::port::Port;
 use super::{Event, World};
 use crate::disk::Held;
 use crate::error::Error;
 use crate::label::label;
 use crate::links::Channels;
-use crate::passing::Transits;
 use crate::protocol::{Input, NodeId, Protocol, Span};
 use crate::trace::RowKind;
+use crate::transfer::Transits;
 
-/// What a node goes on from.
+/// The state from which a node continues after [`World::restore`].
 #[derive(Clone, Debug)]
 pub struct Restored<P: Protocol> {
-    /// Its state.
+    /// The in-memory state.
     pub state: P,
-    /// What is on its disk, durably.
+    /// The disk contents, all of which are durable.
     pub disk: P::Disk,
-    /// Its armed timers: each goes off after as long as if it were armed now.
+    /// The timers to arm. Each span is measured from the time of the restore.
     pub timers: Vec<(P::Timer, Span)>,
 }
 
 impl<P: Protocol> World<P> {
-    /// Every message that was sent and not yet handled, also those that wait for a disk, a processor or a node that
-    /// is paused: for each pair of nodes in the order in which they left, if their link keeps it.
+    /// Returns all messages that were sent but not yet handled, including those that wait for a sync, a
+    /// processor or a paused node. On FIFO links, the messages between two nodes are in the order in which
+    /// they were sent.
     pub fn in_flight<'a>(&'a self) -> Vec<(NodeId, NodeId, &'a P::Msg)> {
         let mut found = Vec::new();
-        let mut take = |to: NodeId, input: &'a Input<P>| {
+        let mut collect_message = |to: NodeId, input: &'a Input<P>| {
             if let Input::Message(from, msg) = input {
                 found.push((*from, to, msg));
             }
         };
         for (index, node) in self.nodes.iter().enumerate() {
-            node.machine.waiting.iter().for_each(|input| take(NodeId(index as u32), input));
+            node.machine.waiting.iter().for_each(|input| collect_message(NodeId(index as u32), input));
         }
         let in_order = self.core.queue.in_order();
         for (_, _, event) in &in_order {
             if let Event::Served { node, incarnation, input } = event
                 && self.is_current(*node, *incarnation)
             {
-                take(*node, input);
+                collect_message(*node, input);
             }
         }
         for (_, _, event) in in_order {
@@ -62,32 +64,34 @@ impl<P: Protocol> World<P> {
         found
     }
 
-    /// A number that nothing else in this world has or will have; later ones are higher.
+    /// Allocates a sequence number that is unique in this world. Later calls return higher numbers.
     pub fn number(&mut self) -> u64 {
         self.core.queue.number()
     }
 
-    /// Puts another value in the place of every node's, of what it restarts from and then, told by `true`, of what lives:
-    /// a protocol around a protocol. The new value must take the messages, timers and disk of the old one.
+    /// Maps the state of every node, to wrap one protocol in another. `convert` is called with `false` for
+    /// the initial state and then with `true` for the current state. The new state must accept the messages,
+    /// timers and disk of the old one.
     pub fn convert(&mut self, mut convert: impl FnMut(NodeId, P, bool) -> P) {
         for (index, node) in self.nodes.iter_mut().enumerate() {
-            node.convert(|value, lives| convert(NodeId(index as u32), value, lives));
+            node.convert(|value, is_current_state| convert(NodeId(index as u32), value, is_current_state));
         }
     }
 
-    /// What may go wrong with messages here, as things are.
+    /// Returns the kinds of message faults that are possible in the world's current state.
     pub fn channels(&self) -> Channels {
         let mut channels = self.core.links.channels();
         channels.lose |= self.nodes.iter().any(|node| !node.is_up() || !node.machine.omissions.is_empty());
         channels
     }
 
-    /// Goes on from a state that was recorded: every node has its state, disk and timers, `messages` are on their way
-    /// and arrive now in this order, and nothing else that waited will happen. Nodes that were down or paused are up;
-    /// clocks, links and operations stay as they are. What invariants remember is forgotten.
+    /// Continues from a recorded global state. Every node gets the given state, disk and timers, and is up
+    /// and not paused. `messages` arrive at the current time, in order, and all other pending events except
+    /// clock wander are dropped. Clocks, links and the history are unchanged. The invariant monitor is reset.
     ///
     /// # Errors
-    /// [`Error::Parameter`] if it is not a state for every node; [`Error::UnknownNode`]; [`Error::Invariant`].
+    /// [`Error::Parameter`] unless there is exactly one state per node; [`Error::UnknownNode`];
+    /// [`Error::Invariant`].
     pub fn restore(
         &mut self,
         nodes: Vec<Restored<P>>,
@@ -96,16 +100,16 @@ impl<P: Protocol> World<P> {
         if nodes.len() != self.nodes.len() {
             return Err(Error::parameter("nodes", nodes.len(), "a state for each node"));
         }
-        messages.iter().try_for_each(|(from, to, _)| self.known(*from).and(self.known(*to)))?;
-        let waits =
+        messages.iter().try_for_each(|(from, to, _)| self.check_node(*from).and(self.check_node(*to)))?;
+        let droppable =
             |(_, id, event): (_, u64, &Event<P>)| (!matches!(event, Event::Wander { .. })).then_some(id);
-        let waiting: Vec<u64> = self.core.queue.in_order().into_iter().filter_map(waits).collect();
+        let waiting: Vec<u64> = self.core.queue.in_order().into_iter().filter_map(droppable).collect();
         waiting.into_iter().for_each(|id| drop(self.core.queue.remove(id)));
         self.core.transits = Transits::default();
         let count = self.nodes.len() as u32;
         for (index, Restored { state, disk, timers }) in nodes.into_iter().enumerate() {
             let node = &mut self.nodes[index];
-            node.machine.disk.forget();
+            node.machine.disk.reset();
             (node.content, node.state) = (disk, Some(state));
             let machine = &mut node.machine;
             (machine.timers, machine.first_start) = Default::default();

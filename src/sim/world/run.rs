@@ -1,83 +1,84 @@
-//! The loop: takes the next event, hands it to its node, looks at the invariants.
+//! The event loop: pops the next event, dispatches it to its node, and checks the invariants.
 use std::cell::Cell;
 use std::hash::Hash;
 
 use super::port::Port;
-use super::transit::Way;
+use super::transit::Route;
 use super::{Event, World};
 use crate::error::Error;
-use crate::fingerprint::Both;
+use crate::fingerprint::HasherPair;
 use crate::label::label;
 use crate::protocol::{Cx, Input, Label, NodeId, OpId, Protocol, StepKind, Time};
 use crate::timers::Due;
-use crate::trace::{NOBODY, RowKind};
+use crate::trace::{NO_NODE, RowKind};
 
 impl<P: Protocol> World<P> {
-    /// Lets the next thing happen, whenever that is. False: there is nothing left to happen.
+    /// Executes the next event, advancing time to it. Returns `false` if there is none.
     ///
     /// # Errors
-    /// [`Error::Manual`]; [`Error::Invariant`], also for a world that broke one earlier; [`Error::Livelock`];
-    /// [`Error::Budget`].
+    /// [`Error::Manual`] in manual mode; [`Error::Invariant`] for a new or earlier violation;
+    /// [`Error::Livelock`]; [`Error::Budget`].
     pub fn step(&mut self) -> Result<bool, Error> {
-        self.may_run()?;
+        self.ensure_runnable()?;
         while let Some((at, number, event)) = self.core.queue.pop() {
-            if self.happen(at, number, event)? {
+            if self.execute(at, number, event)? {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// Lets everything happen up to and including `deadline`; the world's time is `deadline` then.
-    /// Returns the number of events.
+    /// Executes all events up to and including `deadline`, and advances time to `deadline`. Returns the
+    /// number of events.
     ///
     /// # Errors
-    /// As [`step`](Self::step).
+    /// See [`step`](Self::step).
     pub fn run_until(&mut self, deadline: Time) -> Result<u64, Error> {
         let mut events = 0;
         while self.run_some(deadline, u64::MAX, &mut events)? {}
         Ok(events)
     }
 
-    /// As [`run_until`](Self::run_until), but handles at most `most` events; adds their number to `events`.
-    /// False: `deadline` is reached.
+    /// Like [`run_until`](Self::run_until), but executes at most `max_events` events and adds their number to
+    /// `events`. Returns `false` if it reached `deadline`.
     ///
     /// # Errors
-    /// As [`step`](Self::step).
-    pub fn run_some(&mut self, deadline: Time, most: u64, events: &mut u64) -> Result<bool, Error> {
-        self.run_while(deadline, most, events, |_| true)
+    /// See [`step`](Self::step).
+    pub fn run_some(&mut self, deadline: Time, max_events: u64, events: &mut u64) -> Result<bool, Error> {
+        self.run_while(deadline, max_events, events, |_| true)
     }
 
-    /// As [`run_some`](Self::run_some), but also stops after the first event after which `go_on` is false.
+    /// Like [`run_some`](Self::run_some), but also calls `proceed` after each event, and stops when it
+    /// returns `false`.
     ///
     /// # Errors
-    /// As [`step`](Self::step).
+    /// See [`step`](Self::step).
     pub fn run_while(
         &mut self,
         deadline: Time,
-        most: u64,
+        max_events: u64,
         events: &mut u64,
-        mut go_on: impl FnMut(&Self) -> bool,
+        mut proceed: impl FnMut(&Self) -> bool,
     ) -> Result<bool, Error> {
-        self.may_run()?;
-        let mut left = most;
+        self.ensure_runnable()?;
+        let mut left = max_events;
         while self.core.queue.next_at().is_some_and(|at| at <= deadline) {
             let (at, number, event) = self.core.queue.pop().expect("there is a next event");
-            if self.happen(at, number, event)? {
+            if self.execute(at, number, event)? {
                 *events += 1;
                 left -= 1;
-                if left == 0 || !go_on(self) {
+                if left == 0 || !proceed(self) {
                     return Ok(true);
                 }
             }
         }
         if deadline < Time::MAX {
-            self.core.now = self.core.now.max(deadline); // without a deadline it stays when nothing is left
+            self.core.now = self.core.now.max(deadline); // without a deadline, time stays at the last event
         }
         Ok(false)
     }
 
-    fn may_run(&self) -> Result<(), Error> {
+    fn ensure_runnable(&self) -> Result<(), Error> {
         match &self.violation {
             Some(violation) => Err(Error::Invariant(Box::new(violation.clone()))),
             None if self.manual => Err(Error::Manual),
@@ -85,8 +86,9 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// One event happens. False: it was nothing (a timer that had been pushed back or cancelled).
-    pub(super) fn happen(&mut self, at: Time, number: u64, event: Event<P>) -> Result<bool, Error> {
+    /// Executes one event. Returns `false` if it does not count as a step, such as a stale timer entry or an
+    /// intermediate hop of a message.
+    pub(super) fn execute(&mut self, at: Time, number: u64, event: Event<P>) -> Result<bool, Error> {
         if at > self.core.now {
             self.core.now = at;
             self.at_this_instant = 0;
@@ -101,28 +103,28 @@ impl<P: Protocol> World<P> {
             Event::Timer { node, timer } => return self.timer(at, number, node, timer),
             Event::Loopback { node, incarnation, msg } => {
                 if self.is_current(node, incarnation) {
-                    self.take(node, Input::Message(node, msg))?;
+                    self.dispatch(node, Input::Message(node, msg))?;
                 }
             }
             Event::Served { node, incarnation, input } => {
                 if self.is_current(node, incarnation) {
-                    self.recall(node, number);
-                    self.take(node, *input)?;
+                    self.restore_transfer_time(node, number);
+                    self.dispatch(node, *input)?;
                 }
             }
             Event::Sync { node, boot } => self.synced(node, boot)?,
             Event::Start { node } => return self.start(node),
             Event::Call { node, op } => {
-                self.core.history.asked(op, self.core.now);
-                self.called(node, op)?;
+                self.core.history.set_invoked(op, self.core.now);
+                self.on_call_event(node, op)?;
             }
-            Event::Fault(fault) => self.change(&fault)?,
+            Event::Fault(fault) => self.apply_fault(&fault)?,
             Event::Next { load, client } => self.next_request(load, client)?,
             Event::Wander { node, turn } => self.wander(node, turn),
             Event::Notice { node, incarnation, of, life } => {
                 if self.is_current(node, incarnation) {
                     self.core.record(RowKind::Notice, node, of, number, || "down");
-                    self.take(node, Input::Down(of, life))?;
+                    self.dispatch(node, Input::Down(of, life))?;
                 }
             }
         }
@@ -138,7 +140,7 @@ impl<P: Protocol> World<P> {
     #[inline]
     pub(super) fn arrive(
         &mut self,
-        (name, to): Way,
+        (sender, to): Route,
         from: NodeId,
         msg: P::Msg,
         number: u64,
@@ -158,16 +160,16 @@ impl<P: Protocol> World<P> {
             None
         };
         if let Some(why) = lost {
-            self.core.record(RowKind::Drop, to, name, number, || why);
+            self.core.record(RowKind::Drop, to, sender, number, || why);
             return Ok(());
         }
         self.core.metrics.delivered += 1;
-        self.core.record(RowKind::Deliver, to, name, number, || label(&msg));
-        self.serve(to, Input::Message(name, msg), lasted)
+        self.core.record(RowKind::Deliver, to, sender, number, || label(&msg));
+        self.serve(to, Input::Message(sender, msg), lasted)
     }
 
     fn timer(&mut self, at: Time, number: u64, node: NodeId, timer: P::Timer) -> Result<bool, Error> {
-        match self.nodes[node.index()].machine.timers.came_up(&timer, at, number) {
+        match self.nodes[node.index()].machine.timers.on_entry_popped(&timer, at, number) {
             Due::Stale => Ok(false),
             Due::Later(at, number) => {
                 self.core.queue.push_numbered(at, number, Event::Timer { node, timer });
@@ -179,17 +181,17 @@ impl<P: Protocol> World<P> {
 
     pub(super) fn fire_now(&mut self, node: NodeId, timer: P::Timer, number: u64) -> Result<(), Error> {
         self.core.metrics.timers += 1;
-        self.core.record(RowKind::Timer, node, NOBODY, number, || label(&timer));
-        self.take(node, Input::Timer(timer))
+        self.core.record(RowKind::Timer, node, NO_NODE, number, || label(&timer));
+        self.dispatch(node, Input::Timer(timer))
     }
 
-    /// A sync ends, whether the process that asked for it still lives or not.
+    /// Completes a disk sync, even if the process that requested it has crashed.
     fn synced(&mut self, id: NodeId, boot: u32) -> Result<(), Error> {
         if !self.nodes[id.index()].machine.disk.is_syncing(boot) {
             return Ok(());
         }
         self.core.metrics.syncs += 1;
-        self.core.record(RowKind::Sync, id, NOBODY, 0, || "sync");
+        self.core.record(RowKind::Sync, id, NO_NODE, 0, || "sync");
         let count = self.nodes.len() as u32;
         let machine = &mut self.nodes[id.index()].machine;
         machine.disk.end_sync();
@@ -197,27 +199,27 @@ impl<P: Protocol> World<P> {
         Ok(())
     }
 
-    /// A node comes up. False: it has crashed before it could, or was started by hand.
+    /// Starts a node. Returns `false` if it is already running or has crashed before its start.
     pub(super) fn start(&mut self, id: NodeId) -> Result<bool, Error> {
         let node = &mut self.nodes[id.index()];
         node.machine.first_start = None;
         if node.is_up() || node.machine.down {
             return Ok(false);
         }
-        node.come_up();
+        node.start_incarnation();
         self.core.summarize(RowKind::Start, id, 0, "start");
-        self.take(id, Input::Start)?;
+        self.dispatch(id, Input::Start)?;
         Ok(true)
     }
 
-    pub(super) fn called(&mut self, node: NodeId, op: OpId) -> Result<(), Error> {
-        let call = self.core.history.op(op).expect("an operation that was asked").call.clone();
-        self.hand_over(node, op, call)
+    pub(super) fn on_call_event(&mut self, node: NodeId, op: OpId) -> Result<(), Error> {
+        let call = self.core.history.op(op).expect("the operation is in the history").call.clone();
+        self.deliver_call(node, op, call)
     }
 
-    /// An operation is at its node.
-    pub(super) fn hand_over(&mut self, node: NodeId, op: OpId, call: P::Call) -> Result<(), Error> {
-        self.core.record(RowKind::Call, node, NOBODY, op.0, || label(&call));
+    /// Delivers a client request to its node.
+    pub(super) fn deliver_call(&mut self, node: NodeId, op: OpId, call: P::Call) -> Result<(), Error> {
+        self.core.record(RowKind::Call, node, NO_NODE, op.0, || label(&call));
         if !self.nodes[node.index()].is_up() {
             self.core.metrics.unheard += 1;
             return Ok(());
@@ -225,8 +227,9 @@ impl<P: Protocol> World<P> {
         self.serve(node, Input::Call(op, call), 0)
     }
 
-    /// The only way into a handler.
-    pub(super) fn take(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
+    /// Calls the handler for `input`, unless the node is down or paused. Every handler call goes through this
+    /// function.
+    pub(super) fn dispatch(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
         let count = self.nodes.len() as u32;
         let node = &mut self.nodes[id.index()];
         let Some(state) = &mut node.state else { return Ok(()) };
@@ -244,15 +247,15 @@ impl<P: Protocol> World<P> {
         }
         self.core.metrics.events += 1;
         self.last_node = Some(id);
-        let mut both = Both(self.fingerprint, node.fingerprint);
+        let mut both = HasherPair(self.fingerprint, node.fingerprint);
         (self.core.now, id, &input).hash(&mut both);
-        Both(self.fingerprint, node.fingerprint) = both;
+        HasherPair(self.fingerprint, node.fingerprint) = both;
         let now = node.machine.clock.reading(self.core.now);
         let mut port = Port { id, core: &mut self.core, machine: &mut node.machine, count, effects: 0 };
         let kind = kind_of(&input);
         let writes = Cell::new(0);
-        let counted = port.forgets_writes().then_some(&writes);
-        let cx = &mut Cx::new(id, now, &mut node.content, &mut port).counting(counted);
+        let counted = port.needs_no_undo().then_some(&writes);
+        let cx = &mut Cx::new(id, now, &mut node.content, &mut port).count_writes(counted);
         match input {
             Input::Message(from, msg) => state.on_message(cx, from, msg),
             Input::Timer(timer) => state.on_timer(cx, timer),
@@ -263,11 +266,11 @@ impl<P: Protocol> World<P> {
         let effects = port.effects + writes.get();
         port.core.metrics.writes += writes.get();
         port.settle();
-        self.mind_limits(id, effects, kind)?;
+        self.check_limits(id, effects, kind)?;
         if self.core.watchers.has_new() {
-            self.tell_new_watchers();
+            self.notify_new_watchers();
         }
-        if self.watch.is_some() { self.look(id, StepKind::Handler) } else { Ok(()) }
+        if self.watch.is_some() { self.check_invariants(id, StepKind::Handler) } else { Ok(()) }
     }
 
     /// Re-queues an input that is due in the instant of a resume, so that it does not overtake those that have waited.
@@ -277,20 +280,20 @@ impl<P: Protocol> World<P> {
         self.core.queue.push(self.core.now, Event::Served { node, incarnation, input: input.into() });
     }
 
-    /// Stops a world that runs away.
+    /// Returns an error if the world has exceeded one of its resource limits.
     #[inline]
-    fn mind_limits(&mut self, id: NodeId, effects: u64, kind: &'static str) -> Result<(), Error> {
+    fn check_limits(&mut self, id: NodeId, effects: u64, kind: &'static str) -> Result<(), Error> {
         self.at_this_instant += 1;
         let limits = self.core.limits;
         let waiting = self.core.queue.len() as u64;
         if self.at_this_instant <= limits.instant && effects <= limits.effects && waiting <= limits.pending {
             return Ok(());
         }
-        Err(self.over_limit(id, effects, kind))
+        Err(self.limit_error(id, effects, kind))
     }
 
     #[cold]
-    fn over_limit(&mut self, id: NodeId, effects: u64, kind: &'static str) -> Error {
+    fn limit_error(&mut self, id: NodeId, effects: u64, kind: &'static str) -> Error {
         let (time, limits, name) = (self.core.now, self.core.limits, self.nodes[id.index()].name.clone());
         let event = Label::Borrowed(kind);
         let budget = |what: &str, limit| Error::Budget {

@@ -1,4 +1,5 @@
-//! How long inputs take to be handled: one after another, each as long as its node and its kind say.
+//! Service times: each node handles its inputs one at a time, and the duration depends on the node and the
+//! kind of input.
 use distlab_data::{Deserialize, Serialize};
 
 use super::{Event, World};
@@ -7,61 +8,61 @@ use crate::error::Error;
 use crate::label::label;
 use crate::protocol::{Input, NodeId, Protocol, Time};
 
-/// How long some inputs take.
+/// A rule that sets the service time of matching inputs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Service {
-    /// Of this node; none: of all.
+    /// The node that the rule applies to, or `None` for all nodes.
     #[serde(default)]
     pub node: Option<NodeId>,
-    /// Messages and calls of this kind; none: all.
+    /// The kind of message or request that the rule applies to, or `None` for all kinds.
     #[serde(default)]
     pub kind: Option<String>,
-    /// How long.
+    /// The distribution of the service time.
     pub takes: Distribution,
 }
 
 impl Service {
-    /// How closely it fits: a node counts more than a kind. `None`: not at all.
-    fn fits(&self, node: NodeId, kind: &str) -> Option<u8> {
-        let is_it = self.node.is_none_or(|it| it == node) && self.kind.as_ref().is_none_or(|it| it == kind);
-        is_it.then(|| u8::from(self.node.is_some()) * 2 + u8::from(self.kind.is_some()))
+    /// Returns the specificity of the rule if it matches, where a node outranks a kind, and `None` otherwise.
+    fn specificity(&self, node: NodeId, kind: &str) -> Option<u8> {
+        let matches = self.node.is_none_or(|it| it == node) && self.kind.as_ref().is_none_or(|it| it == kind);
+        matches.then(|| u8::from(self.node.is_some()) * 2 + u8::from(self.kind.is_some()))
     }
 }
 
 impl<P: Protocol> World<P> {
-    /// From now on inputs of a node, a kind, or a kind at a node take this long. What fits most closely counts: a kind
-    /// at a node, then a node, then a kind, then what holds for all.
+    /// Adds a service-time rule, replacing one with the same node and kind. The most specific matching rule
+    /// applies: node and kind, then node, then kind, then the default.
     ///
     /// # Errors
     /// [`Error::UnknownNode`]; [`Error::Parameter`].
     pub fn set_service(&mut self, service: Service) -> Result<(), Error> {
-        service.node.map_or(Ok(()), |node| self.known(node))?;
+        service.node.map_or(Ok(()), |node| self.check_node(node))?;
         service.takes.check().map_err(|it| it.within("service"))?;
-        let asked = |kind: &str| {
+        let is_request_kind = |kind: &str| {
             let nodes = || self.nodes.iter().map(|node| node.state().unwrap_or(node.spawned()));
             let calls: Vec<P::Call> = distlab_data::samples();
             calls.iter().any(|call| label(call) == kind && nodes().any(|node| node.is_asked(call)))
         };
         if let Some(kind) = &service.kind
-            && !asked(kind)
+            && !is_request_kind(kind)
         {
-            self.messages(Some(kind))?;
+            self.message_samples(Some(kind))?;
         }
         self.services.retain(|it| (it.node, &it.kind) != (service.node, &service.kind));
         self.services.push(service);
         Ok(())
     }
 
-    /// An input reaches a node's machine: it may have to wait for the processor. `lasted`: of a message, how long it took
-    /// from its first byte to its last.
+    /// Queues an input for the node's processor, or handles it immediately if there is no service time or
+    /// backlog. For a message, `lasted` is the time from its first byte to its last.
     #[inline]
     pub(super) fn serve(&mut self, id: NodeId, input: Input<P>, lasted: Time) -> Result<(), Error> {
         let now = self.core.now;
         let machine = &mut self.nodes[id.index()].machine;
         let processor = &mut machine.processor;
-        let fitting = if self.services.is_empty() { None } else { fitting(&self.services, id, &input) };
-        let service = match fitting.or(self.service.as_ref()) {
+        let best_match = if self.services.is_empty() { None } else { best_match(&self.services, id, &input) };
+        let service = match best_match.or(self.service.as_ref()) {
             None => processor.extra,
             Some(service) => {
                 let takes = service.sample(&mut processor.rng) as f64 * processor.factor;
@@ -70,7 +71,7 @@ impl<P: Protocol> World<P> {
         };
         if service == 0 && processor.free_at <= now {
             self.core.lasted = lasted;
-            return self.take(id, input);
+            return self.dispatch(id, input);
         }
         processor.free_at = processor.free_at.max(now).saturating_add(service);
         let event = Event::Served { node: id, incarnation: machine.incarnation, input: input.into() };
@@ -81,8 +82,9 @@ impl<P: Protocol> World<P> {
         Ok(())
     }
 
-    /// An input has been served: how long it had taken to arrive.
-    pub(super) fn recall(&mut self, node: NodeId, number: u64) {
+    /// Restores the transfer time of the message whose service ends with event `number`, for cut-through
+    /// forwarding.
+    pub(super) fn restore_transfer_time(&mut self, node: NodeId, number: u64) {
         let waiting = &mut self.nodes[node.index()].machine.processor.lasted;
         while let Some(&(of, lasted)) = waiting.front().filter(|(of, _)| *of <= number) {
             waiting.pop_front();
@@ -91,7 +93,7 @@ impl<P: Protocol> World<P> {
     }
 }
 
-fn fitting<'a, P: Protocol>(
+fn best_match<'a, P: Protocol>(
     services: &'a [Service],
     node: NodeId,
     input: &Input<P>,
@@ -101,6 +103,6 @@ fn fitting<'a, P: Protocol>(
         Input::Call(_, call) => label(call),
         _ => "",
     };
-    let fits = services.iter().filter_map(|it| Some((it.fits(node, kind)?, &it.takes)));
-    fits.max_by_key(|(fits, _)| *fits).map(|(_, takes)| takes)
+    let specificity = services.iter().filter_map(|it| Some((it.specificity(node, kind)?, &it.takes)));
+    specificity.max_by_key(|(specificity, _)| *specificity).map(|(_, takes)| takes)
 }

@@ -1,4 +1,4 @@
-//! What the engine gives to whole systems, tried with nodes that carry loads.
+//! Tests of bandwidth limits, disk queues, service times and monitors, using nodes that transfer payloads.
 use distlab_data::{Deserialize, Serialize};
 use proptest::prelude::*;
 
@@ -8,24 +8,24 @@ use crate::{Broken, Cx, DiskModel, Distribution, Monitor, Network, Places, Proba
 const MS: Time = 1_000_000;
 const RATE: u64 = 12_500_000;
 
-/// A node that notes what it gets, and does what it is told by it.
+/// A node that records the payloads it receives, and executes the commands in its messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Carrier {
-    /// Who sent how much, and when all of it was there.
+    /// The sender, size and arrival time of each payload.
     got: Vec<(NodeId, u64, i64)>,
-    /// Which work was done, and when.
+    /// The name and completion time of each disk task.
     done: Vec<(u8, i64)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 enum Msg {
-    /// So many bytes, for the next of these as well, which get them as they come or when all are there.
+    /// A payload of the given size, the nodes to forward it to, and whether to use cut-through forwarding.
     Load(u64, Vec<NodeId>, bool),
-    /// Somebody wants so many bytes, and then again.
+    /// A request for a payload of the given size.
     Want(u64),
-    /// The disk should do so much.
+    /// A command to run a named disk task of the given size.
     Work(u8, u64),
-    /// To be written to the disk.
+    /// A command to write the value to the disk.
     Keep(u8),
 }
 
@@ -35,7 +35,7 @@ impl Protocol for Carrier {
     type Call = ();
     type Reply = ();
     type Disk = crate::Whole<u8>;
-    type Monitor = Curious;
+    type Monitor = WriteCounter;
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         match msg {
@@ -61,13 +61,13 @@ impl Protocol for Carrier {
     }
 }
 
-/// Counts writes, and looks for whom messages name: a liar may name somebody who is not there.
+/// Counts writes and looks up a node id that does not exist, as a monitor might after a Byzantine fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Curious {
+struct WriteCounter {
     writes: u32,
 }
 
-impl Monitor<Carrier> for Curious {
+impl Monitor<Carrier> for WriteCounter {
     const INVARIANTS: &'static [&'static str] = &["NobodyElse"];
 
     fn check(&mut self, view: &View<'_, Carrier>, step: &Step<'_, Carrier>, report: &mut Vec<Broken>) {
@@ -86,7 +86,7 @@ fn world(nodes: u32, config: Config) -> World<Carrier> {
     world
 }
 
-/// Links of a millisecond, interfaces of 100 Mbit/s.
+/// Returns a network with 1 ms links and 100 Mbit/s interfaces.
 fn lan() -> Network {
     Network { latency: Distribution::Constant(MS), interface: Some(RATE), ..Network::default() }
 }
@@ -103,7 +103,7 @@ fn got(world: &World<Carrier>, node: u32) -> &[(NodeId, u64, i64)] {
     &world.node(NodeId(node)).state().unwrap().got
 }
 
-/// When the last of three replicas has a megabyte that node 0 sends.
+/// Returns the time in ms at which the last of three replicas has received 1 MB from node 0.
 fn replicated(config: Config, relays: Option<bool>) -> f64 {
     let mut world = world(4, config);
     let load = |next, relays| Msg::Load(1_000_000, next, relays);
@@ -116,21 +116,25 @@ fn replicated(config: Config, relays: Option<bool>) -> f64 {
 }
 
 #[test]
-fn a_chain_that_relays_takes_one_transfer_and_a_latency_a_node() {
+fn a_cut_through_chain_takes_one_transfer_plus_one_latency_per_node() {
     assert_eq!(replicated(on(lan()), Some(true)), 83.0);
     assert_eq!(replicated(on(lan()), Some(false)), 243.0);
     assert_eq!(replicated(on(lan()), None), 241.0);
     let links = Network { interface: None, bandwidth: Some(RATE), ..lan() };
-    assert_eq!(replicated(on(links), Some(true)), 83.0, "a link of its own is handed on likewise");
+    assert_eq!(replicated(on(links), Some(true)), 83.0, "cut-through also works with per-link bandwidth");
     let service = Some(Distribution::Constant(2 * MS));
-    assert_eq!(replicated(Config { service, ..on(lan()) }, Some(true)), 89.0, "each has to handle it");
+    assert_eq!(
+        replicated(Config { service, ..on(lan()) }, Some(true)),
+        89.0,
+        "each node adds its service time"
+    );
     let shared = Network { interface: None, backbone: Some(RATE), ..lan() };
-    assert_eq!(replicated(on(shared), Some(true)), 241.0, "one wire carries it three times");
+    assert_eq!(replicated(on(shared), Some(true)), 241.0, "the backbone carries the payload three times");
 }
 
 #[test]
-fn readers_share_what_the_backbone_has() {
-    // Each client reads 4 MB after 4 MB from a server of its own.
+fn readers_share_the_backbone_bandwidth() {
+    // Each client repeatedly reads 4 MB from its own server.
     for (readers, expected) in [(1, 12.5), (4, 50.0), (10, 125.0), (16, 125.0)] {
         let mut world = world(2 * readers, on(Network { backbone: Some(10 * RATE), ..lan() }));
         for round in 0..25 {
@@ -152,7 +156,7 @@ fn readers_share_what_the_backbone_has() {
 }
 
 #[test]
-fn what_waits_at_its_sender_is_in_nobody_elses_way() {
+fn messages_queued_at_a_sender_do_not_block_the_backbone() {
     let mut world = world(4, on(Network { backbone: Some(10 * RATE), ..lan() }));
     let load = || Msg::Load(4_000_000, vec![], false);
     (0..10).for_each(|_| world.post(NodeId(0), NodeId(1), load()).unwrap());
@@ -164,7 +168,7 @@ fn what_waits_at_its_sender_is_in_nobody_elses_way() {
 }
 
 #[test]
-fn only_what_goes_between_places_crosses_the_backbone() {
+fn only_traffic_between_sites_crosses_the_backbone() {
     let between = vec![vec![0, 0], vec![0, 0]];
     let places = Some(Places { of: vec![0, 0, 1], between });
     let mut world = world(3, on(Network { interface: None, backbone: Some(RATE), places, ..lan() }));
@@ -176,7 +180,7 @@ fn only_what_goes_between_places_crosses_the_backbone() {
 }
 
 #[test]
-fn who_loses_power_while_sending_has_not_sent() {
+fn a_power_loss_during_a_transfer_loses_the_message() {
     for (crash_at, arrives) in [(40, 0), (79, 0), (80, 1)] {
         let mut world = world(2, on(lan()));
         world.post(NodeId(0), NodeId(1), Msg::Load(1_000_000, vec![], false)).unwrap();
@@ -189,13 +193,13 @@ fn who_loses_power_while_sending_has_not_sent() {
 }
 
 #[test]
-fn who_loses_power_leaves_others_their_turn_at_the_receiver() {
+fn a_torn_transfer_frees_the_receivers_interface() {
     let mut world = world(4, on(lan()));
     let send = |world: &mut World<Carrier>, from, bytes| {
         world.post(NodeId(from), NodeId(3), Msg::Load(bytes, vec![], false)).unwrap();
     };
-    send(&mut world, 0, 10_000); // comes in from 1 to 1.8 ms, when its sender has long been done with it
-    send(&mut world, 1, 1_000_000); // would come in after that
+    send(&mut world, 0, 10_000); // arrives from 1 to 1.8 ms, after its sender has finished
+    send(&mut world, 1, 1_000_000); // is queued behind the first message
     world.run_until(3 * MS / 10).unwrap();
     send(&mut world, 2, 10_000);
     world.run_until(12 * MS / 10).unwrap();
@@ -206,7 +210,7 @@ fn who_loses_power_leaves_others_their_turn_at_the_receiver() {
 }
 
 #[test]
-fn by_hand_a_message_arrives_however_far_it_was() {
+fn manual_delivery_skips_the_remaining_hops() {
     let mut world = world(2, Config { manual: true, ..on(lan()) });
     world.start_nodes().unwrap();
     world.post(NodeId(0), NodeId(1), Msg::Load(1_000_000, vec![], false)).unwrap();
@@ -219,10 +223,10 @@ fn by_hand_a_message_arrives_however_far_it_was() {
 }
 
 proptest! {
-    /// Whoever sends what when: nobody gets more than its interface takes, nothing comes sooner than it can, and of two
-    /// runs that differ in nothing but a capacity that is never short all is alike.
+    /// For any traffic, no node receives faster than its interface allows, an unlimited capacity does not
+    /// change the run, and a saved world continues like a fork.
     #[test]
-    fn no_place_passes_more_than_it_can(sends in prop::collection::vec((0u32..4, 0u32..4, 0u64..300_000, 0u64..20), 1..40), seed in any::<u64>()) {
+    fn no_interface_exceeds_its_bandwidth(sends in prop::collection::vec((0u32..4, 0u32..4, 0u64..300_000, 0u64..20), 1..40), seed in any::<u64>()) {
         let network = Network { latency: Distribution::Uniform { min: 0, max: 5 * MS }, loss: Probability::try_from(0.1).unwrap(), duplicate: Probability::try_from(0.1).unwrap(), ..lan() };
         let run = |interface, backbone| {
             let mut world = world(4, Config { seed, ..on(Network { interface, backbone, ..network.clone() }) });
@@ -254,7 +258,7 @@ proptest! {
 }
 
 #[test]
-fn a_disk_does_one_thing_after_another_whatever_the_clock_does() {
+fn disk_work_is_sequential_and_independent_of_the_clock() {
     let disk =
         DiskModel { speed: Some(100_000_000), sync: Distribution::Constant(5 * MS), ..DiskModel::default() };
     let mut world = world(2, Config { disk, ..on(lan()) });
@@ -285,11 +289,11 @@ fn a_disk_does_one_thing_after_another_whatever_the_clock_does() {
     world.apply(&Fault::crash(NodeId(0))).unwrap();
     world.apply(&Fault::Recover { node: NodeId(0) }).unwrap();
     world.run_until(300 * MS).unwrap();
-    assert_eq!(done(&world), [], "work dies with its process");
+    assert_eq!(done(&world), [], "a crash cancels pending work");
 }
 
 #[test]
-fn a_sync_waits_its_turn() {
+fn a_sync_queues_behind_disk_work() {
     let sync = Distribution::Constant(5 * MS);
     let disk = DiskModel { speed: Some(100_000_000), sync, ..DiskModel::default() };
     let mut own = crate::disk::Disk::<Carrier>::new(crate::Rng::from(1));
@@ -300,7 +304,7 @@ fn a_sync_waits_its_turn() {
 }
 
 #[test]
-fn inputs_take_as_long_as_their_node_and_kind_say() {
+fn the_most_specific_service_time_applies() {
     let mut world = world(3, on(Network { latency: Distribution::Constant(0), ..Network::default() }));
     let mut set = |node: Option<u32>, kind: Option<&str>, ms: Time| {
         let service = Service {
@@ -348,7 +352,7 @@ fn others_cannot_tell_a_crash_from_omission() {
 }
 
 #[test]
-fn invariants_may_ask_for_a_node_that_is_not_there() {
+fn monitors_may_look_up_a_missing_node() {
     let mut world = world(2, Config::default());
     world.watch(Invariants::All).unwrap();
     world.inject(NodeId(0), NodeId(1), Msg::Want(1)).unwrap();

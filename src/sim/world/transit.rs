@@ -1,44 +1,46 @@
-//! Messages that need time to pass: out of their sender's interface, over the backbone, into their receiver's.
+//! Moves messages through bandwidth-limited hops: the sender's interface, the backbone and the receiver's
+//! interface.
 //!
-//! Every place serves who comes first, and is asked when the first byte is there: so nobody waits for something that is
-//! not there yet. Where a place is free, a message goes on at once and costs no event.
+//! Each hop is a FIFO queue that a message joins when its first byte arrives, so no message waits for one
+//! that has not arrived yet. A message passes an idle hop without an extra event.
 use super::{Core, Event, World};
 use crate::label::label;
 use crate::links::Fate;
 use crate::node::Machine;
-use crate::passing::{Passing, Stage, Transit, takes};
 use crate::protocol::{NodeId, Protocol};
 use crate::trace::RowKind;
+use crate::transfer::{Stage, Transfer, Transit, transfer_time};
 
-/// In whose name, and to whom.
-pub(super) type Way = (NodeId, NodeId);
+/// The claimed sender and the receiver of a message.
+pub(super) type Route = (NodeId, NodeId);
 
 impl<P: Protocol> Core<P> {
-    /// A message of `size` bytes leaves the node `from`, on a network whose capacity is shared, or in another's name.
-    pub(super) fn set_out(
+    /// Starts the transfer of a message of `size` bytes from `from`. Used if the network has shared bandwidth
+    /// or the sender is spoofed.
+    pub(super) fn start_transfer(
         &mut self,
-        (name, to): Way,
+        (sender, to): Route,
         from: NodeId,
         msg: P::Msg,
         size: u64,
-        mut left: Passing,
+        mut left: Transfer,
         machine: &mut Machine<P>,
     ) {
         if let Some(rate) = self.links.network.interface {
-            left = left.through(&mut machine.interface.sends_until, takes(size, rate));
+            left = left.through(&mut machine.interface.sends_until, transfer_time(size, rate));
         }
         let number = self.queue.number();
-        self.record(RowKind::Send, name, to, number, || label(&msg));
+        self.record(RowKind::Send, sender, to, number, || label(&msg));
         let transit =
             Transit { from, to, stage: Stage::Waits, size, passing: left, left_at: left.last, torn: false };
         if left.first > self.now && self.links.network.backbone_between(from, to).is_some() {
-            return self.pass_on(number, name, msg, transit);
+            return self.schedule_hop(number, sender, msg, transit);
         }
-        self.travel(number, name, msg, transit);
+        self.send_over_link(number, sender, msg, transit);
     }
 
-    /// A message has begun to leave its sender's interface, and finds its way through the network.
-    fn travel(&mut self, number: u64, name: NodeId, msg: P::Msg, transit: Transit) {
+    /// Sends a message over its link, once it has started to leave the sender's interface.
+    fn send_over_link(&mut self, number: u64, sender: NodeId, msg: P::Msg, transit: Transit) {
         let Transit { from, to, size, .. } = transit;
         let stage = match self.links.network.interface {
             Some(_) => Stage::Reaches,
@@ -46,14 +48,14 @@ impl<P: Protocol> Core<P> {
         };
         let lost = match self.links.send(transit.passing, from, to, size) {
             Fate::Arrives(passing) => {
-                return self.pass_on(number, name, msg, Transit { passing, stage, ..transit });
+                return self.schedule_hop(number, sender, msg, Transit { passing, stage, ..transit });
             }
             Fate::Twice(passing, again) => {
                 self.metrics.duplicated += 1;
                 let copy = self.queue.number();
-                self.record(RowKind::Duplicate, name, to, copy, || label(&msg));
-                self.pass_on(number, name, msg.clone(), Transit { passing, stage, ..transit });
-                return self.pass_on(copy, name, msg, Transit { passing: again, stage, ..transit });
+                self.record(RowKind::Duplicate, sender, to, copy, || label(&msg));
+                self.schedule_hop(number, sender, msg.clone(), Transit { passing, stage, ..transit });
+                return self.schedule_hop(copy, sender, msg, Transit { passing: again, stage, ..transit });
             }
             Fate::Cut => (&mut self.metrics.cut, "cut"),
             Fate::Lost => (&mut self.metrics.lost, "lost"),
@@ -61,59 +63,62 @@ impl<P: Protocol> Core<P> {
         };
         *lost.0 += 1;
         let why = lost.1;
-        self.record(RowKind::Drop, to, name, number, || why);
+        self.record(RowKind::Drop, to, sender, number, || why);
     }
 
-    /// A message comes to its next place when its first byte does; to its end when its last byte does.
-    fn pass_on(&mut self, number: u64, name: NodeId, msg: P::Msg, transit: Transit) {
-        let Passing { first, last } = transit.passing;
+    /// Schedules the next event of a message: at its first byte for an intermediate hop, and at its last byte
+    /// for delivery.
+    fn schedule_hop(&mut self, number: u64, sender: NodeId, msg: P::Msg, transit: Transit) {
+        let Transfer { first, last } = transit.passing;
         if transit.stage == Stage::Whole
             && transit.left_at <= self.now
-            && name == transit.from
+            && sender == transit.from
             && self.links.network.interface.is_none()
         {
-            // Nothing can happen to it any more but what may to every message: nobody will ask where it is.
-            let arrive = Event::Arrive { from: name, to: transit.to, msg, lasted: transit.passing.lasts() };
+            // A crash of the sender can no longer tear the message, so it needs no transit record.
+            let arrive =
+                Event::Arrive { from: sender, to: transit.to, msg, lasted: transit.passing.duration() };
             return self.queue.push_numbered(last.max(self.now), number, arrive);
         }
         let at = if transit.stage == Stage::Whole { last } else { first };
         let (to, transit) = (transit.to, self.transits.add(transit));
-        self.queue.push_numbered(at.max(self.now), number, Event::Transit { from: name, to, msg, transit });
+        self.queue.push_numbered(at.max(self.now), number, Event::Transit { from: sender, to, msg, transit });
     }
 }
 
 impl<P: Protocol> World<P> {
-    /// A message has come to its next place. True once it has arrived, or never will.
+    /// Handles a message that has reached its next hop. Returns `true` if it was delivered or torn, and
+    /// `false` otherwise.
     pub(super) fn in_transit(
         &mut self,
         number: u64,
-        (name, to): Way,
+        (sender, to): Route,
         msg: P::Msg,
         transit: u32,
     ) -> Result<bool, crate::Error> {
         let mut it = self.core.transits.take(transit);
         if it.torn {
             self.core.metrics.lost += 1;
-            self.core.record(RowKind::Drop, to, name, number, || "cut short");
+            self.core.record(RowKind::Drop, to, sender, number, || "cut short");
             return Ok(true);
         }
         match (it.stage, self.core.links.network.interface) {
             (Stage::Waits, _) => {
-                self.core.travel(number, name, msg, it);
+                self.core.send_over_link(number, sender, msg, it);
                 return Ok(false);
             }
             (Stage::Reaches, Some(rate)) => {
                 let interface = &mut self.nodes[to.index()].machine.interface;
-                it.passing = it.passing.through(&mut interface.receives_until, takes(it.size, rate));
+                it.passing = it.passing.through(&mut interface.receives_until, transfer_time(it.size, rate));
                 if it.passing.last > self.core.now {
                     it.stage = Stage::Whole;
-                    self.core.pass_on(number, name, msg, it);
+                    self.core.schedule_hop(number, sender, msg, it);
                     return Ok(false);
                 }
             }
             _ => {}
         }
-        self.arrive((name, to), it.from, msg, number, it.passing.lasts())?;
+        self.arrive((sender, to), it.from, msg, number, it.passing.duration())?;
         Ok(true)
     }
 }

@@ -1,4 +1,4 @@
-//! What nodes keep for whoever looks on, and no rule can hang on.
+//! Ghost state: values that nodes keep for traces and invariants, and that must not influence the protocol.
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 use std::ops::{Deref, DerefMut};
@@ -7,49 +7,50 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::Time;
 
-/// Something that is kept for traces, judges and invariants: it makes no two nodes different.
+/// Ghost state: a value kept for traces, checkers and invariants. `Eq`, `Ord` and `Hash` ignore it, so it
+/// never makes two node states different.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Aside<T>(pub T);
+pub struct Ghost<T>(pub T);
 
-impl<T> Deref for Aside<T> {
+impl<T> Deref for Ghost<T> {
     type Target = T;
     fn deref(&self) -> &T {
         &self.0
     }
 }
-impl<T> DerefMut for Aside<T> {
+impl<T> DerefMut for Ghost<T> {
     fn deref_mut(&mut self) -> &mut T {
         &mut self.0
     }
 }
-impl<T> PartialEq for Aside<T> {
+impl<T> PartialEq for Ghost<T> {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
-impl<T> Eq for Aside<T> {}
-impl<T> PartialOrd for Aside<T> {
+impl<T> Eq for Ghost<T> {}
+impl<T> PartialOrd for Ghost<T> {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
-impl<T> Ord for Aside<T> {
+impl<T> Ord for Ghost<T> {
     fn cmp(&self, _: &Self) -> Ordering {
         Ordering::Equal
     }
 }
-impl<T> Hash for Aside<T> {
+impl<T> Hash for Ghost<T> {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// When something was done. A protocol can keep that [`Aside`]; it cannot read it, nor compare two of them.
+/// An opaque timestamp of a step. A protocol can store it in a [`Ghost`], but cannot read or compare it.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct When {
     time: Time,
-    /// How many questions and answers the history had by then.
+    /// The number of invocations and responses in the history at that step.
     events: u64,
-    /// Which input it was that a node handled.
+    /// The number of inputs that nodes had handled, including the current one.
     input: u64,
 }
 

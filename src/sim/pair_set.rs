@@ -3,21 +3,21 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::NodeId;
 
-/// Some pairs, a bit for each that could be: a network of thousands is cut in half in no time.
+/// A set of ordered node pairs with one bit per pair, so that partitioning thousands of nodes is fast.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Marks {
+pub(super) struct PairSet {
     rows: Vec<Vec<u64>>,
     len: u64,
 }
 
-impl Marks {
-    /// Whether there is none.
+impl PairSet {
+    /// Returns `true` if the set is empty.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// Whether a pair is marked.
+    /// Returns `true` if the set contains (`from`, `to`).
     #[inline]
     pub fn has(&self, from: NodeId, to: NodeId) -> bool {
         self.len > 0 && {
@@ -26,7 +26,7 @@ impl Marks {
         }
     }
 
-    /// Marks a pair, or does not any more.
+    /// Adds the pair if `marked` is `true`, and removes it otherwise.
     pub fn set(&mut self, from: NodeId, to: NodeId, marked: bool) {
         if self.has(from, to) == marked {
             return;
@@ -42,20 +42,20 @@ impl Marks {
         if marked { self.len += 1 } else { self.len -= 1 }
     }
 
-    /// Marks none any more.
+    /// Removes all pairs.
     pub fn clear(&mut self) {
         *self = Self::default();
     }
 
-    /// The marked pairs, in order.
+    /// Iterates over the pairs in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = (NodeId, NodeId)> {
-        let in_word = |from: u32, place: u32, word: u64| {
+        let in_word = |from: u32, word_index: u32, word: u64| {
             let marked = (0..64).filter(move |bit| word >> bit & 1 != 0);
-            marked.map(move |bit| (NodeId(from), NodeId(place * 64 + bit)))
+            marked.map(move |bit| (NodeId(from), NodeId(word_index * 64 + bit)))
         };
         let in_row = move |(from, row): (u32, &Vec<u64>)| {
             let words: Vec<(u32, u64)> = (0..).zip(row.iter().copied()).filter(|it| it.1 != 0).collect();
-            words.into_iter().flat_map(move |(place, word)| in_word(from, place, word))
+            words.into_iter().flat_map(move |(word_index, word)| in_word(from, word_index, word))
         };
         (0..).zip(&self.rows).flat_map(in_row)
     }
@@ -71,8 +71,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn marks_behave_like_a_set(script in prop::collection::vec((0u32..90, 0u32..90, any::<bool>()), 1..400)) {
-            let (mut marks, mut marked) = (Marks::default(), BTreeSet::new());
+        fn pair_set_behaves_like_a_btree_set(script in prop::collection::vec((0u32..90, 0u32..90, any::<bool>()), 1..400)) {
+            let (mut marks, mut marked) = (PairSet::default(), BTreeSet::new());
             for (from, to, is_marked) in script {
                 let [from, to] = [from, to].map(NodeId);
                 marks.set(from, to, is_marked);

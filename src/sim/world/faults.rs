@@ -1,4 +1,4 @@
-//! Faults: what they change in a world.
+//! Fault injection: validates faults and applies them to the world.
 use super::{Event, World};
 use crate::clock::Wander;
 use crate::error::Error;
@@ -7,24 +7,25 @@ use crate::label::label;
 use crate::node::Omission;
 use crate::protocol::{NodeId, Protocol, StepKind, Storage, Time};
 use crate::rng::Probability;
-use crate::trace::{NOBODY, RowKind};
+use crate::trace::{NO_NODE, RowKind};
 
 impl<P: Protocol> World<P> {
-    /// A fault happens, now.
+    /// Injects `fault` at the current time.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`], [`Error::Parameter`]: the fault makes no sense and nothing happened.
-    /// [`Error::Node`]: the node is not in the state that the fault needs. [`Error::Invariant`].
+    /// [`Error::UnknownNode`] or [`Error::Parameter`] if the fault is invalid, in which case nothing changes.
+    /// [`Error::Invariant`] if the fault causes a violation.
     pub fn apply(&mut self, fault: &Fault) -> Result<(), Error> {
         self.check(fault)?;
-        self.change(fault)
+        self.apply_fault(fault)
     }
 
-    /// A fault will happen at world time `at`.
+    /// Schedules `fault` for world time `at`, and returns the id of its event.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`], [`Error::Parameter`]. A node that is then not in the state that the fault needs
-    /// (one to recover that is up) makes it pass without effect.
+    /// [`Error::UnknownNode`] or [`Error::Parameter`] if the fault is invalid or `at` is in the past. It is
+    /// not an error if the fault does not apply at that time, such as a recovery of a running node: it then
+    /// has no effect.
     pub fn schedule(&mut self, at: Time, fault: Fault) -> Result<u64, Error> {
         self.check(&fault)?;
         if at < self.core.now {
@@ -33,10 +34,10 @@ impl<P: Protocol> World<P> {
         Ok(self.core.queue.push(at, Event::Fault(Box::new(fault))))
     }
 
-    /// Faults will happen at world times: all of them, or, where one makes no sense, none.
+    /// Schedules all faults of `plan` at their world times. If any of them is invalid, none is scheduled.
     ///
     /// # Errors
-    /// As [`schedule`](Self::schedule).
+    /// See [`schedule`](Self::schedule).
     pub fn schedule_all(&mut self, plan: Vec<(Time, Fault)>) -> Result<(), Error> {
         plan.iter().try_for_each(|(_, fault)| self.check(fault))?;
         if let Some((at, _)) = plan.iter().find(|(at, _)| *at < self.core.now) {
@@ -45,9 +46,9 @@ impl<P: Protocol> World<P> {
         plan.into_iter().try_for_each(|(at, fault)| self.schedule(at, fault).map(drop))
     }
 
-    /// Whether a fault makes sense here.
+    /// Validates `fault` against this world.
     fn check(&self, fault: &Fault) -> Result<(), Error> {
-        fault.nodes().into_iter().try_for_each(|node| self.known(node))?;
+        fault.nodes().into_iter().try_for_each(|node| self.check_node(node))?;
         match fault {
             Fault::Slow { factor, .. } | Fault::DiskSlow { factor, .. }
                 if !(factor.is_finite() && *factor > 0.0) =>
@@ -66,20 +67,22 @@ impl<P: Protocol> World<P> {
             Fault::ClockWander { step_ppb, most_ppb, .. } if step_ppb > most_ppb => {
                 Err(Error::parameter("step_ppb", step_ppb, "no more than `most_ppb`"))
             }
-            Fault::Cut { from, to, .. } | Fault::Mend { from, to, .. } if from == to => {
-                Err(Error::parameter("to", &self.nodes[to.index()].name, "another node than `from`"))
-            }
+            Fault::Cut { from, to, .. } | Fault::Mend { from, to, .. } if from == to => Err(
+                Error::parameter("to", &self.nodes[to.index()].name, "another node, different from `from`"),
+            ),
             Fault::Partition { groups } => self.check_groups(groups),
-            Fault::Omit { kind: Some(kind), .. } => self.messages(Some(kind)).map(|_| ()),
+            Fault::Omit { kind: Some(kind), .. } => self.message_samples(Some(kind)).map(|_| ()),
             Fault::Lie { how, kind, .. } => self.check_lie(how, kind.as_deref()),
             Fault::Weather { weather, .. } => match &weather.delay {
                 Some(delay) => Ok(delay.check().map_err(|it| it.within("delay"))?),
                 None => Ok(()),
             },
             Fault::Whoever { fault, .. } => self.check(fault),
-            Fault::Crash { lose_unsynced: false, torn: true, .. } => {
-                Err(Error::parameter("torn", true, "false where nothing is lost (`lose_unsynced` is false)"))
-            }
+            Fault::Crash { lose_unsynced: false, torn: true, .. } => Err(Error::parameter(
+                "torn",
+                true,
+                "false if `lose_unsynced` is false, because no write is lost",
+            )),
             _ => Ok(()),
         }
     }
@@ -100,15 +103,15 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// A fault happens. Where its node is not in the state that it needs, it passes without effect.
-    pub(super) fn change(&mut self, fault: &Fault) -> Result<(), Error> {
-        if let Fault::Whoever { role, stand_in, fault: what } = fault {
-            return self.strike_whoever(fault, role, *stand_in, what);
+    /// Applies a validated fault. It has no effect if its node is not in the required state.
+    pub(super) fn apply_fault(&mut self, fault: &Fault) -> Result<(), Error> {
+        if let Fault::Whoever { role, stand_in, fault: inner } = fault {
+            return self.apply_to_role(fault, role, *stand_in, inner);
         }
-        let (now, node) = (self.core.now, fault.nodes().first().copied().unwrap_or(NOBODY));
+        let (now, node) = (self.core.now, fault.nodes().first().copied().unwrap_or(NO_NODE));
         self.core.summarize(row_kind(fault), node, 0, label(fault));
         match fault {
-            Fault::Crash { lose_unsynced: false, corrupt, .. } => return self.kill(node, *corrupt),
+            Fault::Crash { lose_unsynced: false, corrupt, .. } => return self.crash_process(node, *corrupt),
             Fault::Crash { torn, corrupt, .. } => return self.crash(node, *torn, *corrupt, false),
             Fault::Wipe { .. } => return self.crash(node, false, false, true),
             Fault::Recover { .. } => return self.recover(node),
@@ -121,7 +124,9 @@ impl<P: Protocol> World<P> {
             Fault::Cut { from, to, oneway } => self.set_cut(*from, *to, *oneway, true),
             Fault::Mend { from, to, oneway } => self.set_cut(*from, *to, *oneway, false),
             Fault::Partition { groups } => self.partition(groups),
-            Fault::Isolate { .. } => self.each(|world, other| world.set_cut(node, other, false, true)),
+            Fault::Isolate { .. } => {
+                self.for_each_node(|world, other| world.set_cut(node, other, false, true))
+            }
             Fault::Heal => self.core.links.heal(),
             Fault::Weather { from, to, weather } => self.core.links.set_weather(*from, *to, weather.clone()),
             Fault::Omit { send, receive, peer, kind, .. } => {
@@ -147,7 +152,7 @@ impl<P: Protocol> World<P> {
                 let turn = wander.turn.wrapping_add(1);
                 let every = if *step_ppb == 0 { 0 } else { *every };
                 *wander = Wander { every, step_ppb: *step_ppb, most_ppb: *most_ppb, turn };
-                self.plan_wander(node);
+                self.schedule_wander(node);
             }
             Fault::ClockFreeze { .. } | Fault::ClockThaw { .. } => {
                 let frozen = matches!(fault, Fault::ClockFreeze { .. });
@@ -164,7 +169,7 @@ impl<P: Protocol> World<P> {
                 self.nodes[node.index()].machine.disk.set_full(*full);
                 self.settle_disk(node);
             }
-            Fault::Whoever { .. } => unreachable!("somebody else stands for it"),
+            Fault::Whoever { .. } => unreachable!("faults by role are handled above"),
         }
         Ok(())
     }
@@ -178,7 +183,7 @@ impl<P: Protocol> World<P> {
         self.nodes[id.index()].machine.interface.sends_until = self.core.now;
         let ran = self.go_down(id);
         let node = &mut self.nodes[id.index()];
-        // Where the process has died before, power can still take what it wrote.
+        // A power loss after a process crash can still undo the writes that are not yet flushed.
         if !ran && !wipe && !node.machine.disk.is_writing() {
             return Ok(());
         }
@@ -189,32 +194,32 @@ impl<P: Protocol> World<P> {
         if wipe {
             node.format();
         }
-        self.look_at_crash(id, undone, if wipe { StepKind::Edited } else { StepKind::Crash })
+        self.check_after_crash(id, undone, if wipe { StepKind::Edited } else { StepKind::Crash })
     }
 
-    /// A process dies, and the machine it ran on does not.
-    fn kill(&mut self, id: NodeId, corrupt: bool) -> Result<(), Error> {
+    /// Crashes a node's process without a power loss.
+    fn crash_process(&mut self, id: NodeId, corrupt: bool) -> Result<(), Error> {
         if !self.go_down(id) {
             return Ok(());
         }
         let node = &mut self.nodes[id.index()];
         node.machine.disk.drop_held();
         let undone = if corrupt { node.content.corrupt() } else { Vec::new() };
-        self.look_at_crash(id, undone, StepKind::Crash)
+        self.check_after_crash(id, undone, StepKind::Crash)
     }
 
-    /// A node goes down, and whoever watches it is told. False: it did not run.
+    /// Stops a node and notifies its watchers. Returns `false` if it was not running.
     fn go_down(&mut self, id: NodeId) -> bool {
         let node = &mut self.nodes[id.index()];
         let was_down = node.machine.down;
         let ran = node.go_down(self.core.now);
         if !was_down {
-            self.tell_of_crash(id);
+            self.notify_watchers(id);
         }
         ran
     }
 
-    fn look_at_crash(
+    fn check_after_crash(
         &mut self,
         id: NodeId,
         undone: Vec<<P::Disk as Storage>::Write>,
@@ -224,7 +229,7 @@ impl<P: Protocol> World<P> {
             return Ok(());
         }
         self.core.collected.extend(undone);
-        self.look(id, step)
+        self.check_invariants(id, step)
     }
 
     fn recover(&mut self, id: NodeId) -> Result<(), Error> {
@@ -239,10 +244,10 @@ impl<P: Protocol> World<P> {
     fn resume(&mut self, id: NodeId) -> Result<(), Error> {
         let machine = &mut self.nodes[id.index()].machine;
         machine.paused = false;
-        for (place, input) in std::mem::take(&mut machine.waiting).into_iter().enumerate() {
+        for (index, input) in std::mem::take(&mut machine.waiting).into_iter().enumerate() {
             let event = Event::Served { node: id, incarnation: machine.incarnation, input: input.into() };
             let number = self.core.queue.push(self.core.now, event);
-            if place == 0 && !self.manual {
+            if index == 0 && !self.manual {
                 machine.resumed = (self.core.now, number);
             }
         }
@@ -265,11 +270,11 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    fn each(&mut self, mut body: impl FnMut(&mut Self, NodeId)) {
+    fn for_each_node(&mut self, mut body: impl FnMut(&mut Self, NodeId)) {
         (0..self.nodes.len() as u32).for_each(|id| body(self, NodeId(id)));
     }
 
-    /// The rate of a clock that wanders changes, and will again.
+    /// Takes one step of a clock's random walk, and schedules the next.
     pub(super) fn wander(&mut self, id: NodeId, turn: u32) {
         let machine = &mut self.nodes[id.index()].machine;
         if machine.wander.turn != turn {
@@ -278,17 +283,17 @@ impl<P: Protocol> World<P> {
         let ppb = machine.wander.next(machine.clock.drift(), &mut machine.clock_rng);
         machine.clock.set_drift(self.core.now, ppb);
         self.reclock(id);
-        self.plan_wander(id);
+        self.schedule_wander(id);
     }
 
-    fn plan_wander(&mut self, id: NodeId) {
+    fn schedule_wander(&mut self, id: NodeId) {
         let Wander { every, turn, .. } = self.nodes[id.index()].machine.wander;
         if every > 0 {
             self.core.queue.push(self.core.now.saturating_add(every), Event::Wander { node: id, turn });
         }
     }
 
-    /// A clock runs at another rate: its timers are due at other times.
+    /// Reschedules a node's timers after the rate of its clock has changed.
     fn reclock(&mut self, id: NodeId) {
         let machine = &mut self.nodes[id.index()].machine;
         let clock = machine.clock;

@@ -1,4 +1,4 @@
-//! A moment of a world as plain data: all that an exploration of what may follow needs to begin from.
+//! A snapshot of a world as plain data, which is the initial state for model checking.
 use super::invariants::Invariants;
 use super::{Event, World};
 use crate::disk::Held;
@@ -6,95 +6,97 @@ use crate::error::Error;
 use crate::history::History;
 use crate::protocol::{Input, NodeId, OpId, Protocol, Reading, Storage, Time};
 
-/// A picture of a world between two events.
+/// The state of a world between two events, without the times of pending events.
 #[derive(Clone, Debug)]
-pub struct Moment<P: Protocol> {
-    /// The nodes, by id.
-    pub nodes: Vec<NodeMoment<P>>,
-    /// Messages under way, as (from, to, message), in the order in which they would arrive.
+pub struct WorldSnapshot<P: Protocol> {
+    /// The nodes, indexed by id.
+    pub nodes: Vec<NodeSnapshot<P>>,
+    /// The messages in flight as (from, to, message), in order of arrival.
     pub messages: Vec<(NodeId, NodeId, P::Msg)>,
-    /// Operations that have not reached their node yet, in the order in which they would.
+    /// The requests that have not yet reached their nodes, in order of arrival.
     pub calls: Vec<(NodeId, OpId)>,
-    /// Who watches whose crashes, as (watcher, watched).
+    /// The subscriptions to crash notifications, as (watcher, watched).
     pub watching: Vec<(NodeId, NodeId)>,
-    /// News of crashes on its way, as (who is told, of whom, of which incarnation), in the order in which it would come.
+    /// The crash notifications in flight as (watcher, crashed node, incarnation), in order of arrival.
     pub notices: Vec<(NodeId, NodeId, u32)>,
-    /// Every operation so far.
+    /// The history of all client operations so far.
     pub history: History<P>,
-    /// Every cut link, as (from, to).
+    /// All cut links as (from, to).
     pub cuts: Vec<(NodeId, NodeId)>,
-    /// Whether messages of one link arrive in the order in which they left.
+    /// Whether each link delivers messages in the order in which they were sent.
     pub fifo: bool,
-    /// Whether effects wait for the disk.
+    /// Whether messages and replies wait for disk syncs.
     pub fsync: bool,
-    /// The most effects of one handler call.
+    /// The maximum number of effects of one handler call.
     pub most_effects: u64,
-    /// The invariants that are looked at, and what they remember.
+    /// The monitor's state and the selection of invariants, if invariants are being checked.
     pub watch: Option<(P::Monitor, Invariants)>,
 }
 
-/// A node in a [`Moment`].
+/// The state of one node in a [`WorldSnapshot`].
 #[derive(Clone, Debug)]
-pub struct NodeMoment<P: Protocol> {
-    /// Its name.
+pub struct NodeSnapshot<P: Protocol> {
+    /// The node's name.
     pub name: String,
-    /// The value it restarts from.
+    /// The initial state, which every restart begins with.
     pub spawned: P,
-    /// The live state; `None` while it is down.
+    /// The in-memory state, or `None` while the node is down.
     pub state: Option<P>,
-    /// What is on its disk, durable or not.
+    /// The disk contents, including writes that are not yet durable.
     pub disk: P::Disk,
     /// The inverses of the writes that are not durable, oldest first.
     pub unsynced: Vec<<P::Disk as Storage>::Write>,
-    /// How many of these, from the first, the sync under way covers; 0: there is none.
+    /// The number of leading `unsynced` writes that the sync in progress covers, or 0 if there is no such
+    /// sync.
     pub syncing: u32,
-    /// What waits for the disk, in order, and until how many of these writes are durable.
+    /// The held messages and replies in order, each with the number of `unsynced` writes that it waits for.
     pub held: Vec<(u32, Held<P>)>,
-    /// Whether its writes are durable as soon as they are made.
+    /// Whether writes are durable as soon as they are made.
     pub instant_disk: bool,
-    /// Its armed timers, by name.
+    /// The armed timers, sorted by name.
     pub timers: Vec<ArmedTimer<P>>,
-    /// Whether it has yet to come up for the first time.
+    /// Whether the node's first start is still pending.
     pub unstarted: bool,
-    /// How often it has come up.
+    /// The number of times that the node has started.
     pub incarnation: u32,
-    /// What its clock shows.
+    /// The reading of the node's clock.
     pub now: Reading,
 }
 
-/// A timer in a [`Moment`].
+/// An armed timer in a [`WorldSnapshot`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ArmedTimer<P: Protocol> {
-    /// Its name.
+    /// The timer's name.
     pub name: P::Timer,
-    /// The shortest time after which it can be due, as its span had it, on the node's clock.
+    /// The shortest remaining time that the timer's span allows, on the node's clock.
     pub earliest: Time,
-    /// The longest.
+    /// The longest remaining time that the timer's span allows.
     pub latest: Time,
-    /// Of two timers due at the same time the one with the lower number goes off first.
+    /// The sequence number. Of two timers with the same deadline, the one with the lower number fires first.
     pub number: u64,
-    /// Whether it goes off when some work is done ([`Cx::work`](crate::Cx::work)).
+    /// Whether the timer fires when a task completes (see [`Cx::work`](crate::Cx::work)).
     pub work: bool,
 }
 
 impl<P: Protocol> World<P> {
-    /// What is there now, as data: for whoever explores what may follow.
+    /// Returns the current state as the starting point for model checking.
     ///
     /// # Errors
-    /// [`Error::Parameter`] and [`Error::Node`]: something is in force that happens by chance or at some time, and so
-    /// cannot be explored: a workload, planned faults, weather, omissions, a paused node, a disk that lies or is full,
-    /// a clock that stands still. The error says which, and what to do about it.
-    pub fn moment(&self) -> Result<Moment<P>, Error> {
+    /// [`Error::Parameter`] or [`Error::Node`] if a random or timed process is active, which the model
+    /// checker cannot represent: a workload, scheduled faults, link faults, omission or Byzantine faults, a
+    /// paused node, a faulty or full disk, or a frozen or wandering clock. The error names the cause and the
+    /// remedy.
+    pub fn snapshot(&self) -> Result<WorldSnapshot<P>, Error> {
         if self.core.links.has_weather() {
             let allowed =
                 "none while exploring: end the weather, and allow losses and duplicates by a budget";
-            return Err(Error::parameter("weather", "in force on some links", allowed));
+            return Err(Error::parameter("weather", "active on some links", allowed));
         }
-        if self.core.links.has_foretold() {
+        if self.core.links.has_scripted_fates() {
             let allowed = "none while exploring: allow losses and duplicates by a budget";
-            return Err(Error::parameter("fates", "foretold for some links", allowed));
+            return Err(Error::parameter("fates", "scripted for some links", allowed));
         }
-        let mut moment = Moment {
+        let mut snapshot = WorldSnapshot {
             nodes: Vec::with_capacity(self.nodes.len()),
             messages: Vec::new(),
             calls: Vec::new(),
@@ -108,28 +110,28 @@ impl<P: Protocol> World<P> {
             watch: self.watched(),
         };
         for (_, _, event) in self.core.queue.in_order() {
-            self.add_event(event, &mut moment)?;
+            self.add_event(event, &mut snapshot)?;
         }
         for index in 0..self.nodes.len() {
-            moment.nodes.push(self.node_moment(NodeId(index as u32))?);
+            snapshot.nodes.push(self.node_snapshot(NodeId(index as u32))?);
         }
-        Ok(moment)
+        Ok(snapshot)
     }
 
-    fn add_event(&self, event: &Event<P>, moment: &mut Moment<P>) -> Result<(), Error> {
+    fn add_event(&self, event: &Event<P>, snapshot: &mut WorldSnapshot<P>) -> Result<(), Error> {
         match event {
             Event::Arrive { from, to, msg, .. } | Event::Transit { from, to, msg, .. } => {
-                moment.messages.push((*from, *to, msg.clone()));
+                snapshot.messages.push((*from, *to, msg.clone()));
             }
             Event::Loopback { node, incarnation, msg } if self.is_current(*node, *incarnation) => {
-                moment.messages.push((*node, *node, msg.clone()));
+                snapshot.messages.push((*node, *node, msg.clone()));
             }
             Event::Served { node, incarnation, input } if self.is_current(*node, *incarnation) => {
-                self.add_waiting(*node, input, moment)?;
+                self.add_waiting(*node, input, snapshot)?;
             }
-            Event::Call { node, op } => moment.calls.push((*node, *op)),
+            Event::Call { node, op } => snapshot.calls.push((*node, *op)),
             Event::Notice { node, incarnation, of, life } if self.is_current(*node, *incarnation) => {
-                moment.notices.push((*node, *of, *life));
+                snapshot.notices.push((*node, *of, *life));
             }
             Event::Fault(fault) => {
                 let allowed = "none while exploring: allow faults by budgets instead of planning them";
@@ -137,29 +139,36 @@ impl<P: Protocol> World<P> {
             }
             Event::Next { client, .. } => {
                 let name = &self.nodes[client.index()].name;
-                let allowed = "none while exploring: say by calls who asks what";
-                return Err(Error::parameter("workload", format!("one that runs on {name}"), allowed));
+                let allowed = "none while exploring: submit the requests as individual calls";
+                return Err(Error::parameter("workload", format!("running on {name}"), allowed));
             }
-            // A node says itself which timers are armed, what it syncs, and whether it has yet to start.
+            // Timers, syncs and first starts are read from the nodes themselves.
             _ => {}
         }
         Ok(())
     }
 
-    /// What waits for the processor might as well be under way still.
-    fn add_waiting(&self, node: NodeId, input: &Input<P>, moment: &mut Moment<P>) -> Result<(), Error> {
+    /// Adds an input that is queued for a processor, treating it as still in flight.
+    fn add_waiting(
+        &self,
+        node: NodeId,
+        input: &Input<P>,
+        snapshot: &mut WorldSnapshot<P>,
+    ) -> Result<(), Error> {
         match input {
-            Input::Message(from, msg) => moment.messages.push((*from, node, msg.clone())),
-            Input::Call(op, _) => moment.calls.push((node, *op)),
-            Input::Down(of, life) => moment.notices.push((node, *of, *life)),
+            Input::Message(from, msg) => snapshot.messages.push((*from, node, msg.clone())),
+            Input::Call(op, _) => snapshot.calls.push((node, *op)),
+            Input::Down(of, life) => snapshot.notices.push((node, *of, *life)),
             Input::Start | Input::Timer(_) => {
-                return Err(self.not_explorable(node, "it was paused, and has not worked off what waited"));
+                return Err(
+                    self.not_explorable(node, "it was paused and has not yet handled its queued inputs")
+                );
             }
         }
         Ok(())
     }
 
-    fn node_moment(&self, id: NodeId) -> Result<NodeMoment<P>, Error> {
+    fn node_snapshot(&self, id: NodeId) -> Result<NodeSnapshot<P>, Error> {
         let node = &self.nodes[id.index()];
         let machine = &node.machine;
         let why = match () {
@@ -173,21 +182,21 @@ impl<P: Protocol> World<P> {
             () if machine.wander.every > 0 => {
                 Some("its clock wanders: end that before exploring, by a step of 0")
             }
-            () if machine.clock.is_frozen() => Some("its clock stands still: let it go on before exploring"),
+            () if machine.clock.is_frozen() => Some("its clock stands still: unfreeze it before exploring"),
             () => None,
         };
         if let Some(why) = why {
             return Err(self.not_explorable(id, why));
         }
-        if let Some(what) = machine.disk.misbehaves() {
-            return Err(self.not_explorable(id, &format!("{what}: end that before exploring")));
+        if let Some(fault) = machine.disk.active_fault() {
+            return Err(self.not_explorable(id, &format!("{fault}: end that before exploring")));
         }
         if !node.is_up() && machine.disk.is_writing() {
-            let why = "what its process had written is not yet on its disk: let that end before exploring";
+            let why = "the writes of its crashed process are not yet on its disk: let the sync finish before exploring";
             return Err(self.not_explorable(id, why));
         }
         let Some((unsynced, syncing, held)) = machine.disk.unsynced() else {
-            return Err(self.not_explorable(id, "its disk has lied about what is durable"));
+            return Err(self.not_explorable(id, "its disk has falsely reported writes as durable"));
         };
         let counter = machine.clock.counter_at(self.core.now);
         let left = |at: i64| u64::try_from(at.saturating_sub(counter)).unwrap_or(0);
@@ -198,7 +207,7 @@ impl<P: Protocol> World<P> {
             number,
             work: machine.timers.awaits_work(name),
         });
-        Ok(NodeMoment {
+        Ok(NodeSnapshot {
             name: node.name.clone(),
             spawned: node.spawned().clone(),
             state: node.state.clone(),

@@ -1,4 +1,5 @@
-//! Faults of whoever has a role: found when they happen, and repaired where they happened.
+//! Faults that target a role, such as the leader. The node is chosen when the fault is injected, and the
+//! repair goes to the same node.
 use distlab_data::{Deserialize, Serialize};
 
 use super::World;
@@ -6,45 +7,45 @@ use crate::error::Error;
 use crate::fault::Fault;
 use crate::label::label;
 use crate::protocol::{NodeId, Protocol};
-use crate::trace::{NOBODY, RowKind};
+use crate::trace::{NO_NODE, RowKind};
 use crate::value::Value;
 
-/// A fault that hit whoever had a role, and is not repaired yet.
+/// A fault that was injected by role and is not yet repaired.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Struck {
-    /// The repair as it is planned.
+pub(super) struct RoleFault {
+    /// The repair as it appears in the plan, addressed to the role.
     planned: Fault,
-    /// The one of the node that was hit; `None`: nobody was.
+    /// The repair for the node that was hit, or `None` if no node had the role.
     due: Option<Fault>,
 }
 
 impl<P: Protocol> World<P> {
-    pub(super) fn strike_whoever(
+    pub(super) fn apply_to_role(
         &mut self,
         planned: &Fault,
         role: &str,
         stand_in: NodeId,
-        what: &Fault,
+        inner: &Fault,
     ) -> Result<(), Error> {
-        if let Some(place) = self.struck.iter().position(|it| it.planned == *planned) {
-            return self.struck.remove(place).due.map_or(Ok(()), |repair| self.change(&repair));
+        if let Some(index) = self.struck.iter().position(|it| it.planned == *planned) {
+            return self.struck.remove(index).due.map_or(Ok(()), |repair| self.apply_fault(&repair));
         }
-        let fault = self.holder(role).map(|node| what.instead(stand_in, node));
+        let fault = self.node_with_role(role).map(|node| inner.with_node_replaced(stand_in, node));
         if let Some(planned @ Fault::Whoever { .. }) = planned.repair() {
-            self.struck.push(Struck { planned, due: fault.as_ref().and_then(Fault::repair) });
+            self.struck.push(RoleFault { planned, due: fault.as_ref().and_then(Fault::repair) });
         }
         match fault {
-            Some(fault) => self.change(&fault),
+            Some(fault) => self.apply_fault(&fault),
             None => {
-                let label = format!("{}: nobody is {role}", label(what));
-                self.core.summarize(RowKind::Fault, NOBODY, 0, &label);
+                let label = format!("{}: nobody is {role}", label(inner));
+                self.core.summarize(RowKind::Fault, NO_NODE, 0, &label);
                 Ok(())
             }
         }
     }
 
-    /// The live node that has a role: of several, the one of the latest term.
-    fn holder(&self, role: &str) -> Option<NodeId> {
+    /// Returns the running node that has `role`. If there are several, returns the one with the highest term.
+    fn node_with_role(&self, role: &str) -> Option<NodeId> {
         let mut found: Option<(i64, NodeId)> = None;
         for (index, node) in self.nodes.iter().enumerate() {
             let Some(state) = node.state() else { continue };
