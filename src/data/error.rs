@@ -1,35 +1,35 @@
-//! What can be wrong with data.
+//! Serialization and deserialization errors.
 use std::fmt::{self, Display};
 
-/// Data that cannot be written, or that is not the data one asked for.
+/// An error while serializing or deserializing a value.
 ///
-/// Boxed, so that results stay small where nothing is wrong.
+/// It is boxed to keep `Result`s small.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error(Box<Problem>);
 
-/// Of what kind an [`Error`] is.
+/// The kind of an [`Error`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Problem {
-    /// This was expected, and something of another type found.
+    /// The value has the wrong type. Holds a description of the expected type.
     Type(String),
-    /// This was expected, and another value found.
+    /// The value is not allowed. Holds a description of the expected values and, if known, the value found.
     Value(String, Option<String>),
-    /// What only its own words can say.
+    /// Any other error, with its message.
     Words(String),
 }
 
 impl Error {
-    /// An error of its own words.
+    /// Creates an error with a custom message.
     pub fn new(problem: impl Display) -> Self {
         Self(Box::new(Problem::Words(problem.to_string())))
     }
 
-    /// Another type was expected.
+    /// Creates an error for a value of the wrong type. `allowed` describes the expected type.
     pub fn wrong_type(allowed: impl Display) -> Self {
         Self(Box::new(Problem::Type(allowed.to_string())))
     }
 
-    /// Another value was expected.
+    /// Creates an error for an invalid value. `allowed` describes the expected values.
     pub fn wrong_value(allowed: impl Display) -> Self {
         Self(Box::new(Problem::Value(allowed.to_string(), None)))
     }
@@ -38,7 +38,7 @@ impl Error {
         Self::new("the data is damaged or cut short")
     }
 
-    /// What is wrong.
+    /// Returns the kind and details of the error.
     pub fn into_problem(self) -> Problem {
         *self.0
     }
@@ -89,12 +89,12 @@ impl serde::de::Error for Error {
     }
 }
 
-/// `'a', 'b' or 'c'`
-pub fn one_of(what: &str, names: &[&str]) -> String {
+/// Formats `names` as `'a', 'b' or 'c'`, preceded by `prefix`.
+pub fn one_of(prefix: &str, names: &[&str]) -> String {
     let quoted: Vec<_> = names.iter().map(|it| format!("'{it}'")).collect();
     match quoted.split_last() {
         None => "nothing".into(),
-        Some((only, [])) => format!("{what}{only}"),
-        Some((last, others)) => format!("{what}{} or {last}", others.join(", ")),
+        Some((only, [])) => format!("{prefix}{only}"),
+        Some((last, others)) => format!("{prefix}{} or {last}", others.join(", ")),
     }
 }

@@ -1,72 +1,76 @@
-//! What everything saved has in common: a line that says what it is, a checksum, compression.
+//! The container format of all saved files: a header line, a checksum and a compressed body.
 //!
 //! ```text
-//! distlab save 2 cluster 0.2.0        the format, what is saved, and the version that wrote it
-//! 8 bytes                             a checksum of all the rest, the line included
-//! 8 bytes                             the length of the body
-//! the body                            compressed by Zstandard
+//! distlab save 2 cluster 0.2.0        the format number, the kind of object, and the version that wrote it
+//! 8 bytes                             a checksum of everything else, including the header line
+//! 8 bytes                             the uncompressed length of the body
+//! the body                            compressed with Zstandard
 //! ```
 //!
-//! The line and the checksum stay as they are in every later format, so that any version can tell a newer file from a
-//! damaged one.
+//! The header line and the checksum keep this layout in all future formats, so that any version can tell a
+//! newer file from a corrupt one.
 use std::io::Read;
 
 use xxhash_rust::xxh3::Xxh3;
 use zstd::bulk::Compressor;
 use zstd::zstd_safe::CParameter;
 
-/// The format of the files written here.
+/// The format number that this version writes.
 pub const FORMAT: u32 = 2;
 
-/// The longest body, uncompressed.
-pub const LONGEST: u64 = 1 << 36;
+/// The maximum uncompressed length of a body, in bytes.
+pub const MAX_BODY_LEN: u64 = 1 << 36;
 
-const BEGIN: &str = "distlab save ";
-const LONGEST_LINE: usize = 200;
-const CHECKSUM: usize = 8;
-/// Half as large again as by the usual settings, in a third of the time: values repeat what stands just before them.
+const MAGIC: &str = "distlab save ";
+const MAX_HEADER_LEN: usize = 200;
+const CHECKSUM_LEN: usize = 8;
+/// Compression settings for speed. The output is 1.5 times as large as with the defaults, and takes a third
+/// of the time. A small hash table is enough, because values mostly repeat their close predecessors.
 const FAST: [CParameter; 3] =
     [CParameter::CompressionLevel(-8), CParameter::HashLog(10), CParameter::MinMatch(7)];
-/// From this length on, the halves of a body are compressed side by side.
-const LONG: usize = 1 << 18;
+/// The length in bytes from which the two halves of a body are compressed in parallel.
+const PARALLEL_FROM: usize = 1 << 18;
 
-/// Why something saved is not opened.
+/// The reason why a saved file cannot be opened.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
-    /// It does not begin as everything saved does.
+pub enum OpenError {
+    /// The file does not start with distlab's header.
     #[error("this is no saved {0}")]
     Foreign(String),
-    /// Something else was saved.
+    /// The file holds a different kind of object.
     #[error("this is a saved {found}, not a saved {expected}")]
     Other {
-        /// What it is.
+        /// The kind in the file.
         found: String,
-        /// What it should be.
+        /// The kind that the caller expected.
         expected: String,
     },
-    /// Only later versions know the format.
+    /// The file has a newer format than this version can read.
     #[error(
         "this was saved by distlab {version} in format {format}, and this version reads formats up to {FORMAT}: \
-         a newer distlab opens it"
+         upgrade distlab to open it"
     )]
     Newer {
-        /// Its format.
+        /// The format number of the file.
         format: u32,
-        /// What wrote it.
+        /// The distlab version that wrote the file.
         version: String,
     },
-    /// It holds what only later versions know.
+    /// The file was written by a newer version, and contains data that this version does not recognize.
     #[error(
-        "this was saved by distlab {0} and holds something that this version does not know: that version opens it, \
-         and every newer one"
+        "this was saved by distlab {0} and contains data that this version does not know: open it with that \
+         version or a newer one"
     )]
     Unknown(String),
-    /// Some of it is missing or changed.
+    /// The file is truncated or corrupt.
     #[error("this saved {0} is damaged or cut short")]
     Damaged(String),
 }
 
-/// What is saved, ready for a file. `kind` is what it is, in a word or two.
+#[doc(hidden)]
+pub use {MAX_BODY_LEN as LONGEST, OpenError as Refused};
+
+/// Wraps `body` in the container format. `kind` is a single word that names the kind of object.
 ///
 /// ```
 /// use distlab_data::file::{open, save};
@@ -76,73 +80,75 @@ pub enum Refused {
 /// ```
 pub fn save(kind: &str, body: &[u8]) -> Vec<u8> {
     debug_assert!(!kind.contains([' ', '\n']), "a kind is one word: {kind}");
-    let line = format!("{BEGIN}{FORMAT} {kind} {}\n", env!("CARGO_PKG_VERSION"));
+    let line = format!("{MAGIC}{FORMAT} {kind} {}\n", env!("CARGO_PKG_VERSION"));
     let mut whole = line.into_bytes();
     let start = whole.len();
-    whole.extend([0; CHECKSUM]);
+    whole.extend([0; CHECKSUM_LEN]);
     whole.extend((body.len() as u64).to_le_bytes());
     compress(body, &mut whole);
-    let sum = checksum(&whole[..start], &whole[start + CHECKSUM..]);
-    whole[start..start + CHECKSUM].copy_from_slice(&sum);
+    let sum = checksum(&whole[..start], &whole[start + CHECKSUM_LEN..]);
+    whole[start..start + CHECKSUM_LEN].copy_from_slice(&sum);
     whole
 }
 
-/// One piece after the other, which is what two of them are read as.
+/// Appends the compressed body to `to`. A long body becomes two Zstandard frames, which decompress as their
+/// concatenation.
 fn compress(body: &[u8], to: &mut Vec<u8>) {
-    if body.len() < LONG {
-        return to.extend(pack(body));
+    if body.len() < PARALLEL_FROM {
+        return to.extend(compress_frame(body));
     }
     let (front, back) = body.split_at(body.len() / 2);
     std::thread::scope(|scope| {
-        let other = std::thread::Builder::new().spawn_scoped(scope, || pack(back));
-        to.extend(pack(front));
-        // Where no thread can be had, this one does it.
-        to.extend(other.ok().and_then(|it| it.join().ok()).unwrap_or_else(|| pack(back)));
+        let other = std::thread::Builder::new().spawn_scoped(scope, || compress_frame(back));
+        to.extend(compress_frame(front));
+        // If no thread can be spawned, compress the second half here.
+        to.extend(other.ok().and_then(|it| it.join().ok()).unwrap_or_else(|| compress_frame(back)));
     });
 }
 
-fn pack(piece: &[u8]) -> Vec<u8> {
+fn compress_frame(piece: &[u8]) -> Vec<u8> {
     let mut compressor = Compressor::default();
     let set = FAST.into_iter().try_for_each(|it| compressor.set_parameter(it));
     set.and_then(|()| compressor.compress(piece)).expect("compressing into memory cannot fail")
 }
 
-/// Whether this begins as everything saved does.
+/// Returns `true` if `bytes` starts with the header of a saved file.
 pub fn is_saved(bytes: &[u8]) -> bool {
-    bytes.starts_with(BEGIN.as_bytes())
+    bytes.starts_with(MAGIC.as_bytes())
 }
 
-/// The body of what [`save`] made.
+/// Validates the output of [`save`] and returns the decompressed body.
 ///
 /// # Errors
-/// [`Refused`].
-pub fn open(kind: &str, bytes: &[u8]) -> Result<Vec<u8>, Refused> {
-    let damaged = || Refused::Damaged(kind.to_owned());
+/// Returns [`OpenError`] if the file is not distlab's, is corrupt, has a newer format, or holds another kind
+/// of object.
+pub fn open(kind: &str, bytes: &[u8]) -> Result<Vec<u8>, OpenError> {
+    let damaged = || OpenError::Damaged(kind.to_owned());
     if !is_saved(bytes) {
-        return Err(Refused::Foreign(kind.to_owned()));
+        return Err(OpenError::Foreign(kind.to_owned()));
     }
-    let end = bytes.iter().take(LONGEST_LINE).position(|byte| *byte == b'\n').ok_or_else(damaged)? + 1;
+    let end = bytes.iter().take(MAX_HEADER_LEN).position(|byte| *byte == b'\n').ok_or_else(damaged)? + 1;
     let (line, rest) = bytes.split_at(end);
-    let (sum, rest) = rest.split_first_chunk::<CHECKSUM>().ok_or_else(damaged)?;
+    let (sum, rest) = rest.split_first_chunk::<CHECKSUM_LEN>().ok_or_else(damaged)?;
     if *sum != checksum(line, rest) {
         return Err(damaged());
     }
-    let mut words = std::str::from_utf8(&line[BEGIN.len()..]).map_err(|_| damaged())?.split_whitespace();
+    let mut words = std::str::from_utf8(&line[MAGIC.len()..]).map_err(|_| damaged())?.split_whitespace();
     let mut word = || words.next().ok_or_else(damaged);
     let format: u32 = word()?.parse().map_err(|_| damaged())?;
     let (found, version) = (word()?.to_owned(), word()?.to_owned());
     if format > FORMAT {
-        return Err(Refused::Newer { format, version });
+        return Err(OpenError::Newer { format, version });
     }
     if found != kind {
-        return Err(Refused::Other { found, expected: kind.to_owned() });
+        return Err(OpenError::Other { found, expected: kind.to_owned() });
     }
     let (length, packed) = rest.split_first_chunk::<8>().ok_or_else(damaged)?;
     let length = u64::from_le_bytes(*length);
-    if length > LONGEST {
+    if length > MAX_BODY_LEN {
         return Err(damaged());
     }
-    // Not more than this is set aside beforehand, whatever the file says of itself.
+    // Limit the initial allocation, because the stored length cannot be trusted.
     let mut body =
         Vec::with_capacity(usize::try_from(length).map_err(|_| damaged())?.min(64 * packed.len() + 1024));
     let unpacked = zstd::stream::read::Decoder::new(packed).map_err(|_| damaged())?;
@@ -150,16 +156,16 @@ pub fn open(kind: &str, bytes: &[u8]) -> Result<Vec<u8>, Refused> {
     if body.len() as u64 == length { Ok(body) } else { Err(damaged()) }
 }
 
-/// The version that wrote this, if it is a later one than this.
+/// Returns the distlab version that wrote the file, if it is newer than this version.
 pub fn later_version(bytes: &[u8]) -> Option<&str> {
     let numbers =
         |version: &str| version.split('.').map(|it| it.parse::<u32>().unwrap_or(0)).collect::<Vec<_>>();
-    let line = bytes.iter().take(LONGEST_LINE).position(|byte| *byte == b'\n').map(|end| &bytes[..end])?;
+    let line = bytes.iter().take(MAX_HEADER_LEN).position(|byte| *byte == b'\n').map(|end| &bytes[..end])?;
     let version = std::str::from_utf8(line).ok()?.rsplit(' ').next()?;
     (numbers(version) > numbers(env!("CARGO_PKG_VERSION"))).then_some(version)
 }
 
-fn checksum(line: &[u8], rest: &[u8]) -> [u8; CHECKSUM] {
+fn checksum(line: &[u8], rest: &[u8]) -> [u8; CHECKSUM_LEN] {
     let mut hasher = Xxh3::new();
     hasher.update(line);
     hasher.update(rest);
@@ -171,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_flipped_bit_and_every_cut_is_noticed() {
+    fn every_bit_flip_and_truncation_is_detected() {
         let saved = save("ring", &[7; 300]);
         for bit in 0..8 * saved.len() {
             let mut other = saved.clone();
@@ -184,9 +190,9 @@ mod tests {
     }
 
     #[test]
-    fn long_bodies_are_read_as_they_were() {
-        let body: Vec<u8> = (0..3 * LONG as u32).flat_map(|it| (it / 7).to_le_bytes()).collect();
-        for length in [LONG - 1, LONG, LONG + 1, body.len()] {
+    fn long_bodies_round_trip() {
+        let body: Vec<u8> = (0..3 * PARALLEL_FROM as u32).flat_map(|it| (it / 7).to_le_bytes()).collect();
+        for length in [PARALLEL_FROM - 1, PARALLEL_FROM, PARALLEL_FROM + 1, body.len()] {
             let saved = save("ring", &body[..length]);
             assert!(saved.len() < length);
             assert_eq!(open("ring", &saved).unwrap(), body[..length]);
@@ -195,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn later_versions_are_told_from_earlier_ones() {
+    fn later_version_detects_only_newer_writers() {
         let by =
             |version: &str| later_version(format!("distlab save 2 ring {version}\n...").as_bytes()).is_some();
         assert_eq!(
@@ -206,14 +212,14 @@ mod tests {
     }
 
     #[test]
-    fn newer_files_say_so() {
+    fn a_newer_format_is_reported_as_such() {
         let mut saved = save("ring", b"");
         let line = b"distlab save 7 ring 9.0.0\n";
         let end = saved.iter().position(|it| *it == b'\n').unwrap() + 1;
-        let rest = saved.split_off(end + CHECKSUM);
+        let rest = saved.split_off(end + CHECKSUM_LEN);
         let newer = [&line[..], &checksum(line, &rest), &rest].concat();
         let error = open("ring", &newer).unwrap_err();
-        assert_eq!(error, Refused::Newer { format: 7, version: "9.0.0".to_owned() });
-        assert_eq!(open("ring", b"PK").unwrap_err(), Refused::Foreign("ring".to_owned()));
+        assert_eq!(error, OpenError::Newer { format: 7, version: "9.0.0".to_owned() });
+        assert_eq!(open("ring", b"PK").unwrap_err(), OpenError::Foreign("ring".to_owned()));
     }
 }

@@ -1,19 +1,20 @@
-//! Data with names: how anything that can be serialized is kept, and read again by later versions.
+//! A self-describing serde format for saved files, which later versions can read after their types have
+//! changed.
 //!
-//! [`file`](mod@file) is what everything saved has in common: a header, a checksum, compression. Its body is written by
-//! [`write`](fn@write) and read by [`read`](fn@read). A body says what it is made of, so that types may change:
+//! The module [`file`](mod@file) is the container of all saved files: a header, a checksum and compression.
+//! The body inside it is produced by [`write`](fn@write) and parsed by [`read`](fn@read). A body includes its
+//! field and variant names, which allows schema evolution:
 //!
-//! - fields and variants are found by their names, whatever their order;
-//! - a new field has a default (`#[serde(default)]`), a field that went is passed over, one with a new name knows the
-//!   old one (`#[serde(alias = "...")]`);
-//! - a field whose meaning changes gets a new name, and the step from the old one stands where it is read
+//! - Fields and variants are matched by name, in any order.
+//! - A new field needs a default (`#[serde(default)]`). A removed field is skipped. A renamed field lists its
+//!   old name (`#[serde(alias = "...")]`).
+//! - A field whose meaning changes gets a new name, and a migration where it is read
 //!   (`#[serde(from = "...")]`).
 //!
-//! Names stand once, in front. A value of a struct that has not changed since is read field after field, as if there
-//! were no names.
+//! Each name is stored once, in a table before the body. A struct whose fields have not changed is read
+//! positionally, without name lookups.
 extern crate self as distlab_data;
 
-pub mod aside;
 pub mod derived;
 mod error;
 pub mod file;
@@ -23,35 +24,38 @@ pub mod positional;
 mod reader;
 mod samples;
 pub mod shared;
+pub mod side_table;
 pub mod source;
 mod token;
 mod writer;
 
 pub use distlab_derive::{Deserialize, Serialize};
 pub use error::{Error, Problem, one_of};
-pub use names::{Known, Shape};
-pub use parts::Parts;
+pub use names::{NameTable, Shape};
+pub use parts::Selection;
 pub use samples::samples;
 pub use serde::de::Deserialize;
 use serde::de::DeserializeOwned;
 pub use serde::ser::Serialize;
 pub use token::{Token, Tokens};
-pub use writer::{Desk, Writer};
+pub use writer::{Scratch, Writer};
+#[doc(hidden)]
+pub use {NameTable as Known, Scratch as Desk, Selection as Parts, read_from as take, side_table as aside};
 
-/// A value as bytes.
+/// Serializes `value` to bytes.
 ///
 /// # Errors
-/// If the value refuses to be written.
+/// Fails if the value's `Serialize` implementation fails.
 pub fn write<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Error> {
     let mut writer = Writer::default();
     value.serialize(&mut writer)?;
     Ok(writer.finish())
 }
 
-/// A value from the bytes of [`write`](fn@write), perhaps of another version.
+/// Deserializes a value from the output of [`write`](fn@write), which may come from another version.
 ///
 /// # Errors
-/// If the bytes are damaged, or no such value.
+/// Fails if the bytes are corrupt or do not encode a `T`.
 ///
 /// ```
 /// # use serde::{Deserialize, Serialize};
@@ -69,22 +73,22 @@ pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
     read_known(bytes).map(|(value, _)| value)
 }
 
-/// As [`read`], and whether the type knows everything that is there.
+/// Like [`read`], but also returns whether `T` recognized all fields in the input.
 ///
 /// # Errors
-/// If the bytes are damaged, or no such value.
+/// Fails if the bytes are corrupt or do not encode a `T`.
 pub fn read_known<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, bool), Error> {
-    let (names, body) = Known::read(bytes)?;
+    let (names, body) = NameTable::read(bytes)?;
     let mut body = source::Body::new(Tokens::new(body, &names));
-    let value = take(&mut body)?;
+    let value = read_from(&mut body)?;
     if body.is_at_end() { Ok((value, body.is_known())) } else { Err(Error::damaged()) }
 }
 
-/// A value from wherever it is.
+/// Deserializes a value from any [`Source`](source::Source).
 ///
 /// # Errors
-/// If there is no such value.
-pub fn take<'a, T: DeserializeOwned>(source: &mut dyn source::Source<'a>) -> Result<T, Error> {
+/// Fails if the source does not hold a `T`.
+pub fn read_from<'a, T: DeserializeOwned>(source: &mut dyn source::Source<'a>) -> Result<T, Error> {
     let mut reader = reader::Reader::new(source);
     let value = T::deserialize(&mut reader)?;
     if reader.is_done() { Ok(value) } else { Err(Error::new("a list or a map was not read to its end")) }

@@ -1,25 +1,27 @@
-//! The names that a body uses: of variants, and of the fields of structs.
+//! The name table of a body: the names of its variants, and the field names of its structs (their "shapes").
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 
 use super::Error;
-use super::token::{MOST_NAMES, MOST_SHAPES, put_number};
+use super::token::{MAX_NAMES, MAX_SHAPES, put_number};
 
-/// The names that a writer has used, numbered in the order of their first use. They are told apart by their text alone.
+/// The writer's name table. It numbers variant names and shapes in order of first use, and compares names by
+/// content only.
 #[derive(Debug, Default)]
-pub struct Used {
-    known: Known<'static>,
+pub struct NameInterner {
+    known: NameTable<'static>,
     names: Lookup,
     shapes: IndexSet<Vec<&'static str>, FxBuildHasher>,
-    /// The number of the shape that each [field list](crate::derived::FIELD_LIST) stands for.
+    /// The shape number of each [field list](crate::derived::FIELD_LIST).
     field_lists: Lookup,
 }
 
-/// A map from texts to numbers, with a direct-mapped cache in front, which makes saving a large cluster 14 to 19 % faster.
+/// A map from strings to numbers with a direct-mapped cache, which makes saving a large cluster 14 to 19 %
+/// faster.
 #[derive(Debug, Default)]
 struct Lookup {
     numbers: IndexMap<&'static str, u16, FxBuildHasher>,
-    /// Empty, or `1 << CACHE_BITS` entries of `numbers`.
+    /// Either empty, or `1 << CACHE_BITS` slots that cache entries of `numbers` by string address.
     cache: Vec<Option<(&'static str, u16)>>,
 }
 
@@ -28,7 +30,8 @@ const CACHE_BITS: u32 = 10;
 impl Lookup {
     #[inline]
     fn get(&mut self, text: &'static str) -> Option<u16> {
-        // A hit is the very same immutable bytes, so the result depends on the text alone, wherever that is stored.
+        // A hit requires the same address and length, and so the same content. The result never depends on
+        // addresses.
         let slot =
             ((text.as_ptr().addr() as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> (64 - CACHE_BITS)) as usize;
         match self.cache.get(slot) {
@@ -46,9 +49,9 @@ impl Lookup {
     }
 }
 
-impl Used {
-    /// Returns the names so far, as a reader sees them.
-    pub fn known(&self) -> &Known<'static> {
+impl NameInterner {
+    /// Returns the names so far, in the form that a reader uses.
+    pub fn known(&self) -> &NameTable<'static> {
         &self.known
     }
 
@@ -64,8 +67,8 @@ impl Used {
     #[cold]
     fn add_name(&mut self, name: &'static str) -> Result<u16, Error> {
         let number = self.known.names.len();
-        if number >= MOST_NAMES {
-            return Err(Error::new(format!("more than {MOST_NAMES} kinds of variants")));
+        if number >= MAX_NAMES {
+            return Err(Error::new(format!("more than {MAX_NAMES} distinct variant names")));
         }
         self.known.names.push(name);
         self.names.numbers.insert(name, number as u16);
@@ -78,8 +81,8 @@ impl Used {
             return Ok(number as u16);
         }
         let number = self.shapes.len();
-        if number >= MOST_SHAPES {
-            return Err(Error::new(format!("more than {MOST_SHAPES} kinds of structs")));
+        if number >= MAX_SHAPES {
+            return Err(Error::new(format!("more than {MAX_SHAPES} distinct struct shapes")));
         }
         self.shapes.insert(fields.to_vec());
         self.known.shapes.push(Shape { fields: fields.to_vec() });
@@ -97,7 +100,7 @@ impl Used {
         self.field_lists.numbers.insert(field_list, shape);
     }
 
-    /// Puts all names in front of a body.
+    /// Appends the serialized name table to `to`.
     pub fn write(&self, to: &mut Vec<u8>) {
         let text = |to: &mut Vec<u8>, name: &str| {
             put_number(to, name.len() as u64);
@@ -113,29 +116,29 @@ impl Used {
     }
 }
 
-/// The names of a body that is read.
+/// The name table of a body, indexed by the numbers that its tokens use.
 #[derive(Debug, Default)]
-pub struct Known<'a> {
-    /// Of variants.
+pub struct NameTable<'a> {
+    /// The variant names.
     pub names: Vec<&'a str>,
-    /// Of structs.
+    /// The struct shapes.
     pub shapes: Vec<Shape<'a>>,
 }
 
-/// The fields of a struct.
+/// The shape of a struct: its list of field names.
 #[derive(Debug)]
 pub struct Shape<'a> {
-    /// Their names.
+    /// The field names, in serialization order.
     pub fields: Vec<&'a str>,
 }
 
-impl<'a> Known<'a> {
-    /// The names in front of a body, and the body.
+impl<'a> NameTable<'a> {
+    /// Parses the name table at the start of `bytes`, and returns it with the remaining body.
     pub fn read(bytes: &'a [u8]) -> Result<(Self, &'a [u8]), Error> {
         let mut rest = Cursor(bytes);
-        let names = rest.texts(MOST_NAMES)?;
+        let names = rest.texts(MAX_NAMES)?;
         let mut shapes = Vec::new();
-        for _ in 0..rest.length(MOST_SHAPES)? {
+        for _ in 0..rest.length(MAX_SHAPES)? {
             shapes.push(Shape { fields: rest.texts(usize::MAX)? });
         }
         Ok((Self { names, shapes }, rest.0))
@@ -145,21 +148,21 @@ impl<'a> Known<'a> {
 struct Cursor<'a>(&'a [u8]);
 
 impl<'a> Cursor<'a> {
-    fn length(&mut self, most: usize) -> Result<usize, Error> {
+    fn length(&mut self, max: usize) -> Result<usize, Error> {
         let mut length = 0_usize;
         for shift in [0, 7, 14, 21] {
             let (byte, rest) = self.0.split_first().ok_or_else(Error::damaged)?;
             self.0 = rest;
             length |= usize::from(byte & 0x7f) << shift;
             if *byte < 0x80 {
-                return if length <= most { Ok(length) } else { Err(Error::damaged()) };
+                return if length <= max { Ok(length) } else { Err(Error::damaged()) };
             }
         }
         Err(Error::damaged())
     }
 
-    fn texts(&mut self, most: usize) -> Result<Vec<&'a str>, Error> {
-        let count = self.length(most)?;
+    fn texts(&mut self, max: usize) -> Result<Vec<&'a str>, Error> {
+        let count = self.length(max)?;
         let mut texts = Vec::with_capacity(count.min(self.0.len()));
         for _ in 0..count {
             let length = self.length(usize::MAX)?;

@@ -1,26 +1,26 @@
-//! Which parts of a value are wanted, so that reading a little of something large costs little.
+//! Selects parts of a value to serialize, so that reading a small part of a large value is cheap.
 use std::ops::Range;
 
-/// What is wanted of a value. What has no parts, such as a number, always comes whole.
+/// The parts of a value to serialize. Scalars are always serialized whole.
 #[derive(Debug)]
-pub enum Parts {
-    /// All of it.
+pub enum Selection {
+    /// The whole value.
     Whole,
-    /// Some fields and what of them; of a list, of each of its items.
+    /// The named fields, each with its own selection. On a list, this applies to every item.
     Fields(Vec<(String, Self)>),
-    /// The items of a list from a place up to before another one; negative places count from its end.
+    /// A slice of a list. As in Python, negative indices count from the end.
     Items {
-        /// Where they begin.
+        /// The index of the first item.
         from: isize,
-        /// Where they end, if not with the list.
+        /// The end index (exclusive), or `None` for the end of the list.
         to: Option<isize>,
     },
 }
 
-pub(super) static WHOLE: Parts = Parts::Whole;
+pub(super) static WHOLE: Selection = Selection::Whole;
 
-impl Parts {
-    /// What is wanted of a field; None: nothing.
+impl Selection {
+    /// Returns the selection for `field`, or `None` if the field is not selected.
     pub fn of(&self, field: &str) -> Option<&Self> {
         match self {
             Self::Whole => Some(&WHOLE),
@@ -29,21 +29,21 @@ impl Parts {
         }
     }
 
-    /// Which items of a list of some length are wanted, and what of each.
+    /// Returns the selected index range of a list with `length` items, and the selection for each item.
     pub fn items(&self, length: usize) -> (Range<usize>, &Self) {
         match self {
             Self::Whole | Self::Fields(_) => (0..length, self),
             Self::Items { from, to } => {
-                let place = |it: isize| {
+                let resolve = |it: isize| {
                     if it < 0 { length.saturating_sub(it.unsigned_abs()) } else { (it as usize).min(length) }
                 };
-                let from = place(*from);
-                (from..to.map_or(length, place).max(from), &WHOLE)
+                let from = resolve(*from);
+                (from..to.map_or(length, resolve).max(from), &WHOLE)
             }
         }
     }
 
-    /// Whether all is wanted.
+    /// Returns `true` if the whole value is selected.
     #[inline]
     pub fn is_whole(&self) -> bool {
         matches!(self, Self::Whole)

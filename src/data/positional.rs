@@ -1,12 +1,13 @@
-//! Format 1, whose bodies have no names: values stand one after the other, as the types of that day had them.
+//! Reads the old format 1, which has no names: values are stored in the field order of the types of that
+//! version.
 //!
-//! Those types are written down in `format_1.txt`. With them a body is written anew with names, and then read like any
-//! other.
+//! `format_1.txt` is the schema of those types. It is used to transcode a body to the current format, which
+//! is then read as usual.
 //!
 //! ```text
-//! root cluster @7                     what is saved under this name is of type 7
+//! root cluster @7                     a saved "cluster" has type 7
 //! 7 struct World {now u64, ids [@8]}  types: u8 ... i128, f64, bool, char, str, bytes, unit, ?T, [T], (T U), map(K V)
-//! 8 enum Id                           a variant a line, with what it holds: nothing, a type, <T U>, or fields
+//! 8 enum Id                           one variant per line, with its content: nothing, a type, <T U>, or fields
 //! - Free
 //! - Taken u32
 //! ```
@@ -14,15 +15,15 @@ use std::sync::LazyLock;
 
 use super::{Error, Writer};
 
-/// How deep values may lie inside each other.
-const DEEPEST: u32 = 400;
+/// The maximum nesting depth of values.
+const MAX_DEPTH: u32 = 400;
 
 static TYPES: LazyLock<Types> = LazyLock::new(|| Types::parse(include_str!("format_1.txt")));
 
-/// A body of format 1 with names. `root` is what was saved.
+/// Transcodes a body of format 1 to the current format. `root` is the kind of object that was saved.
 ///
 /// # Errors
-/// If the bytes are damaged.
+/// Fails if the bytes are corrupt.
 pub fn with_names(root: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
     TYPES.rewrite(root, body)
 }
@@ -31,15 +32,15 @@ pub fn with_names(root: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
 enum Type {
     Unit,
     Bool,
-    /// One byte, as it is.
+    /// An unsigned byte.
     Byte,
-    /// One byte, of which the highest bit is the sign.
+    /// A signed byte in two's complement.
     SignedByte,
-    Whole,
+    Unsigned,
     Signed,
     Single,
     Double,
-    /// Also a character.
+    /// A string or a character.
     Text,
     Bytes,
     Option(Box<Type>),
@@ -63,7 +64,7 @@ enum Content {
     Fields(Vec<&'static str>, Vec<Type>),
 }
 
-/// The types of a version.
+/// The schema of format 1.
 #[derive(Debug, Default)]
 struct Types {
     roots: Vec<(&'static str, Type)>,
@@ -95,18 +96,20 @@ impl Types {
     }
 
     fn rewrite(&self, root: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
-        let (_, ty) = self.roots.iter().find(|it| it.0 == root).expect("format 1 knows what it can hold");
-        let mut copy = Copy { types: self, rest: body, writer: Writer::default(), depth: 0 };
-        copy.value(ty)?;
-        if copy.rest.is_empty() { Ok(copy.writer.finish()) } else { Err(Error::damaged()) }
+        let (_, ty) =
+            self.roots.iter().find(|it| it.0 == root).expect("the root type is in the schema of format 1");
+        let mut transcoder = Transcoder { types: self, rest: body, writer: Writer::default(), depth: 0 };
+        transcoder.value(ty)?;
+        if transcoder.rest.is_empty() { Ok(transcoder.writer.finish()) } else { Err(Error::damaged()) }
     }
 }
 
-/// Reads the notation of types. It is our own file, so that what is wrong in it may panic; a test reads all of it.
+/// Parses the type notation of `format_1.txt`. It may panic on errors, because that file is compiled in and a
+/// test parses all of it.
 struct Parser(&'static str);
 
 impl Parser {
-    fn take(&mut self, token: &str) -> bool {
+    fn eat(&mut self, token: &str) -> bool {
         self.0 = self.0.trim_start();
         self.0.strip_prefix(token).is_some_and(|rest| {
             self.0 = rest;
@@ -124,30 +127,30 @@ impl Parser {
 
     fn until(&mut self, end: &str) -> Vec<Type> {
         let mut types = vec![];
-        while !self.take(end) {
+        while !self.eat(end) {
             types.push(self.ty());
         }
         types
     }
 
     fn ty(&mut self) -> Type {
-        if self.take("?") {
+        if self.eat("?") {
             return Type::Option(Box::new(self.ty()));
         }
-        if self.take("[") {
+        if self.eat("[") {
             let item = self.ty();
-            assert!(self.take("]"), "a list has one type: {}", self.0);
+            assert!(self.eat("]"), "a list has one type: {}", self.0);
             return Type::List(Box::new(item));
         }
-        if self.take("(") {
+        if self.eat("(") {
             return Type::Tuple(self.until(")"));
         }
-        if self.take("map(") {
+        if self.eat("map(") {
             let entry = (self.ty(), self.ty());
-            assert!(self.take(")"), "a map has two types: {}", self.0);
+            assert!(self.eat(")"), "a map has two types: {}", self.0);
             return Type::Map(Box::new(entry));
         }
-        if self.take("@") {
+        if self.eat("@") {
             return Type::Named(self.word().parse().expect("a type's number follows"));
         }
         match self.word() {
@@ -155,7 +158,7 @@ impl Parser {
             "bool" => Type::Bool,
             "u8" => Type::Byte,
             "i8" => Type::SignedByte,
-            "u16" | "u32" | "u64" | "u128" => Type::Whole,
+            "u16" | "u32" | "u64" | "u128" => Type::Unsigned,
             "i16" | "i32" | "i64" | "i128" => Type::Signed,
             "f32" => Type::Single,
             "f64" => Type::Double,
@@ -166,15 +169,15 @@ impl Parser {
     }
 
     fn content(&mut self) -> Content {
-        if self.take("<") {
+        if self.eat("<") {
             return Content::Tuple(self.until(">"));
         }
-        if self.take("{") {
+        if self.eat("{") {
             let (mut names, mut types) = (vec![], vec![]);
-            while !self.take("}") {
+            while !self.eat("}") {
                 names.push(self.word());
                 types.push(self.ty());
-                self.take(",");
+                self.eat(",");
             }
             return Content::Fields(names, types);
         }
@@ -182,14 +185,14 @@ impl Parser {
     }
 }
 
-struct Copy<'a> {
+struct Transcoder<'a> {
     types: &'a Types,
     rest: &'a [u8],
     writer: Writer<'static>,
     depth: u32,
 }
 
-impl Copy<'_> {
+impl Transcoder<'_> {
     fn byte(&mut self) -> Result<u8, Error> {
         let (byte, rest) = self.rest.split_first().ok_or_else(Error::damaged)?;
         self.rest = rest;
@@ -227,7 +230,7 @@ impl Copy<'_> {
 
     fn value(&mut self, ty: &Type) -> Result<(), Error> {
         self.depth += 1;
-        if self.depth > DEEPEST {
+        if self.depth > MAX_DEPTH {
             return Err(Error::damaged());
         }
         match ty {
@@ -244,7 +247,7 @@ impl Copy<'_> {
                 let it = self.byte()?;
                 self.writer.signed((it as i8).into());
             }
-            Type::Whole => {
+            Type::Unsigned => {
                 let it = self.number()?;
                 self.writer.whole(it);
             }
@@ -317,7 +320,7 @@ impl Copy<'_> {
                     self.content(content)
                 }
             },
-            _ => unreachable!("`value` has written all that is simple"),
+            _ => unreachable!("`value` handles all scalar types"),
         }
     }
 
@@ -345,7 +348,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_type_is_understood_and_there() {
+    fn the_schema_parses_and_has_no_dangling_references() {
         fn visit(ty: &Type, types: &Types) {
             match ty {
                 Type::Named(number) => assert!(*number < types.named.len(), "{ty:?}"),

@@ -1,43 +1,44 @@
-//! Reading values, wherever they come from.
+//! The serde `Deserializer` that reads from any [`Source`].
 use std::borrow::Cow;
 
 use serde::de::{self, DeserializeSeed, Deserializer, Visitor};
 
 use super::Error;
 use super::shared;
-use super::source::{Given, Shared, Source, Wanted};
+use super::source::{Expected, Item, Shared, Source};
 
-/// How deep values may lie inside each other: far beyond any state, and far from the end of the stack.
-const DEEPEST: usize = 400;
+/// The maximum nesting depth. It is far above that of any real state, and low enough to prevent a stack
+/// overflow.
+const MAX_DEPTH: usize = 400;
 
-/// Reads the values of a source, one after the other.
+/// Deserializes values from a [`Source`].
 ///
-/// What is generic here is compiled for each type there is, so it is short, and all else stands in functions of its own.
-/// After an error nothing more can be read.
+/// Generic methods are compiled for every deserialized type, so they are kept short and delegate to
+/// non-generic ones. The reader must not be used after an error.
 pub struct Reader<'a, 's> {
     source: &'s mut dyn Source<'a>,
-    /// What the next value lies in, from the outside in.
+    /// The stack of containers that enclose the next value, outermost first.
     open: Vec<Open>,
-    /// The name of the variant or of the field that comes next.
+    /// The name of the current variant or field.
     name: Cow<'a, str>,
-    /// Shared values by their numbers; None: not all of it was read.
-    shared: Vec<Option<shared::Known>>,
+    /// The shared values by number. `None` if a value has not been completely read.
+    shared: Vec<Option<shared::Erased>>,
 }
 
-/// What values lie in.
+/// A container that is being read.
 #[derive(Clone, Copy)]
 enum Open {
-    /// A list of so many items, of which so many are left.
+    /// A list of `length` items, of which `left` are unread.
     Items { length: usize, left: usize },
-    /// As many keys and values.
+    /// A map of `length` entries, of which `left` are unread.
     Entries { length: usize, left: usize },
-    /// The fields of a struct, all of them and in their order; so many have come.
+    /// A struct whose fields are all present and in order. `next` is the index of the next field.
     Fields { next: usize, names: &'static [&'static str] },
-    /// Any of these that has come to its end.
+    /// A list, map or struct that has been ended, with `left` items unread.
     Ended { length: usize, left: usize },
-    /// A variant of an enum: whether it holds something, and whether that is read.
+    /// An enum variant: whether it has content, and whether reading of the content has begun.
     Variant { holds: bool, entered: bool },
-    /// What may be shared. Whether it lies elsewhere.
+    /// A value that may be shared. `elsewhere` is set if the source has jumped back to its first occurrence.
     Shared { it: Shared, elsewhere: bool },
 }
 
@@ -46,12 +47,12 @@ impl<'a, 's> Reader<'a, 's> {
         Self { source, open: Vec::new(), name: Cow::Borrowed(""), shared: Vec::new() }
     }
 
-    /// One step inwards.
-    fn enter(&mut self, what: Open) -> Result<(), Error> {
-        if self.open.len() == DEEPEST {
-            return Err(Error::new(format!("values inside each other, more than {DEEPEST} deep")));
+    /// Pushes a container on the stack. Fails at the maximum depth.
+    fn enter(&mut self, container: Open) -> Result<(), Error> {
+        if self.open.len() == MAX_DEPTH {
+            return Err(Error::new(format!("values are nested more than {MAX_DEPTH} levels deep")));
         }
-        self.open.push(what);
+        self.open.push(container);
         Ok(())
     }
 
@@ -63,28 +64,28 @@ impl<'a, 's> Reader<'a, 's> {
         self.enter(Open::Entries { length, left: length })
     }
 
-    /// `wanted`: a list or a tuple.
-    fn begin_list(&mut self, wanted: Wanted) -> Result<(), Error> {
+    /// Starts reading a list or a tuple, as `wanted` specifies.
+    fn begin_list(&mut self, wanted: Expected) -> Result<(), Error> {
         match self.source.next(wanted)? {
-            Given::List(length) => self.begin_items(length),
+            Item::List(length) => self.begin_items(length),
             _ => Err(Error::wrong_type("a list")),
         }
     }
 
     fn begin_map(&mut self) -> Result<(), Error> {
-        match self.source.next(Wanted::Map)? {
-            Given::Map(length) => self.begin_entries(length),
+        match self.source.next(Expected::Map)? {
+            Item::Map(length) => self.begin_entries(length),
             _ => Err(Error::wrong_type("a map")),
         }
     }
 
     fn begin_struct(&mut self, fields: &'static [&'static str]) -> Result<(), Error> {
-        match self.source.next(Wanted::Struct(fields))? {
-            Given::Map(length) => self.begin_entries(length),
-            Given::List(length) if length == fields.len() => {
+        match self.source.next(Expected::Struct(fields))? {
+            Item::Map(length) => self.begin_entries(length),
+            Item::List(length) if length == fields.len() => {
                 self.enter(Open::Fields { next: 0, names: fields })
             }
-            Given::List(_) => {
+            Item::List(_) => {
                 self.source.end(false);
                 Err(Error::wrong_value(format_args!("{} items", fields.len())))
             }
@@ -92,17 +93,17 @@ impl<'a, 's> Reader<'a, 's> {
         }
     }
 
-    /// Whether there is one more item or entry, which comes next. If not, that is one step outwards.
+    /// Like `has_more`, but also pops the container when it has no more items.
     #[inline(never)]
-    fn goes_on(&mut self) -> Result<bool, Error> {
-        let goes_on = self.has_more()?;
-        if !goes_on {
+    fn advance(&mut self) -> Result<bool, Error> {
+        let more = self.has_more()?;
+        if !more {
             self.open.pop();
         }
-        Ok(goes_on)
+        Ok(more)
     }
 
-    /// Whether there is one more item or entry, which comes next.
+    /// Advances to the next item or entry. Returns `false`, and ends the container, if there is none.
     fn has_more(&mut self) -> Result<bool, Error> {
         match self.open.last_mut() {
             Some(Open::Items { left: left @ 1.., .. }) => *left -= 1,
@@ -119,7 +120,7 @@ impl<'a, 's> Reader<'a, 's> {
         Ok(true)
     }
 
-    /// A list, a map or a struct is over; errors are about the whole from now on.
+    /// Ends the current list, map or struct, so that later errors refer to the container and not to an item.
     fn end(&mut self) {
         let Some(open) = self.open.last_mut() else { return };
         let (length, left, map) = match *open {
@@ -132,18 +133,18 @@ impl<'a, 's> Reader<'a, 's> {
         self.source.end(map);
     }
 
-    /// One step outwards. Nothing may be left.
+    /// Ends and pops the current container. Fails if it has unread items.
     fn close(&mut self) -> Result<(), Error> {
         self.end();
         match self.open.pop() {
             Some(Open::Ended { length, left: left @ 1.. }) => {
-                Err(Error::wrong_value(format_args!("{} items and no more", length - left)))
+                Err(Error::wrong_value(format_args!("exactly {} items", length - left)))
             }
             _ => Ok(()),
         }
     }
 
-    /// How many values are left.
+    /// Returns the number of unread items or entries, if known.
     fn left(&self) -> Option<usize> {
         match self.open.last() {
             Some(Open::Items { left, .. } | Open::Entries { left, .. }) => Some(*left),
@@ -151,12 +152,12 @@ impl<'a, 's> Reader<'a, 's> {
         }
     }
 
-    /// The name of a field.
+    /// Reads the name of the next field.
     fn field(&mut self) -> Result<&str, Error> {
         self.name = match self.open.last() {
             Some(Open::Fields { next, names }) => Cow::Borrowed(names[next - 1]),
-            _ => match self.source.next(Wanted::Text)? {
-                Given::Text(name) => name,
+            _ => match self.source.next(Expected::Text)? {
+                Item::Text(name) => name,
                 _ => return Err(Error::wrong_type("a name")),
             },
         };
@@ -164,8 +165,8 @@ impl<'a, 's> Reader<'a, 's> {
     }
 
     fn begin_enum(&mut self, name: &'static str, variants: &'static [&'static str]) -> Result<(), Error> {
-        match self.source.next(Wanted::Enum(name, variants))? {
-            Given::Variant(name, holds) => self.begin_variant(name, holds),
+        match self.source.next(Expected::Enum(name, variants))? {
+            Item::Variant(name, holds) => self.begin_variant(name, holds),
             _ => Err(Error::wrong_type("a variant")),
         }
     }
@@ -175,7 +176,7 @@ impl<'a, 's> Reader<'a, 's> {
         self.enter(Open::Variant { holds, entered: false })
     }
 
-    /// What the variant holds comes next.
+    /// Starts reading the content of the current variant.
     fn enter_variant(&mut self) -> Result<(), Error> {
         let Some(Open::Variant { holds, entered }) = self.open.last_mut() else {
             return Err(Error::damaged());
@@ -184,8 +185,8 @@ impl<'a, 's> Reader<'a, 's> {
         self.source.enter(&self.name, *holds)
     }
 
-    /// What the variant holds, if anything, is not asked for.
-    fn pass_over_variant(&mut self) -> Result<(), Error> {
+    /// Skips the content of the current variant, if it has any.
+    fn skip_variant(&mut self) -> Result<(), Error> {
         let holds = matches!(self.open.last(), Some(Open::Variant { holds: true, .. }));
         self.source.pass_over(&self.name, holds)
     }
@@ -203,19 +204,19 @@ impl<'a, 's> Reader<'a, 's> {
         if let Shared::Again(number) = it {
             known = self.shared.get(number).cloned().flatten();
             if known.is_none() {
-                // What it belonged to was passed over.
+                // The first occurrence was inside a skipped field, so go back and read it.
                 self.source.revisit(number)?;
                 elsewhere = true;
             }
         }
         self.enter(Open::Shared { it, elsewhere })?;
-        shared::hand(known);
+        shared::put_handoff(known);
         Ok(())
     }
 
     fn end_shared(&mut self) {
         let Some(Open::Shared { it, elsewhere }) = self.open.pop() else { return };
-        if let (Shared::First(number) | Shared::Again(number), Some(read)) = (it, shared::handed()) {
+        if let (Shared::First(number) | Shared::Again(number), Some(read)) = (it, shared::take_handoff()) {
             self.shared.resize(self.shared.len().max(number + 1), None);
             self.shared[number] = Some(read);
         }
@@ -224,9 +225,9 @@ impl<'a, 's> Reader<'a, 's> {
         }
     }
 
-    /// For whoever may stop before the end.
+    /// Visits a sequence with a visitor that may stop before the end, and checks that no items are left.
     fn items<'de, V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Error> {
-        let value = visitor.visit_seq(Counted(self))?;
+        let value = visitor.visit_seq(TupleAccess(self))?;
         self.close()?;
         Ok(value)
     }
@@ -239,23 +240,23 @@ impl<'a, 's> Reader<'a, 's> {
         value
     }
 
-    /// Whether all that was begun was read to its end.
+    /// Returns `true` if all containers were read to their end.
     pub fn is_done(&self) -> bool {
         self.open.is_empty()
     }
 
-    /// Hands over whatever has no parts.
-    fn visit<'de, V: Visitor<'de>>(&mut self, given: Given<'a>, visitor: V) -> Result<V::Value, Error> {
+    /// Passes a scalar to `visitor`.
+    fn visit<'de, V: Visitor<'de>>(&mut self, given: Item<'a>, visitor: V) -> Result<V::Value, Error> {
         match given {
-            Given::Nothing => visitor.visit_unit(),
-            Given::Truth(it) => visitor.visit_bool(it),
-            Given::Whole(it) => visitor.visit_u64(it),
-            Given::Negative(it) => visitor.visit_i64(it),
-            Given::Large(it) => visitor.visit_u128(it),
-            Given::Low(it) => visitor.visit_i128(it),
-            Given::Float(it) => visitor.visit_f64(it),
-            Given::Text(it) => visitor.visit_str(&it),
-            Given::Bytes(it) => visitor.visit_bytes(&it),
+            Item::Nothing => visitor.visit_unit(),
+            Item::Truth(it) => visitor.visit_bool(it),
+            Item::Whole(it) => visitor.visit_u64(it),
+            Item::Negative(it) => visitor.visit_i64(it),
+            Item::Large(it) => visitor.visit_u128(it),
+            Item::Low(it) => visitor.visit_i128(it),
+            Item::Float(it) => visitor.visit_f64(it),
+            Item::Text(it) => visitor.visit_str(&it),
+            Item::Bytes(it) => visitor.visit_bytes(&it),
             _ => Err(de::Error::invalid_type(de::Unexpected::Other("something else"), &visitor)),
         }
     }
@@ -271,12 +272,12 @@ macro_rules! simple {
     };
 }
 
-const fn whole(bits: u32) -> Wanted {
-    Wanted::Whole { bits, signed: false }
+const fn whole(bits: u32) -> Expected {
+    Expected::Whole { bits, signed: false }
 }
 
-const fn signed(bits: u32) -> Wanted {
-    Wanted::Whole { bits, signed: true }
+const fn signed(bits: u32) -> Expected {
+    Expected::Whole { bits, signed: true }
 }
 
 impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
@@ -287,25 +288,25 @@ impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
         deserialize_i64 signed(64), deserialize_i128 signed(128),
         deserialize_u8 whole(8), deserialize_u16 whole(16), deserialize_u32 whole(32),
         deserialize_u64 whole(64), deserialize_u128 whole(128),
-        deserialize_f32 Wanted::Float, deserialize_f64 Wanted::Float, deserialize_bool Wanted::Truth,
-        deserialize_char Wanted::Text, deserialize_str Wanted::Text, deserialize_string Wanted::Text,
-        deserialize_unit Wanted::Nothing,
+        deserialize_f32 Expected::Float, deserialize_f64 Expected::Float, deserialize_bool Expected::Truth,
+        deserialize_char Expected::Text, deserialize_str Expected::Text, deserialize_string Expected::Text,
+        deserialize_unit Expected::Nothing,
     }
 
     fn is_human_readable(&self) -> bool {
         self.source.is_for_people()
     }
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.source.next(Wanted::Any)? {
-            Given::List(length) => {
+        match self.source.next(Expected::Any)? {
+            Item::List(length) => {
                 self.begin_items(length)?;
                 self.items(visitor)
             }
-            Given::Map(length) => {
+            Item::Map(length) => {
                 self.begin_entries(length)?;
-                visitor.visit_map(Inside(self))
+                visitor.visit_map(ContainerAccess(self))
             }
-            Given::Variant(name, holds) => {
+            Item::Variant(name, holds) => {
                 self.begin_variant(name, holds)?;
                 self.variant(visitor)
             }
@@ -313,8 +314,8 @@ impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
         }
     }
     fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.source.next(Wanted::Bytes)? {
-            Given::List(length) => {
+        match self.source.next(Expected::Bytes)? {
+            Item::List(length) => {
                 self.begin_items(length)?;
                 self.items(visitor)
             }
@@ -348,11 +349,11 @@ impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
         if self.source.is_there()? { visitor.visit_some(self) } else { visitor.visit_none() }
     }
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.begin_list(Wanted::List)?;
-        visitor.visit_seq(Inside(self))
+        self.begin_list(Expected::List)?;
+        visitor.visit_seq(ContainerAccess(self))
     }
     fn deserialize_tuple<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Error> {
-        self.begin_list(Wanted::Tuple(length))?;
+        self.begin_list(Expected::Tuple(length))?;
         self.items(visitor)
     }
     fn deserialize_tuple_struct<V: Visitor<'de>>(
@@ -365,7 +366,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
     }
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.begin_map()?;
-        visitor.visit_map(Inside(self))
+        visitor.visit_map(ContainerAccess(self))
     }
     fn deserialize_struct<V: Visitor<'de>>(
         self,
@@ -374,7 +375,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
         visitor: V,
     ) -> Result<V::Value, Error> {
         self.begin_struct(fields)?;
-        visitor.visit_map(Inside(self))
+        visitor.visit_map(ContainerAccess(self))
     }
     fn deserialize_enum<V: Visitor<'de>>(
         self,
@@ -391,10 +392,10 @@ impl<'de> Deserializer<'de> for &mut Reader<'_, '_> {
     }
 }
 
-/// The items of a tuple, whose reader knows how many it wants.
-struct Counted<'a, 's, 'r>(&'r mut Reader<'a, 's>);
+/// Gives access to the items of a tuple, whose visitor knows how many to read.
+struct TupleAccess<'a, 's, 'r>(&'r mut Reader<'a, 's>);
 
-impl<'de> de::SeqAccess<'de> for Counted<'_, '_, '_> {
+impl<'de> de::SeqAccess<'de> for TupleAccess<'_, '_, '_> {
     type Error = Error;
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Error> {
         if self.0.has_more()? { seed.deserialize(&mut *self.0).map(Some) } else { Ok(None) }
@@ -404,23 +405,23 @@ impl<'de> de::SeqAccess<'de> for Counted<'_, '_, '_> {
     }
 }
 
-/// What is open, item by item or entry by entry, until there is no more.
-struct Inside<'a, 's, 'r>(&'r mut Reader<'a, 's>);
+/// Gives access to the items or entries of the current container, until it is exhausted.
+struct ContainerAccess<'a, 's, 'r>(&'r mut Reader<'a, 's>);
 
-impl<'de> de::SeqAccess<'de> for Inside<'_, '_, '_> {
+impl<'de> de::SeqAccess<'de> for ContainerAccess<'_, '_, '_> {
     type Error = Error;
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Error> {
-        if self.0.goes_on()? { seed.deserialize(&mut *self.0).map(Some) } else { Ok(None) }
+        if self.0.advance()? { seed.deserialize(&mut *self.0).map(Some) } else { Ok(None) }
     }
     fn size_hint(&self) -> Option<usize> {
         self.0.left()
     }
 }
 
-impl<'de> de::MapAccess<'de> for Inside<'_, '_, '_> {
+impl<'de> de::MapAccess<'de> for ContainerAccess<'_, '_, '_> {
     type Error = Error;
     fn next_key_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Error> {
-        if self.0.goes_on()? { seed.deserialize(&mut *self.0).map(Some) } else { Ok(None) }
+        if self.0.advance()? { seed.deserialize(&mut *self.0).map(Some) } else { Ok(None) }
     }
     fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value, Error> {
         self.0.source.value();
@@ -431,7 +432,7 @@ impl<'de> de::MapAccess<'de> for Inside<'_, '_, '_> {
     }
 }
 
-/// A variant, which is open.
+/// Gives access to the current enum variant.
 struct Variant<'a, 's, 'r>(&'r mut Reader<'a, 's>);
 
 impl<'de> de::EnumAccess<'de> for Variant<'_, '_, '_> {
@@ -446,7 +447,7 @@ impl<'de> de::EnumAccess<'de> for Variant<'_, '_, '_> {
 impl<'de> de::VariantAccess<'de> for Variant<'_, '_, '_> {
     type Error = Error;
     fn unit_variant(self) -> Result<(), Error> {
-        self.0.pass_over_variant()
+        self.0.skip_variant()
     }
     fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Error> {
         self.0.enter_variant()?;
@@ -462,6 +463,6 @@ impl<'de> de::VariantAccess<'de> for Variant<'_, '_, '_> {
         visitor: V,
     ) -> Result<V::Value, Error> {
         self.0.enter_variant()?;
-        self.0.deserialize_struct("what the variant holds", fields, visitor)
+        self.0.deserialize_struct("struct variant", fields, visitor)
     }
 }

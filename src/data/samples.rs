@@ -1,18 +1,19 @@
-//! What a type is made of, found out by reading it: the least value of every kind that it has.
+//! Generates a minimal sample value for each variant of a type, by deserializing it from a synthetic source.
 use std::borrow::Cow;
 
 use serde::de::DeserializeOwned;
 
-use super::source::{Given, Source, Wanted};
-use super::{Error, take};
+use super::source::{Expected, Item, Source};
+use super::{Error, read_from};
 
-/// Choices of a variant inside a variant are tried so deep.
-const DEEPEST: usize = 3;
-/// The most samples.
-const MOST: usize = 10_000;
+/// The maximum depth of nested enums whose variants are enumerated.
+const MAX_DEPTH: usize = 3;
+/// The maximum number of samples.
+const MAX_SAMPLES: usize = 10_000;
 
-/// A least value of every kind: numbers are 0, lists empty, optional values missing; every variant is there, and if it holds
-/// nothing but an enum, with every variant of that. Kinds that have no such value are left out.
+/// Returns a minimal value of each variant of `T`: numbers are 0, lists are empty and options are `None`. A
+/// variant that only wraps another enum is expanded into each variant of that enum. Variants for which these
+/// values are invalid are omitted.
 ///
 /// ```
 /// #[derive(serde::Deserialize, PartialEq, Debug)]
@@ -26,60 +27,60 @@ const MOST: usize = 10_000;
 /// ```
 pub fn samples<T: DeserializeOwned>() -> Vec<T> {
     let (mut found, mut chosen) = (Vec::new(), Vec::new());
-    for _ in 0..MOST {
-        let mut least = Least { chosen, asked: Vec::new(), outside: true };
-        found.extend(take(&mut least).ok());
-        let Least { asked, .. } = least;
-        // The last choice that has another way to go.
-        let Some(last) = asked.iter().rposition(|(way, ways)| way + 1 < *ways) else { break };
-        chosen = asked[..=last].iter().map(|(way, _)| *way).collect();
+    for _ in 0..MAX_SAMPLES {
+        let mut source = MinimalSource { chosen, choices: Vec::new(), only_variants: true };
+        found.extend(read_from(&mut source).ok());
+        let MinimalSource { choices, .. } = source;
+        // Backtrack to the last choice that has an untried variant.
+        let Some(last) = choices.iter().rposition(|(index, count)| index + 1 < *count) else { break };
+        chosen = choices[..=last].iter().map(|(index, _)| *index).collect();
         chosen[last] += 1;
     }
     found
 }
 
-/// Gives the least of whatever is asked for.
-struct Least {
-    /// Which variants to give first.
+/// A source that returns the minimal value of whatever type is requested.
+struct MinimalSource {
+    /// The variant indices to return for the first enums.
     chosen: Vec<usize>,
-    /// Which were given, of how many.
-    asked: Vec<(usize, usize)>,
-    /// Whether only variants were given so far.
-    outside: bool,
+    /// The choices made so far, as (variant index, number of variants).
+    choices: Vec<(usize, usize)>,
+    /// Whether only variants have been returned so far.
+    only_variants: bool,
 }
 
-impl Source<'static> for Least {
+impl Source<'static> for MinimalSource {
     fn is_for_people(&self) -> bool {
         false
     }
 
-    fn next(&mut self, wanted: Wanted) -> Result<Given<'static>, Error> {
-        if let Wanted::Enum(_, variants) = wanted {
-            let mut way = 0;
-            if self.outside && self.asked.len() < DEEPEST {
-                way = self.chosen.get(self.asked.len()).copied().unwrap_or(0);
-                self.asked.push((way, variants.len()));
+    fn next(&mut self, wanted: Expected) -> Result<Item<'static>, Error> {
+        if let Expected::Enum(_, variants) = wanted {
+            let mut index = 0;
+            if self.only_variants && self.choices.len() < MAX_DEPTH {
+                index = self.chosen.get(self.choices.len()).copied().unwrap_or(0);
+                self.choices.push((index, variants.len()));
             }
-            let name = variants.get(way).ok_or_else(|| Error::new("there is no variant"))?;
-            return Ok(Given::Variant(Cow::Borrowed(name), true));
+            let name = variants.get(index).ok_or_else(|| Error::new("there is no variant"))?;
+            return Ok(Item::Variant(Cow::Borrowed(name), true));
         }
-        self.outside = false;
+        self.only_variants = false;
         Ok(match wanted {
-            Wanted::Truth => Given::Truth(false),
-            Wanted::Whole { .. } => Given::Whole(0),
-            Wanted::Float => Given::Float(0.0),
-            Wanted::Text => Given::Text(Cow::Borrowed("")),
-            Wanted::Bytes => Given::Bytes(Cow::Borrowed(&[])),
-            Wanted::List => Given::List(0),
-            Wanted::Tuple(length) => Given::List(length),
-            Wanted::Map => Given::Map(0),
-            Wanted::Struct(fields) => Given::List(fields.len()),
-            Wanted::Any | Wanted::Nothing | Wanted::Enum(..) => Given::Nothing,
+            Expected::Truth => Item::Truth(false),
+            Expected::Whole { .. } => Item::Whole(0),
+            Expected::Float => Item::Float(0.0),
+            Expected::Text => Item::Text(Cow::Borrowed("")),
+            Expected::Bytes => Item::Bytes(Cow::Borrowed(&[])),
+            Expected::List => Item::List(0),
+            Expected::Tuple(length) => Item::List(length),
+            Expected::Map => Item::Map(0),
+            Expected::Struct(fields) => Item::List(fields.len()),
+            Expected::Any | Expected::Nothing | Expected::Enum(..) => Item::Nothing,
         })
     }
 
     fn is_there(&mut self) -> Result<bool, Error> {
-        self.outside = false;
+        self.only_variants = false;
         Ok(false)
     }
     fn key(&mut self) -> Result<(), Error> {

@@ -1,4 +1,4 @@
-//! Values that several places share: written once, and shared again when they are read.
+//! Preserves sharing of `Arc`s: a shared value is written once, and is shared again after reading.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -13,8 +13,8 @@
 //! # Ok::<(), distlab_data::Error>(())
 //! ```
 //!
-//! To any other format it is the value itself. The writer knows values by where they lie, so they must outlive the
-//! writing: nothing that is made only to be written can be shared.
+//! Other formats serialize the plain value. The writer identifies values by address, so they must stay alive
+//! until writing ends: do not use this for temporaries.
 use std::any::Any;
 use std::cell::RefCell;
 use std::fmt;
@@ -24,40 +24,40 @@ use std::sync::Arc;
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, Visitor};
 use serde::{Serialize, Serializer};
 
-/// The name by which writer and reader know such a value.
+/// The newtype name by which the writer and the reader recognize a shared value.
 pub(super) const SHARED: &str = "distlab::Shared";
 
-/// A value of a type that only its reader knows.
-pub(super) type Known = Arc<dyn Any + Send + Sync>;
+/// A type-erased shared value.
+pub(super) type Erased = Arc<dyn Any + Send + Sync>;
 
 thread_local! {
-    /// What a reader has found already, on its way in; what was read, on its way out. Nothing at all: there is no reader, and
-    /// what is read comes from another format.
-    static HANDED: RefCell<Option<Option<Known>>> = const { RefCell::new(None) };
+    /// Passes shared values between the reader and the visitor: in goes the value if it was read before, and
+    /// out comes the value just read. The outer `None` means that another format is being deserialized.
+    static HANDOFF: RefCell<Option<Option<Erased>>> = const { RefCell::new(None) };
 }
 
-/// Hands a value, if it is known, to whoever reads a shared one next.
-pub(super) fn hand(value: Option<Known>) {
-    HANDED.set(Some(value));
+/// Sets the handoff slot. `None` means that the shared value has not been read yet.
+pub(super) fn put_handoff(value: Option<Erased>) {
+    HANDOFF.set(Some(value));
 }
 
-/// The value that was read.
-pub(super) fn handed() -> Option<Known> {
-    HANDED.take().flatten()
+/// Takes the value out of the handoff slot.
+pub(super) fn take_handoff() -> Option<Erased> {
+    HANDOFF.take().flatten()
 }
 
-/// For `#[serde(with = "...")]`.
+/// Serializes a shared value, for use with `#[serde(with = "...")]`.
 ///
 /// # Errors
-/// Those of the value.
+/// Fails if serializing the value fails.
 pub fn serialize<T: Serialize, S: Serializer>(value: &Arc<T>, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_newtype_struct(SHARED, &**value)
 }
 
-/// For `#[serde(with = "...")]`.
+/// Deserializes a shared value, for use with `#[serde(with = "...")]`.
 ///
 /// # Errors
-/// Those of the value.
+/// Fails if deserializing the value fails.
 pub fn deserialize<'de, T, D>(deserializer: D) -> Result<Arc<T>, D::Error>
 where
     T: DeserializeOwned + Send + Sync + 'static,
@@ -66,7 +66,7 @@ where
     deserializer.deserialize_newtype_struct(SHARED, Shared(PhantomData))
 }
 
-/// What [derived](crate::derived) code writes.
+/// The wrapper through which [derived](crate::derived) code serializes a shared value.
 #[derive(Debug)]
 pub struct Write<'a, T>(pub &'a Arc<T>);
 
@@ -76,7 +76,7 @@ impl<T: Serialize> Serialize for Write<'_, T> {
     }
 }
 
-/// What derived code reads.
+/// The wrapper through which derived code deserializes a shared value.
 #[derive(Debug)]
 pub struct Read<T>(pub Arc<T>);
 
@@ -96,12 +96,12 @@ impl<'de, T: DeserializeOwned + Send + Sync + 'static> Visitor<'de> for Shared<T
     }
 
     fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<Arc<T>, D::Error> {
-        let Some(known) = HANDED.take() else { return T::deserialize(deserializer).map(Arc::new) };
+        let Some(known) = HANDOFF.take() else { return T::deserialize(deserializer).map(Arc::new) };
         if let Some(known) = known.and_then(|it| it.downcast::<T>().ok()) {
             return Ok(known);
         }
         let value = Arc::new(T::deserialize(deserializer)?);
-        hand(Some(value.clone()));
+        put_handoff(Some(value.clone()));
         Ok(value)
     }
 }

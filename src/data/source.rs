@@ -1,183 +1,194 @@
-//! What values are read from.
+//! The [`Source`] trait, from which values are deserialized.
 //!
-//! All types are read by one `Reader`, compiled once for each; behind it stands a source, which
-//! knows nothing of types: the bytes of a body, or values of another language.
+//! All types are deserialized by the same `Reader`, so the code for each type is compiled only once. The
+//! reader pulls untyped values from a source, such as the bytes of a body or a Python object.
 use std::borrow::Cow;
 
 use super::Error;
 use super::token::{AGAIN, NEXT, NULL, SHARED, SOME, Token, Tokens};
 
-/// What a type asks for next.
+/// The type that the deserializer expects next.
 #[derive(Clone, Copy, Debug)]
-pub enum Wanted {
-    /// Whatever is there.
+pub enum Expected {
+    /// Any value.
     Any,
-    /// A truth value.
+    /// A Boolean.
     Truth,
-    /// A whole number of so many bits.
+    /// An integer.
     Whole {
-        /// Its size.
+        /// The width in bits.
         bits: u32,
-        /// Whether it may be below 0.
+        /// Whether the integer is signed.
         signed: bool,
     },
-    /// A number.
+    /// A floating-point number.
     Float,
-    /// Text.
+    /// A string.
     Text,
-    /// Bytes.
+    /// A byte string.
     Bytes,
-    /// Nothing.
+    /// The unit value.
     Nothing,
     /// A list.
     List,
-    /// So many values.
+    /// A tuple of the given length.
     Tuple(usize),
-    /// Keys and values.
+    /// A map.
     Map,
     /// A struct with these fields.
     Struct(&'static [&'static str]),
-    /// One of these variants of an enum, which has this name.
+    /// An enum, given by its name and the names of its variants.
     Enum(&'static str, &'static [&'static str]),
 }
 
-/// What a source gives: a value, or the beginning of one.
+/// A scalar, or the start of a container, as returned by a [`Source`].
 #[derive(Clone, Debug)]
-pub enum Given<'a> {
-    /// Nothing.
+pub enum Item<'a> {
+    /// The unit or null value.
     Nothing,
-    /// A truth value.
+    /// A Boolean.
     Truth(bool),
-    /// A whole number.
+    /// A non-negative integer.
     Whole(u64),
-    /// A whole number below 0.
+    /// A negative integer.
     Negative(i64),
-    /// A whole number beyond 64 bits.
+    /// A non-negative integer that does not fit in 64 bits.
     Large(u128),
-    /// A whole number below 0 and beyond 64 bits.
+    /// A negative integer that does not fit in 64 bits.
     Low(i128),
-    /// A number.
+    /// A floating-point number.
     Float(f64),
-    /// Text.
+    /// A string.
     Text(Cow<'a, str>),
-    /// Bytes.
+    /// A byte string.
     Bytes(Cow<'a, [u8]>),
-    /// So many values follow; also the fields of a struct in their order.
+    /// The start of a list with this many items, or of a struct whose fields follow in order.
     List(usize),
-    /// So many keys and values follow in turn.
+    /// The start of a map with this many entries. Keys and values alternate.
     Map(usize),
-    /// A variant. Whether it holds something.
+    /// An enum variant: its name, and whether it has content.
     Variant(Cow<'a, str>, bool),
-    /// Something of which only its source knows anything.
+    /// A value of a type that this interface cannot represent.
     Foreign,
 }
 
-/// What is known of a value that may be shared.
+#[doc(hidden)]
+pub use {Expected as Wanted, Item as Given};
+
+/// The sharing status of the next value.
 #[derive(Clone, Copy, Debug)]
 pub enum Shared {
-    /// It is not.
+    /// The value is not shared.
     No,
-    /// It is the shared value of this number, and comes next.
+    /// The first occurrence of the shared value with this number. Its content follows.
     First(usize),
-    /// It is the shared value of this number, and was there before.
+    /// A back-reference to the shared value with this number.
     Again(usize),
 }
 
-/// Values, one after the other as types ask for them.
+/// A stream of untyped values, which the deserializer pulls one at a time.
 pub trait Source<'a> {
-    /// Whether types show themselves to people: in few words, and with names.
+    /// Returns `true` if types should use their human-readable representation (serde's `is_human_readable`).
     fn is_for_people(&self) -> bool;
 
-    /// The next value, or its beginning.
-    fn next(&mut self, wanted: Wanted) -> Result<Given<'a>, Error>;
+    /// Reads the next scalar, or the start of the next container.
+    fn next(&mut self, wanted: Expected) -> Result<Item<'a>, Error>;
 
-    /// Whether an optional value is there. If so, it comes next.
+    /// Reads an option, and returns `true` if it is `Some`. Its content is then the next value.
     fn is_there(&mut self) -> Result<bool, Error>;
 
-    /// The next value is what a type of this name wraps.
+    /// Announces that the next value is the content of the newtype struct `name`.
     fn wrapped(&mut self, _name: &'static str) -> Result<(), Error> {
         Ok(())
     }
 
-    /// The next value may be shared by others.
+    /// Returns the sharing status of the next value.
     fn shared(&mut self) -> Result<Shared, Error> {
         Ok(Shared::No)
     }
 
-    /// The shared value of this number comes next, once more.
+    /// Jumps back to the first occurrence of the shared value `number`, so that it is read next.
     fn revisit(&mut self, _number: usize) -> Result<(), Error> {
         Err(Error::damaged())
     }
 
-    /// The shared value has been read once more.
+    /// Returns to the position before the last [`revisit`](Self::revisit).
     fn resume(&mut self) {}
 
-    /// The next value is a key.
+    /// Announces that the next value is a map key.
     fn key(&mut self) -> Result<(), Error>;
 
-    /// The next value is what belongs to the key.
+    /// Announces that the next value is a map value.
     fn value(&mut self) {}
 
-    /// All of a list, or of a map, has been read.
+    /// Ends the current map if `map` is set, and the current list otherwise.
     fn end(&mut self, map: bool);
 
-    /// What a variant of this name holds comes next, if it holds something.
+    /// Starts reading the content of the variant `name`. By default, fails if the variant has no content
+    /// (`holds` is `false`).
     fn enter(&mut self, name: &str, holds: bool) -> Result<(), Error> {
-        if holds { Ok(()) } else { Err(Error::new(format_args!("'{name}' holds nothing"))) }
+        if holds { Ok(()) } else { Err(Error::new(format_args!("'{name}' has no data"))) }
     }
 
-    /// What the variant holds has been read.
+    /// Ends the content of the current variant.
     fn leave(&mut self) {}
 
-    /// What a variant holds, if anything, is not asked for.
+    /// Skips the content of the variant `name`, if it has any.
     fn pass_over(&mut self, name: &str, holds: bool) -> Result<(), Error>;
 
-    /// The next value is not asked for.
+    /// Skips the next value.
     fn skip(&mut self) -> Result<(), Error>;
 }
 
-/// Of a mark and a number, another number.
+/// Maps a marked number to its replacement, given the mark and the number.
 pub type Renaming<'n> = dyn Fn(u8, u64) -> u64 + 'n;
 
-/// The values of a body.
+/// A [`Source`] that reads a serialized body.
 #[allow(missing_debug_implementations)]
 pub struct Body<'a, 'n> {
     tokens: Tokens<'a, 'n>,
-    /// The maps and structs whose keys are being read: the shape and the next field of a struct.
+    /// The stack of open maps. An entry is `Some((shape, next field))` for a struct that is read by name.
     open: Vec<Option<(usize, usize)>>,
-    /// The name of a field that is read next.
+    /// The field name to return as the next value.
     field: Option<&'a str>,
-    /// What comes after the shared values that are read once more.
-    left: Vec<(&'a [u8], usize)>,
-    /// Other numbers for values of marked types.
+    /// The positions to return to after revisiting shared values.
+    return_positions: Vec<(&'a [u8], usize)>,
+    /// The function that replaces the numbers of marked types.
     rename: Option<&'n Renaming<'n>>,
-    /// Whether nothing was passed over.
+    /// Whether no value has been skipped.
     known: bool,
 }
 
 impl<'a, 'n> Body<'a, 'n> {
-    /// The values that these tokens spell.
+    /// Creates a source that reads `tokens`.
     pub fn new(tokens: Tokens<'a, 'n>) -> Self {
-        Self { tokens, open: Vec::new(), field: None, left: Vec::new(), rename: None, known: true }
+        Self {
+            tokens,
+            open: Vec::new(),
+            field: None,
+            return_positions: Vec::new(),
+            rename: None,
+            known: true,
+        }
     }
 
-    /// Puts `rename(mark, number)` in place of each number of a marked type.
+    /// Replaces each number of a marked type with `rename(mark, number)` while reading.
     pub fn renamed(self, rename: &'n Renaming<'n>) -> Self {
         Self { rename: Some(rename), ..self }
     }
 
-    /// Whether whoever has read knew everything that was there.
+    /// Returns `true` if no value has been skipped, so the deserialized type recognized every field.
     pub fn is_known(&self) -> bool {
         self.known
     }
 
-    /// Whether all was read.
+    /// Returns `true` if the whole body has been read.
     pub fn is_at_end(&self) -> bool {
         self.tokens.is_at_end()
     }
 
-    fn variant(&self, number: usize, holds: bool) -> Given<'a> {
-        Given::Variant(Cow::Borrowed(self.tokens.names.names[number]), holds)
+    fn variant(&self, number: usize, holds: bool) -> Item<'a> {
+        Item::Variant(Cow::Borrowed(self.tokens.names.names[number]), holds)
     }
 }
 
@@ -186,31 +197,31 @@ impl<'a> Source<'a> for Body<'a, '_> {
         false
     }
 
-    fn next(&mut self, wanted: Wanted) -> Result<Given<'a>, Error> {
+    fn next(&mut self, wanted: Expected) -> Result<Item<'a>, Error> {
         if let Some(name) = self.field.take() {
-            return Ok(Given::Text(Cow::Borrowed(name)));
+            return Ok(Item::Text(Cow::Borrowed(name)));
         }
         Ok(match self.tokens.token()? {
-            Token::Null => Given::Nothing,
-            Token::Bool(it) => Given::Truth(it),
-            Token::Whole(it) => Given::Whole(it),
-            Token::Negative(it) => Given::Negative(it),
-            Token::Large(it) => Given::Large(it),
-            Token::Low(it) => Given::Low(it),
-            Token::Float(it) => Given::Float(it),
-            Token::Text(it) => Given::Text(Cow::Borrowed(it)),
-            Token::Bytes(it) => Given::Bytes(Cow::Borrowed(it)),
-            Token::List(length) | Token::Tuple(length) => Given::List(length),
+            Token::Null => Item::Nothing,
+            Token::Bool(it) => Item::Truth(it),
+            Token::Whole(it) => Item::Whole(it),
+            Token::Negative(it) => Item::Negative(it),
+            Token::Large(it) => Item::Large(it),
+            Token::Low(it) => Item::Low(it),
+            Token::Float(it) => Item::Float(it),
+            Token::Text(it) => Item::Text(Cow::Borrowed(it)),
+            Token::Bytes(it) => Item::Bytes(Cow::Borrowed(it)),
+            Token::List(length) | Token::Tuple(length) => Item::List(length),
             Token::Map(length) => {
                 self.open.push(None);
-                Given::Map(length)
+                Item::Map(length)
             }
             Token::Struct(number, shape) => match wanted {
                 // An unchanged struct is read field by field without names, which makes loading 4 to 14 % faster.
-                Wanted::Struct(fields) if shape.fields == fields => Given::List(fields.len()),
+                Expected::Struct(fields) if shape.fields == fields => Item::List(fields.len()),
                 _ => {
                     self.open.push(Some((number, 0)));
-                    Given::Map(shape.fields.len())
+                    Item::Map(shape.fields.len())
                 }
             },
             Token::Variant(number) => self.variant(number, true),
@@ -218,7 +229,7 @@ impl<'a> Source<'a> for Body<'a, '_> {
             Token::Some => return self.next(wanted),
             Token::Shared(_) => return self.next(wanted),
             Token::Marked(mark) => match (self.rename, self.tokens.token()?) {
-                (Some(rename), Token::Whole(number)) => Given::Whole(rename(mark, number)),
+                (Some(rename), Token::Whole(number)) => Item::Whole(rename(mark, number)),
                 _ => return Err(Error::damaged()),
             },
             Token::Absent | Token::Again(_) => return Err(Error::damaged()),
@@ -238,12 +249,12 @@ impl<'a> Source<'a> for Body<'a, '_> {
 
     fn revisit(&mut self, number: usize) -> Result<(), Error> {
         let rest = self.tokens.revisit(number)?;
-        self.left.push(rest);
+        self.return_positions.push(rest);
         Ok(())
     }
 
     fn resume(&mut self) {
-        if let Some(rest) = self.left.pop() {
+        if let Some(rest) = self.return_positions.pop() {
             self.tokens.resume(rest);
         }
     }

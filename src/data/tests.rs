@@ -1,4 +1,4 @@
-//! Whatever serde knows is read back as it was, by later types too.
+//! Round-trip tests for all of serde's data model, and tests of schema evolution.
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
@@ -32,7 +32,7 @@ struct All {
     counted: Vec<u32>,
 }
 
-/// A list whose length nobody says beforehand.
+/// Serializes a list without announcing its length.
 mod counted {
     use serde::ser::SerializeSeq;
     use serde::{Deserialize, Deserializer, Serializer};
@@ -74,7 +74,7 @@ prop_compose! {
 
 proptest! {
     #[test]
-    fn what_is_written_is_read(it in anything()) {
+    fn values_round_trip(it in anything()) {
         let bytes = write(&it).unwrap();
         prop_assert_eq!(&read::<All>(&bytes).unwrap(), &it);
         prop_assert_eq!(write(&it).unwrap(), bytes);
@@ -136,7 +136,7 @@ fn later_types_read_what_earlier_ones_wrote() {
 }
 
 #[test]
-fn depth_has_an_end() {
+fn nesting_depth_is_limited() {
     #[derive(Serialize, Deserialize)]
     struct Deep(Vec<Deep>);
     let deep = |depth| (0..depth).fold(Deep(vec![]), |it, _| Deep(vec![it]));
@@ -145,7 +145,7 @@ fn depth_has_an_end() {
 }
 
 #[test]
-fn shared_values_are_written_once_and_found_even_where_the_first_is_passed_over() {
+fn shared_values_are_written_once_and_survive_a_skipped_first_occurrence() {
     use std::sync::Arc;
     type Text = Arc<String>;
     #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -1,137 +1,138 @@
-//! How a body spells its values: the first byte says what comes, and often all of it.
+//! The binary encoding of a body. The first byte of a value gives its type, and often the whole value.
 //!
-//! | first byte | then | what |
+//! | first byte | followed by | meaning |
 //! |---|---|---|
-//! | `0x00..=0x7f` | | a whole number below 128 |
-//! | `0x80..=0xbf` | a byte | a struct of so many a shape; its fields follow |
-//! | `0xc0..=0xcf` | a byte | a variant of so many a name; what it holds follows |
-//! | `0xe0..=0xef` | a byte | a variant that holds nothing |
-//! | the constants below | | all else |
+//! | `0x00..=0x7f` | | an integer below 128 |
+//! | `0x80..=0xbf` | one byte | a struct, by shape number; its fields follow |
+//! | `0xc0..=0xcf` | one byte | a variant, by name number; its content follows |
+//! | `0xe0..=0xef` | one byte | a unit variant, by name number |
+//! | the constants below | | all other values |
 //!
-//! Lengths and large numbers are written seven bits a byte, the lowest first.
+//! Lengths and larger integers are varints: seven bits per byte, least significant first.
 use super::Error;
-use super::names::{Known, Shape};
+use super::names::{NameTable, Shape};
 
-/// How many shapes of structs a body can name.
-pub const MOST_SHAPES: usize = 1 << 14;
-/// How many variants a body can name.
-pub const MOST_NAMES: usize = 1 << 12;
+/// The maximum number of distinct struct shapes in a body.
+pub const MAX_SHAPES: usize = 1 << 14;
+/// The maximum number of distinct variant names in a body.
+pub const MAX_NAMES: usize = 1 << 12;
 
 pub const SHAPE: u8 = 0x80;
 pub const VARIANT: u8 = 0xc0;
 pub const BARE_VARIANT: u8 = 0xe0;
 
-/// The shared value after the one that came last comes again, as in copies of a list.
+/// A back-reference to the shared value whose number follows that of the previous one. This is common in
+/// copies of a list.
 pub const NEXT: u8 = 0xd0;
 
-/// Nothing.
+/// The unit value or `None`.
 pub const NULL: u8 = 0xf0;
 pub const FALSE: u8 = 0xf1;
 pub const TRUE: u8 = 0xf2;
-/// A whole number; its size follows.
+/// A non-negative integer, followed by its value as a varint.
 pub const NUMBER: u8 = 0xf3;
-/// A negative whole number; one less than its size follows.
+/// A negative integer `n`, followed by `-n - 1` as a varint.
 pub const NEGATIVE: u8 = 0xf4;
-/// Eight bytes, the lowest first.
+/// An `f64`, followed by its eight bytes in little-endian order.
 pub const FLOAT: u8 = 0xf5;
-/// A length, and so many bytes of UTF-8.
+/// A string, followed by its length and its UTF-8 bytes.
 pub const TEXT: u8 = 0xf6;
-/// A length, and so many bytes.
+/// A byte string, followed by its length and its bytes.
 pub const BYTES: u8 = 0xf7;
-/// A length, and so many values.
+/// A list, followed by its length and its items.
 pub const LIST: u8 = 0xf8;
-/// As a list; its length is part of its type.
+/// A tuple, encoded like a list.
 pub const TUPLE: u8 = 0xf9;
-/// A length, and so many keys and values in turn.
+/// A map, followed by its length and by alternating keys and values.
 pub const MAP: u8 = 0xfa;
-/// An optional value follows, which may be nothing itself.
+/// `Some`, followed by its content. Written only if the content starts with `NULL` or `SOME`.
 pub const SOME: u8 = 0xfb;
-/// A value of one of the types that a reader asked to be marked; which, and then the value. Never in a file.
+/// A value of a marked type, followed by the index of the mark and the value. Never occurs in files.
 pub const MARK: u8 = 0xfc;
-/// In place of what was not wanted. Never in a file.
+/// A placeholder for a part that was not selected. Never occurs in files.
 pub const ABSENT: u8 = 0xfd;
-/// A value follows that may come again.
+/// The first occurrence of a shared value, which follows.
 pub const SHARED: u8 = 0xfe;
-/// The shared value of so many a number, counted from 0, comes again.
+/// A back-reference, followed by the number of the shared value (counted from 0).
 pub const AGAIN: u8 = 0xff;
 
-/// What the first bytes of a value say.
+/// A decoded scalar, or the header of a container.
 #[derive(Clone, Copy, Debug)]
 pub enum Token<'a, 'n> {
-    /// Nothing.
+    /// The unit value or `None`.
     Null,
-    /// A truth value.
+    /// A Boolean.
     Bool(bool),
-    /// A whole number.
+    /// A non-negative integer.
     Whole(u64),
-    /// A whole number below 0.
+    /// A negative integer.
     Negative(i64),
-    /// A whole number beyond 64 bits.
+    /// A non-negative integer that does not fit in 64 bits.
     Large(u128),
-    /// A whole number below 0 and beyond 64 bits.
+    /// A negative integer that does not fit in 64 bits.
     Low(i128),
-    /// A number.
+    /// A floating-point number.
     Float(f64),
-    /// Text.
+    /// A string.
     Text(&'a str),
-    /// Bytes.
+    /// A byte string.
     Bytes(&'a [u8]),
-    /// So many values follow.
+    /// A list. This many items follow.
     List(usize),
-    /// So many values follow, as the type has it.
+    /// A tuple. This many items follow.
     Tuple(usize),
-    /// So many keys and values follow.
+    /// A map. This many pairs of key and value follow.
     Map(usize),
-    /// The fields of this shape follow, which is of this number.
+    /// A struct, with the number of its shape and the shape. Its field values follow.
     Struct(usize, &'n Shape<'a>),
-    /// A variant by the number of its name; what it holds follows.
+    /// A variant, given by the number of its name. Its content follows.
     Variant(usize),
-    /// A variant by the number of its name.
+    /// A unit variant, given by the number of its name.
     BareVariant(usize),
-    /// An optional value follows, which is there.
+    /// `Some`. Its content follows.
     Some,
-    /// A value of a marked type follows: so many a one.
+    /// A mark, given by its index in the list of marked types. The marked value follows.
     Marked(u8),
-    /// What was not wanted.
+    /// A placeholder for a part that was not selected.
     Absent,
-    /// The shared value of this number follows, and may come again.
+    /// The first occurrence of the shared value with this number. Its content follows.
     Shared(usize),
-    /// The shared value of this number comes again.
+    /// A back-reference to the shared value with this number.
     Again(usize),
 }
 
-/// The tokens of a body, one after the other.
+/// A cursor that decodes the tokens of a body.
 #[derive(Debug)]
 pub struct Tokens<'a, 'n> {
     rest: &'a [u8],
-    /// What follows each shared value's token, in the order of their numbers.
+    /// The input from the start of each shared value on, indexed by the value's number.
     shared: Vec<&'a [u8]>,
-    /// The number of the one that came last.
+    /// The number of the most recent shared value.
     last_shared: usize,
-    /// The names that the body uses.
-    pub names: &'n Known<'a>,
+    /// The name table of the body.
+    pub names: &'n NameTable<'a>,
 }
 
 impl<'a, 'n> Tokens<'a, 'n> {
-    /// The tokens of a body with these names.
-    pub fn new(body: &'a [u8], names: &'n Known<'a>) -> Self {
+    /// Creates a cursor at the start of `body`, whose name table is `names`.
+    pub fn new(body: &'a [u8], names: &'n NameTable<'a>) -> Self {
         Self { rest: body, shared: Vec::new(), last_shared: 0, names }
     }
 
-    /// Whether the body ends here.
+    /// Returns `true` if the whole body has been consumed.
     pub fn is_at_end(&self) -> bool {
         self.rest.is_empty()
     }
 
-    /// The next byte, which stays.
+    /// Returns the next byte without consuming it.
     pub fn peek(&self) -> Option<u8> {
         self.rest.first().copied()
     }
 
-    /// Whether the next value was not wanted, which is passed over.
+    /// Consumes the next token if it is the placeholder for an unselected part, and returns whether it was.
     ///
     /// # Errors
-    /// If there is none.
+    /// Fails if the placeholder cannot be read.
     pub fn pass_absent(&mut self) -> Result<bool, Error> {
         let absent = self.peek() == Some(ABSENT);
         if absent {
@@ -140,7 +141,7 @@ impl<'a, 'n> Tokens<'a, 'n> {
         Ok(absent)
     }
 
-    /// The next byte.
+    /// Consumes and returns the next byte.
     #[inline]
     pub fn byte(&mut self) -> Result<u8, Error> {
         let (byte, rest) = self.rest.split_first().ok_or_else(Error::damaged)?;
@@ -172,7 +173,8 @@ impl<'a, 'n> Tokens<'a, 'n> {
         Err(Error::damaged())
     }
 
-    /// The number of values that follow, of which each takes a byte at least.
+    /// Reads a length. Every item takes at least one byte, so a length beyond the remaining input is an
+    /// error.
     fn length(&mut self) -> Result<usize, Error> {
         let length = self.number()?;
         if length <= self.rest.len() as u128 { Ok(length as usize) } else { Err(Error::damaged()) }
@@ -185,7 +187,7 @@ impl<'a, 'n> Tokens<'a, 'n> {
         Ok(bytes)
     }
 
-    /// The beginning of the next value.
+    /// Decodes the next token.
     pub fn token(&mut self) -> Result<Token<'a, 'n>, Error> {
         let names = self.names;
         let variant =
@@ -242,7 +244,8 @@ impl<'a, 'n> Tokens<'a, 'n> {
         })
     }
 
-    /// The number of the shared value that begins here, which may have been read before.
+    /// Returns the number of the shared value that starts here, and registers it if it has not been visited
+    /// before.
     fn shared(&mut self) -> usize {
         let left = self.rest.len();
         if self.shared.last().is_none_or(|it| it.len() > left) {
@@ -252,21 +255,22 @@ impl<'a, 'n> Tokens<'a, 'n> {
         self.shared.partition_point(|it| it.len() > left)
     }
 
-    /// Goes back to a shared value. What was to come next, for [`resume`](Self::resume).
+    /// Jumps back to the shared value `number`. Returns the current position, to pass to
+    /// [`resume`](Self::resume).
     ///
     /// # Errors
-    /// If there was none of this number.
+    /// Fails if no shared value has this number.
     pub fn revisit(&mut self, number: usize) -> Result<(&'a [u8], usize), Error> {
         let start = self.shared.get(number).ok_or_else(Error::damaged)?;
         Ok((std::mem::replace(&mut self.rest, start), std::mem::replace(&mut self.last_shared, number)))
     }
 
-    /// Goes on where [`revisit`](Self::revisit) was called.
+    /// Continues from a position that [`revisit`](Self::revisit) returned.
     pub fn resume(&mut self, left: (&'a [u8], usize)) {
         (self.rest, self.last_shared) = left;
     }
 
-    /// Passes over the next value.
+    /// Skips the next value, including all of its content.
     pub fn skip(&mut self) -> Result<(), Error> {
         let mut left = 1_usize;
         while left > 0 {
@@ -283,7 +287,7 @@ impl<'a, 'n> Tokens<'a, 'n> {
     }
 }
 
-/// Appends `number` as a varint: seven bits a byte, the lowest first.
+/// Appends `number` as a varint: seven bits per byte, least significant first.
 #[inline]
 pub fn put_number(to: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {

@@ -1,14 +1,14 @@
-//! What `#[serde(...)]` says of a type, a variant or a field.
+//! Parses the `#[serde(...)]` attributes of types, variants and fields.
 use syn::meta::ParseNestedMeta;
 use syn::parse::Parse;
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Ident, LitStr, Path, Result, Token, Type, WherePredicate, parse_quote};
 
-/// What to do with a type that is refused here.
-pub const WAY_OUT: &str = "derive with serde's own macros for this type";
+/// The advice given in errors about unsupported types and attributes.
+pub const WORKAROUND: &str = "derive with serde's own macros for this type";
 
-/// The attributes that are known of a type.
-pub const OF_TYPE: &[&str] = &[
+/// The supported attributes of a type.
+pub const TYPE_ATTRIBUTES: &[&str] = &[
     "bound",
     "default",
     "deny_unknown_fields",
@@ -19,29 +19,29 @@ pub const OF_TYPE: &[&str] = &[
     "transparent",
     "try_from",
 ];
-/// Those of a variant.
-pub const OF_VARIANT: &[&str] = &["alias", "rename"];
-/// Those of a field with a name.
-pub const OF_FIELD: &[&str] = &["alias", "default", "rename", "skip", "with"];
-/// Those of a field without.
-pub const OF_PLACE: &[&str] = &["with"];
+/// The supported attributes of a variant.
+pub const VARIANT_ATTRIBUTES: &[&str] = &["alias", "rename"];
+/// The supported attributes of a named field.
+pub const FIELD_ATTRIBUTES: &[&str] = &["alias", "default", "rename", "skip", "with"];
+/// The supported attributes of a tuple field.
+pub const TUPLE_FIELD_ATTRIBUTES: &[&str] = &["with"];
 
 pub type Bounds = Punctuated<WherePredicate, Token![,]>;
 
-/// All that is said in one place.
+/// The parsed attributes of one type, variant or field.
 #[derive(Default)]
 pub struct Attributes {
     pub aliases: Vec<String>,
     pub bound_to_read: Option<Bounds>,
     pub bound_to_write: Option<Bounds>,
-    /// The function that makes it.
+    /// The function that returns the default value.
     pub default: Option<Path>,
     pub deny_unknown_fields: bool,
     pub from: Option<Type>,
     pub into: Option<Type>,
     rename: Option<String>,
-    /// What stands between the words of a name, which are in lower case then.
-    between_words: Option<&'static str>,
+    /// The word separator of `rename_all`. If it is set, variant names are also converted to lower case.
+    separator: Option<&'static str>,
     pub skip: bool,
     pub transparent: bool,
     pub try_from: Option<Type>,
@@ -49,13 +49,16 @@ pub struct Attributes {
 }
 
 impl Attributes {
-    /// Refuses what is not `known`: nothing is passed over that serde would heed.
+    /// Parses `attributes`. Rejects those not in `known`, so that no attribute that serde would honor is
+    /// silently ignored.
     pub fn of(attributes: &[Attribute], known: &[&str]) -> Result<Self> {
         let mut all = Self::default();
         for attribute in attributes.iter().filter(|it| it.path().is_ident("serde")) {
             attribute.parse_nested_meta(|meta| match known.iter().find(|it| meta.path.is_ident(it)) {
                 Some(name) => all.add(name, &meta),
-                None => Err(meta.error(format!("not one of {known:?}: {WAY_OUT}"))),
+                None => {
+                    Err(meta.error(format!("unsupported attribute, expected one of {known:?}: {WORKAROUND}")))
+                }
             })?;
         }
         Ok(all)
@@ -83,11 +86,11 @@ impl Attributes {
             "into" => self.into = Some(code(meta)?),
             "rename" => self.rename = Some(text(meta)?.value()),
             "rename_all" => {
-                self.between_words = Some(match text(meta)?.value().as_str() {
+                self.separator = Some(match text(meta)?.value().as_str() {
                     "snake_case" => "_",
                     "kebab-case" => "-",
                     "lowercase" => "",
-                    _ => return Err(meta.error("snake_case, kebab-case or lowercase")),
+                    _ => return Err(meta.error("expected snake_case, kebab-case or lowercase")),
                 });
             }
             "skip" => self.skip = true,
@@ -98,28 +101,28 @@ impl Attributes {
         Ok(())
     }
 
-    /// The name of a type or a field, as data has it.
-    pub fn name(&self, own: &Ident) -> String {
-        self.rename.clone().unwrap_or_else(|| own.to_string().trim_start_matches("r#").to_owned())
+    /// Returns the serialized name of a type or field.
+    pub fn name(&self, ident: &Ident) -> String {
+        self.rename.clone().unwrap_or_else(|| ident.to_string().trim_start_matches("r#").to_owned())
     }
 
-    /// The name of a field of a struct of which `outer` is said.
-    pub fn field_name(&self, own: &Ident, outer: &Self) -> String {
-        match outer.between_words {
-            Some("-") if self.rename.is_none() => self.name(own).replace('_', "-"),
-            _ => self.name(own),
+    /// Returns the serialized name of a field whose struct has the attributes `outer`.
+    pub fn field_name(&self, ident: &Ident, outer: &Self) -> String {
+        match outer.separator {
+            Some("-") if self.rename.is_none() => self.name(ident).replace('_', "-"),
+            _ => self.name(ident),
         }
     }
 
-    /// The name of a variant of an enum of which `outer` is said.
-    pub fn variant_name(&self, own: &Ident, outer: &Self) -> String {
-        let Some(between) = outer.between_words.filter(|_| self.rename.is_none()) else {
-            return self.name(own);
+    /// Returns the serialized name of a variant whose enum has the attributes `outer`.
+    pub fn variant_name(&self, ident: &Ident, outer: &Self) -> String {
+        let Some(separator) = outer.separator.filter(|_| self.rename.is_none()) else {
+            return self.name(ident);
         };
         let mut name = String::new();
-        for letter in self.name(own).chars() {
+        for letter in self.name(ident).chars() {
             if letter.is_uppercase() && !name.is_empty() {
-                name.push_str(between);
+                name.push_str(separator);
             }
             name.push(letter.to_ascii_lowercase());
         }

@@ -1,7 +1,8 @@
-//! Derives serde's `Serialize` and `Deserialize` in little code; `distlab_data::derived` does the rest.
+//! Derive macros for serde's `Serialize` and `Deserialize` that generate little code. The shared logic is in
+//! `distlab_data::derived`.
 //!
-//! It is hand-written to save build time: the output of serde's own derive was more than half of the code that the compiler
-//! had to check in the protocols.
+//! They exist to reduce build time: in the protocols, the output of serde's own derive was more than half of
+//! the code that the compiler had to check.
 mod attributes;
 mod read;
 mod write;
@@ -10,24 +11,25 @@ use proc_macro::TokenStream;
 use quote::format_ident;
 use syn::{DeriveInput, Error, Generics, Ident, parse_macro_input, parse_quote};
 
-/// Serde's `Serialize`, with those of its attributes that `distlab_data::derived` lists.
+/// Derives serde's `Serialize`. The supported attributes are listed in `distlab_data::derived`.
 #[proc_macro_derive(Serialize, attributes(serde))]
 pub fn serialize(input: TokenStream) -> TokenStream {
     let input = parse_macro_input!(input as DeriveInput);
     write::serialize(&input).unwrap_or_else(Error::into_compile_error).into()
 }
 
-/// Serde's `Deserialize`, with those of its attributes that `distlab_data::derived` lists.
+/// Derives serde's `Deserialize`. The supported attributes are listed in `distlab_data::derived`.
 #[proc_macro_derive(Deserialize, attributes(serde))]
 pub fn deserialize(input: TokenStream) -> TokenStream {
     let input = parse_macro_input!(input as DeriveInput);
     read::deserialize(&input).unwrap_or_else(Error::into_compile_error).into()
 }
 
-/// The parameters of a type with the bounds that were said; or else each must be what is derived.
+/// Returns the generics of `input` with the `explicit` bounds or, by default, with the bound `derived` on
+/// each type parameter.
 fn bounded(
     input: &DeriveInput,
-    said: Option<attributes::Bounds>,
+    explicit: Option<attributes::Bounds>,
     derived: &proc_macro2::TokenStream,
 ) -> Generics {
     let mut generics = input.generics.clone();
@@ -35,11 +37,11 @@ fn bounded(
     generics
         .make_where_clause()
         .predicates
-        .extend(said.unwrap_or_else(|| parse_quote!(#(#names: #derived),*)));
+        .extend(explicit.unwrap_or_else(|| parse_quote!(#(#names: #derived),*)));
     generics
 }
 
-/// The variable for the field of this number.
+/// Returns the name of the local variable for the field with the given index.
 fn local(number: usize) -> Ident {
     format_ident!("__{number}")
 }

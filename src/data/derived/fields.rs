@@ -1,4 +1,4 @@
-//! Fields with names, read into places that a derived function has made ready.
+//! Deserializes named fields into local variables that the derived code provides.
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -9,30 +9,30 @@ use serde::de::{
 
 use super::Names;
 
-/// The fields of a struct or of a variant.
+/// Describes the fields of a struct or struct variant.
 #[derive(Debug)]
 pub struct Fields {
-    /// What they are called.
+    /// The field names and aliases.
     pub names: Names,
-    /// A bit for each that has no default.
+    /// A bitmask of the fields that have no default.
     pub required: u128,
-    /// Whether others are refused.
+    /// Whether unknown fields are rejected.
     pub closed: bool,
 }
 
-/// A struct, or an enum of which some variants have fields with names.
+/// Builds a struct, or an enum that has struct variants.
 pub trait FromFields<'de>: Sized {
-    /// The struct, or the variant of this number.
+    /// Deserializes the struct, or the variant with the given index.
     ///
     /// # Errors
-    /// Those of [`fill`].
+    /// See [`fill`].
     fn from_fields<A: Access<'de>>(variant: usize, from: &mut A) -> Result<Self, A::Error>;
 }
 
-/// Reads a struct.
+/// Deserializes a struct.
 ///
 /// # Errors
-/// If that is none with these fields.
+/// Fails if the input does not match the fields.
 pub fn structure<'de, T: FromFields<'de>, D: Deserializer<'de>>(
     from: D,
     fields: &'static Fields,
@@ -40,10 +40,10 @@ pub fn structure<'de, T: FromFields<'de>, D: Deserializer<'de>>(
     from.deserialize_struct(fields.names.of, fields.names.names, Visit(fields, 0, PhantomData))
 }
 
-/// Reads the fields of a variant.
+/// Deserializes the fields of a struct variant.
 ///
 /// # Errors
-/// If those are others.
+/// Fails if the input does not match the fields.
 #[inline(never)]
 pub fn variant_fields<'de, T: FromFields<'de>, A: VariantAccess<'de>>(
     from: A,
@@ -53,10 +53,10 @@ pub fn variant_fields<'de, T: FromFields<'de>, A: VariantAccess<'de>>(
     from.struct_variant(fields.names.names, Visit(fields, variant, PhantomData))
 }
 
-/// Reads all fields that are given, each into its place.
+/// Deserializes each field in the input into the corresponding element of `places`.
 ///
 /// # Errors
-/// Those of a value; or one is missing, unknown, or given twice.
+/// Fails if a value is invalid, or a field is missing, unknown or duplicated.
 #[inline(never)]
 pub fn fill<'de, A: Access<'de>>(
     from: &mut A,
@@ -77,9 +77,9 @@ pub fn fill<'de, A: Access<'de>>(
     }
 }
 
-/// Where the value of a field is put: a variable that holds its default, or a [`Required`].
+/// The destination of a field's value: a variable that holds the default, or a [`Required`].
 pub trait Place<'de, A: Access<'de>> {
-    /// Reads the value; whether there was one.
+    /// Deserializes the value into `self`. Returns `false` if the input has no more values.
     fn fill(&mut self, from: &mut A) -> Result<bool, A::Error>;
 }
 
@@ -89,19 +89,19 @@ impl<'de, A: Access<'de>, T: Deserialize<'de>> Place<'de, A> for T {
     }
 }
 
-/// The place of a field without a default.
+/// The destination of a field that has no default.
 #[derive(Debug)]
 pub struct Required<T>(pub Option<T>);
 
 impl<'de, A: Access<'de>, T: Deserialize<'de>> Place<'de, A> for Required<T> {
     fn fill(&mut self, from: &mut A) -> Result<bool, A::Error> {
-        // No field is read twice: there is nothing to drop, and no code for it.
+        // No field is read twice, so the old value is `None`. Forgetting it avoids generating drop code.
         from.value(|value| std::mem::forget(self.0.replace(value)))
     }
 }
 
 impl<T> Required<T> {
-    /// The value, when [`fill`] has gone well.
+    /// Returns the value. Must be called only after [`fill`] has succeeded.
     #[inline]
     pub fn given(self) -> T {
         match self.0 {
@@ -113,18 +113,20 @@ impl<T> Required<T> {
 
 #[cold]
 fn not_given() -> ! {
-    unreachable!("a field that is missing was refused")
+    unreachable!("`fill` rejects missing fields")
 }
 
-/// Fields as a format has them: by name, or one after the other.
+/// Abstracts over formats that store fields by name and formats that store them in order.
 pub trait Access<'de> {
-    /// The format's.
+    /// The error type of the format.
     type Error: Error;
-    /// Which there are.
+    /// Returns the description of the fields.
     fn fields(&self) -> &'static Fields;
-    /// The number of the next field that is given; mostly it is the one that is `expected`.
+    /// Returns the index of the next field in the input, or `None` at the end. `expected` is the most likely
+    /// index.
     fn next(&mut self, expected: usize) -> Result<Option<usize>, Self::Error>;
-    /// Hands its value to `put`; whether there was one.
+    /// Deserializes the field's value and passes it to `put`. Returns `false` if the input has no more
+    /// values.
     fn value<T: Deserialize<'de>>(&mut self, put: impl FnOnce(T)) -> Result<bool, Self::Error>;
 }
 
@@ -169,7 +171,8 @@ impl<'de, A: SeqAccess<'de>> Access<'de> for InOrder<A> {
     }
 }
 
-/// Reads the name of a field, which is likely to be that of this number; none: it is to be passed over.
+/// Deserializes a field name to its index, trying the expected index first. Yields `None` for an unknown
+/// field that should be skipped.
 struct Name(&'static Fields, usize);
 
 impl<'de> DeserializeSeed<'de> for Name {
@@ -196,7 +199,7 @@ impl Visitor<'_> for Name {
     }
 }
 
-/// Reads the fields of a struct, or of the variant of this number.
+/// The visitor for the fields of a struct, or of the variant with the given index.
 struct Visit<T>(&'static Fields, usize, PhantomData<T>);
 
 impl<'de, T: FromFields<'de>> Visitor<'de> for Visit<T> {

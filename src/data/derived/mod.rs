@@ -1,9 +1,11 @@
-//! What derived [`Serialize`](macro@crate::Serialize) and [`Deserialize`](macro@crate::Deserialize) call.
+//! Runtime support for the [`Serialize`](macro@crate::Serialize) and
+//! [`Deserialize`](macro@crate::Deserialize) derives.
 //!
-//! To read a type, serde's own macro spells out how names are matched, what is missing and what stands twice: for the thousand
-//! types here that was more than half of what the compiler had to check. This one derives a table of names and the few lines
-//! that build the value; the rest stands here, once. To write a type, it also announces its
-//! [field list](FIELD_LIST). The traits are serde's and so is the data, so types of either kind mix.
+//! For each type, serde's own derive generates the code that matches names and detects missing or duplicate
+//! fields. For the thousand types of this project, that was more than half of the code that the compiler had
+//! to check. Our derive generates only a table of names and the few lines that build the value, and shares
+//! the rest through this module. When serializing, it also announces the struct's [field list](FIELD_LIST).
+//! The traits and the data model are serde's, so types that use either derive can be mixed.
 //!
 //! ```
 //! use distlab_data::{Deserialize, Serialize};
@@ -17,14 +19,15 @@
 //! # Ok::<(), distlab_data::Error>(())
 //! ```
 //!
-//! | of a | attributes; any other one is refused |
+//! | on a | supported attributes (any other is a compile error) |
 //! |---|---|
 //! | type | `bound`, `default`, `deny_unknown_fields`, `from`, `into`, `rename`, `rename_all`, `transparent`, `try_from` |
 //! | variant | `alias`, `rename` |
 //! | field | `alias`, `default`, `rename`, `skip`, `with` |
 //!
-//! Two things differ. `with = "module"` reads a `module::Read` and writes a `module::Write`, which wrap the value. And a field may be missing without a
-//! default only if its type is spelled `Option<...>`, not under another name.
+//! There are two differences from serde. `with = "module"` uses the wrapper types `module::Read` and
+//! `module::Write` instead of functions. A field without a default may be missing only if its type is written
+//! as `Option<...>`, and not through a type alias.
 mod fields;
 #[cfg(test)]
 mod tests;
@@ -42,20 +45,21 @@ pub use serde::ser::{
     Serializer,
 };
 
-/// The prefix of a field list: a text that spells out all field names of a struct, such as `distlab::Fields["term", "log"]`.
+/// The prefix of a field list, which is a string that lists all field names of a struct, such as
+/// `distlab::Fields["term", "log"]`.
 ///
-/// A derived struct passes its field list to `skip_field` before its first field. Other formats ignore that; the
-/// [`Writer`](crate::Writer) looks up the struct's shape by this one text.
+/// A derived struct passes its field list to `skip_field` before its first field. Other formats ignore the
+/// call. The [`Writer`](crate::Writer) uses the string to look up the struct's shape in one step.
 pub const FIELD_LIST: &str = "distlab::Fields";
 
-/// The names of variants or of fields.
+/// The names of the variants of an enum, or of the fields of a struct.
 #[derive(Debug)]
 pub struct Names {
-    /// Whose they are.
+    /// The name of the enum or struct.
     pub of: &'static str,
-    /// In their order.
+    /// The names in declaration order.
     pub names: &'static [&'static str],
-    /// Other names, and for which of them each stands.
+    /// The aliases, each with the index of the name that it stands for.
     pub aliases: &'static [(&'static str, usize)],
 }
 
@@ -66,19 +70,19 @@ impl Names {
     }
 }
 
-/// An enum of which some variants hold something.
+/// Builds an enum that has variants with content.
 pub trait FromVariant<'de>: Sized {
-    /// The variant of this number.
+    /// Deserializes the variant with the given index.
     ///
     /// # Errors
-    /// Those of what it holds.
+    /// Fails if deserializing the content fails.
     fn from_variant<A: VariantAccess<'de>>(variant: usize, from: A) -> Result<Self, A::Error>;
 }
 
-/// Reads an enum.
+/// Deserializes an enum.
 ///
 /// # Errors
-/// If that is none of these.
+/// Fails if the input is not a valid variant of the enum.
 pub fn variant<'de, T: FromVariant<'de>, D: Deserializer<'de>>(
     from: D,
     names: &'static Names,
@@ -86,10 +90,10 @@ pub fn variant<'de, T: FromVariant<'de>, D: Deserializer<'de>>(
     from.deserialize_enum(names.of, names.names, Variant(names, PhantomData))
 }
 
-/// Reads an enum whose variants hold nothing; the number of one.
+/// Deserializes an enum that has only unit variants, and returns the index of the variant.
 ///
 /// # Errors
-/// If that is none of these.
+/// Fails if the input is not a variant of the enum.
 #[inline(never)]
 pub fn bare_variant<'de, D: Deserializer<'de>>(from: D, names: &'static Names) -> Result<usize, D::Error> {
     struct Number(usize);
@@ -101,19 +105,19 @@ pub fn bare_variant<'de, D: Deserializer<'de>>(from: D, names: &'static Names) -
     variant(from, names).map(|Number(it)| it)
 }
 
-/// Reads what a variant holds.
+/// Deserializes the content of a newtype or tuple variant.
 ///
 /// # Errors
-/// Those of the value.
+/// Fails if deserializing the content fails.
 #[inline]
 pub fn held<'de, T: Deserialize<'de>, A: VariantAccess<'de>>(from: A) -> Result<T, A::Error> {
     from.newtype_variant_seed(PhantomData)
 }
 
-/// Reads what a type of this name wraps.
+/// Deserializes the content of the newtype struct `name`.
 ///
 /// # Errors
-/// Those of the value.
+/// Fails if deserializing the content fails.
 pub fn newtype<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
     from: D,
     name: &'static str,
@@ -121,10 +125,10 @@ pub fn newtype<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
     from.deserialize_newtype_struct(name, Newtype(PhantomData))
 }
 
-/// Reads a value of one type, and makes one of another type of it.
+/// Deserializes a `Read` and converts it to a `T`.
 ///
 /// # Errors
-/// Those of either.
+/// Fails if deserialization or conversion fails.
 pub fn try_from<'de, Read, T, D>(from: D) -> Result<T, D::Error>
 where
     Read: Deserialize<'de>,
@@ -142,17 +146,17 @@ impl<'de, T: FromVariant<'de>> Visitor<'de> for Variant<T> {
         write!(f, "enum {}", self.0.of)
     }
     fn visit_enum<A: EnumAccess<'de>>(self, from: A) -> Result<T, A::Error> {
-        match from.variant_seed(Which(self.0)) {
+        match from.variant_seed(VariantIndex(self.0)) {
             Ok((variant, from)) => T::from_variant(variant, from),
             Err(error) => Err(error),
         }
     }
 }
 
-/// Reads which variant it is, by name or by number.
-struct Which(&'static Names);
+/// Deserializes a variant identifier, given as a name or an index.
+struct VariantIndex(&'static Names);
 
-impl<'de> DeserializeSeed<'de> for Which {
+impl<'de> DeserializeSeed<'de> for VariantIndex {
     type Value = usize;
     #[inline(never)]
     fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<usize, D::Error> {
@@ -160,7 +164,7 @@ impl<'de> DeserializeSeed<'de> for Which {
     }
 }
 
-impl Visitor<'_> for Which {
+impl Visitor<'_> for VariantIndex {
     type Value = usize;
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("variant identifier")

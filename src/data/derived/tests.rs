@@ -1,4 +1,5 @@
-//! The same types, derived here and by serde, write the same data, read it, and refuse the same.
+//! Differential tests against serde's derive: the same types must write the same data, and accept and reject
+//! the same input.
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
@@ -108,9 +109,9 @@ macro_rules! types {
     };
 }
 types!(ours, crate::Serialize, crate::Deserialize);
-types!(theirs, serde::Serialize, serde::Deserialize);
+types!(reference, serde::Serialize, serde::Deserialize);
 
-fn whole() -> Value {
+fn valid_input() -> Value {
     let fields = json!({"fields": {"first": 1, "second": true}});
     json!({
         "kinds": ["nothing", {"one_thing": "dark-red"}, {"two_things": [1, null]}, fields, "also_nothing", {"other": {"last": 2}}],
@@ -118,15 +119,15 @@ fn whole() -> Value {
     })
 }
 
-/// Changes the part of a value that `way` leads to.
-fn spoil(value: &mut Value, way: &[u8], how: u8) {
+/// Mutates the part of `value` that `path` selects.
+fn mutate(value: &mut Value, path: &[u8], how: u8) {
     const WORDS: [&str; 9] = ["old", "once", "blue", "nothing", "_skipped", "own", "number", "first", "what"];
     let word = WORDS[usize::from(how / 8) % WORDS.len()];
-    let next = way.split_first().map(|(step, rest)| (usize::from(*step), rest));
+    let next = path.split_first().map(|(step, rest)| (usize::from(*step), rest));
     match (value, next, how % 8) {
         (Value::Array(items), Some((step, rest)), _) if !items.is_empty() => {
             let at = step % items.len();
-            spoil(&mut items[at], rest, how);
+            mutate(&mut items[at], rest, how);
         }
         (Value::Object(fields), Some((step, rest)), _) if !fields.is_empty() => {
             let name = fields.keys().nth(step % fields.len()).unwrap().clone();
@@ -135,7 +136,7 @@ fn spoil(value: &mut Value, way: &[u8], how: u8) {
                     let gone = fields.remove(&name).unwrap();
                     fields.extend(how.is_multiple_of(2).then(|| (word.to_owned(), gone)));
                 }
-                _ => spoil(&mut fields[&name], rest, how),
+                _ => mutate(&mut fields[&name], rest, how),
             }
         }
         (Value::Object(fields), _, 0..6) => drop(fields.insert(word.to_owned(), 4.into())),
@@ -149,8 +150,8 @@ fn shown<T: Debug, E>(read: Result<T, E>) -> Option<String> {
     read.ok().map(|it| format!("{it:?}"))
 }
 
-/// What each of three formats reads of what it has written.
-fn again<T: Debug + Serialize + DeserializeOwned>(value: &T) -> [Option<String>; 3] {
+/// Round-trips `value` through three formats, and returns the `Debug` output of each result.
+fn round_trips<T: Debug + Serialize + DeserializeOwned>(value: &T) -> [Option<String>; 3] {
     [
         shown(crate::read::<T>(&crate::write(value).unwrap())),
         shown(postcard::from_bytes::<T>(&postcard::to_stdvec(value).unwrap())),
@@ -162,34 +163,34 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(5000))]
 
     #[test]
-    fn both_read_and_refuse_the_same(changes in prop::collection::vec((prop::collection::vec(any::<u8>(), 0..5), any::<u8>()), 0..3)) {
-        let mut value = whole();
-        changes.iter().for_each(|(way, how)| spoil(&mut value, way, *how));
+    fn both_derives_accept_and_reject_the_same_input(changes in prop::collection::vec((prop::collection::vec(any::<u8>(), 0..5), any::<u8>()), 0..3)) {
+        let mut value = valid_input();
+        changes.iter().for_each(|(path, how)| mutate(&mut value, path, *how));
         let text = value.to_string();
-        let (ours, theirs) = (serde_json::from_str::<ours::All>(&text), serde_json::from_str::<theirs::All>(&text));
+        let (ours, reference) = (serde_json::from_str::<ours::All>(&text), serde_json::from_str::<reference::All>(&text));
         prop_assert!(ours.is_ok() || !changes.is_empty());
-        prop_assert_eq!(shown(ours.as_ref()), shown(theirs.as_ref()), "{}", text);
-        if let (Ok(ours), Ok(theirs)) = (ours, theirs) {
-            // Twice, since the first struct of a name is written in another way than the next.
-            let (twice, theirs) = ([&ours, &ours], [&theirs, &theirs]);
-            prop_assert_eq!(crate::write(&twice), crate::write(&theirs));
-            prop_assert_eq!(postcard::to_stdvec(&twice), postcard::to_stdvec(&theirs));
-            prop_assert_eq!(serde_json::to_string(&twice).unwrap(), serde_json::to_string(&theirs).unwrap());
+        prop_assert_eq!(shown(ours.as_ref()), shown(reference.as_ref()), "{}", text);
+        if let (Ok(ours), Ok(reference)) = (ours, reference) {
+            // Write it twice, because the first struct of each shape takes a different code path.
+            let (twice, reference) = ([&ours, &ours], [&reference, &reference]);
+            prop_assert_eq!(crate::write(&twice), crate::write(&reference));
+            prop_assert_eq!(postcard::to_stdvec(&twice), postcard::to_stdvec(&reference));
+            prop_assert_eq!(serde_json::to_string(&twice).unwrap(), serde_json::to_string(&reference).unwrap());
             let same = Some(format!("{ours:?}"));
-            prop_assert!(again(&ours).iter().all(|it| *it == same));
+            prop_assert!(round_trips(&ours).iter().all(|it| *it == same));
         }
     }
 
     #[test]
-    fn bytes_without_names_are_read_alike(at in any::<prop::sample::Index>(), byte in 0_u8..8) {
-        let mut bytes = postcard::to_stdvec(&serde_json::from_value::<theirs::All>(whole()).unwrap()).unwrap();
+    fn positional_formats_are_read_identically(at in any::<prop::sample::Index>(), byte in 0_u8..8) {
+        let mut bytes = postcard::to_stdvec(&serde_json::from_value::<reference::All>(valid_input()).unwrap()).unwrap();
         *at.get_mut(&mut bytes) = byte;
-        prop_assert_eq!(shown(postcard::from_bytes::<ours::All>(&bytes)), shown(postcard::from_bytes::<theirs::All>(&bytes)));
+        prop_assert_eq!(shown(postcard::from_bytes::<ours::All>(&bytes)), shown(postcard::from_bytes::<reference::All>(&bytes)));
     }
 }
 
 #[test]
-fn what_is_wrong_with_fields_is_said_in_the_same_words() {
+fn field_errors_match_serdes() {
     let wrong = [
         r#"{"fields": {"second": true}}"#,
         r#"{"fields": {"first": 1, "first": 2}}"#,
@@ -199,7 +200,7 @@ fn what_is_wrong_with_fields_is_said_in_the_same_words() {
     ];
     for text in wrong {
         let ours = serde_json::from_str::<ours::Kind>(text).unwrap_err();
-        assert_eq!(ours.to_string(), serde_json::from_str::<theirs::Kind>(text).unwrap_err().to_string());
+        assert_eq!(ours.to_string(), serde_json::from_str::<reference::Kind>(text).unwrap_err().to_string());
     }
 }
 
@@ -235,7 +236,7 @@ fn structs_of_one_name_keep_their_own_fields() {
     assert_eq!(crate::read(&crate::write(&[&all, &all]).unwrap()), Ok([expected(), expected()]));
 }
 
-/// A struct that is written like a derived one, with texts at addresses that the test chooses.
+/// A struct that serializes like a derived one, with strings at addresses that the test controls.
 struct Announced {
     name: &'static str,
     field_list: &'static str,
@@ -260,7 +261,7 @@ fn structs_whose_names_share_an_address_or_a_prefix_keep_their_own_fields() {
     assert!(LIST.starts_with(super::FIELD_LIST));
     let long = Announced { name: NAME, field_list: LIST, field: FIELD };
     let short = Announced { name: NAME, field_list: &LIST[..LIST.len() - 1], field: &FIELD[..4] };
-    // Three times: a field list is first unknown, then in the map, then in its cache.
+    // Write it three times: a field list is first unknown, then in the map, then in the cache.
     let saved = crate::write(&[[&long, &short]; 3]).unwrap();
     let expected = ["terms", "term"].map(|field| BTreeMap::from([(field.to_owned(), 1_u8)]));
     assert_eq!(crate::read(&saved), Ok([(); 3].map(|()| expected.clone())));

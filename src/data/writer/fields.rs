@@ -1,31 +1,31 @@
-//! Writes structs: the number of a shape, and then the values of the fields.
+//! Serializes structs, as a shape number followed by the field values.
 //!
-//! serde names the fields one by one, so the writer collects the names and fills in the shape at the end. A derived struct
-//! first announces its [field list](crate::derived::FIELD_LIST); once that is known, its names need not be collected again,
-//! which makes saving a large cluster 17 to 35 % faster.
+//! serde passes the field names one at a time, so the writer collects them and fills in the shape number at
+//! the end. A derived struct first announces its [field list](crate::derived::FIELD_LIST). Once that list is
+//! known, the names need not be collected again, which makes saving a large cluster 17 to 35 % faster.
 use serde::ser::{self, Serialize};
 
 use super::{Writer, numbered};
 use crate::Error;
 use crate::derived::FIELD_LIST;
-use crate::parts::Parts;
+use crate::parts::Selection;
 use crate::token::SHAPE;
 
-/// A struct that is being written.
+/// The state of a struct that is being serialized.
 #[derive(Debug)]
 pub struct Fields<'a, 'p> {
     writer: &'a mut Writer<'p>,
-    /// Offset of its shape in the body.
+    /// The offset of the struct's shape token in the body.
     start: usize,
-    /// Index of its first field in the writer's `field_names`.
+    /// The index of the struct's first field in the writer's `field_names`.
     first: usize,
-    /// The parts of it that are wanted; `None` if it is left out.
-    parts: Option<&'p Parts>,
-    /// The parts that are wanted of the enclosing value.
-    outer: &'p Parts,
-    /// The field list that it has announced.
+    /// The selected parts of the struct, or `None` if it is omitted.
+    parts: Option<&'p Selection>,
+    /// The selected parts of the enclosing value.
+    outer: &'p Selection,
+    /// The field list that the struct announced, if it was not known yet.
     field_list: Option<&'static str>,
-    /// Whether its shape is written already, and all its fields are wanted.
+    /// Whether the shape has been written already and all fields are selected.
     has_shape: bool,
 }
 
@@ -45,7 +45,7 @@ impl<'p> Writer<'p> {
 
 impl<'a, 'p> Fields<'a, 'p> {
     #[inline]
-    fn new(parts: Option<&'p Parts>, outer: &'p Parts, writer: &'a mut Writer<'p>) -> Self {
+    fn new(parts: Option<&'p Selection>, outer: &'p Selection, writer: &'a mut Writer<'p>) -> Self {
         let (start, first) = (writer.body.len(), writer.field_names.len());
         if parts.is_some() {
             writer.body.extend_from_slice(&[SHAPE, 0]);
@@ -63,14 +63,14 @@ impl<'a, 'p> Fields<'a, 'p> {
         }
     }
 
-    /// Collects the name of a field. Returns `true` if its value is wanted.
+    /// Records the name of a field. Returns `true` if its value is selected.
     #[inline(never)]
     fn collect(&mut self, name: &'static str) -> bool {
         self.writer.field_names.push(name);
         self.parts.is_some_and(|parts| self.writer.enter(parts, name))
     }
 
-    /// Writes the shape of the names that were collected.
+    /// Fills in the shape number for the collected field names.
     #[inline(never)]
     fn finish(&mut self) -> Result<(), Error> {
         if self.parts.is_some() {

@@ -1,18 +1,18 @@
-//! Lists, tuples and maps while they are written.
+//! Serializes lists, tuples and maps.
 use std::ops::Range;
 
 use serde::ser::{self, Serialize};
 
 use super::Writer;
 use crate::Error;
-use crate::parts::{Parts, WHOLE};
+use crate::parts::{Selection, WHOLE};
 use crate::token::{Token, Tokens, put_number};
 
-/// The innermost list, tuple or map that is open.
+/// The state of the list, tuple or map that is being serialized.
 #[derive(Debug)]
 pub struct Items<'a, 'p> {
     writer: &'a mut Writer<'p>,
-    /// Whether it is the last of the writer's [`List`]s.
+    /// Whether the container has an entry on the writer's stack of [`List`]s.
     is_counted: bool,
 }
 
@@ -22,18 +22,19 @@ impl<'a, 'p> Items<'a, 'p> {
     }
 }
 
-/// A list, a tuple or a map whose items are counted: its length is not known beforehand, or not all of it is wanted.
+/// A list, tuple or map whose items must be counted, because its length is not known in advance or only parts
+/// of it are selected.
 #[derive(Debug)]
 pub(super) struct List<'p> {
     start: usize,
-    /// The length that stands in front.
-    said: usize,
-    taken: usize,
-    /// Of the next item; in a map, where the last key was written.
-    place: usize,
+    /// The length that was written in the header.
+    announced: usize,
+    written_items: usize,
+    /// In a list, the index of the next item. In a map, the offset of the last key in the body.
+    position: usize,
     wanted: Range<usize>,
-    /// What is wanted of whatever this is inside of.
-    outer: &'p Parts,
+    /// The selected parts of the enclosing value.
+    outer: &'p Selection,
 }
 
 impl<'p> Writer<'p> {
@@ -52,50 +53,57 @@ impl<'p> Writer<'p> {
         &mut self,
         token: u8,
         length: Option<usize>,
-        outer: &'p Parts,
+        outer: &'p Selection,
     ) -> Result<(), Error> {
         let start = self.body.len();
         let (wanted, of_each) = match (self.parts, length) {
-            (Parts::Items { .. }, None) => {
+            (Selection::Items { .. }, None) => {
                 return Err(Error::new("a slice of a list that does not know its length"));
             }
-            (parts @ Parts::Items { .. }, Some(length)) => parts.items(length),
+            (parts @ Selection::Items { .. }, Some(length)) => parts.items(length),
             (parts, _) => (0..usize::MAX, parts),
         };
-        let said = length.unwrap_or(0).min(wanted.len());
-        self.begin(token, said);
+        let announced = length.unwrap_or(0).min(wanted.len());
+        self.begin(token, announced);
         self.parts = of_each;
-        self.lists.push(List { start, said, taken: 0, place: 0, wanted, outer });
+        self.lists.push(List { start, announced, written_items: 0, position: 0, wanted, outer });
         Ok(())
     }
 
-    /// Of which nothing is written.
+    /// Starts a tuple that is not selected, so that none of its items are written.
     pub(super) fn begin_unwanted_items(&mut self) {
-        self.lists.push(List { start: 0, said: 0, taken: 0, place: 0, wanted: 0..0, outer: self.parts });
+        self.lists.push(List {
+            start: 0,
+            announced: 0,
+            written_items: 0,
+            position: 0,
+            wanted: 0..0,
+            outer: self.parts,
+        });
     }
 
     #[inline(never)]
     fn wants_item(&mut self) -> bool {
         let Some(list) = self.lists.last_mut() else { return false };
-        let is_wanted = list.wanted.contains(&list.place);
-        list.place += 1;
-        list.taken += usize::from(is_wanted);
+        let is_wanted = list.wanted.contains(&list.position);
+        list.position += 1;
+        list.written_items += usize::from(is_wanted);
         is_wanted
     }
 
-    /// A key comes next, all of which is wanted. What was wanted until now.
-    fn begin_key(&mut self) -> &'p Parts {
+    /// Starts a map key, which is always written whole. Returns the previous selection.
+    fn begin_key(&mut self) -> &'p Selection {
         if let Some(map) = self.lists.last_mut() {
-            map.place = self.body.len();
-            map.taken += 1;
+            map.position = self.body.len();
+            map.written_items += 1;
         }
         std::mem::replace(&mut self.parts, &WHOLE)
     }
 
-    /// As [`enter`](Self::enter), for what belongs to the last key.
+    /// Like [`enter`](Self::enter), for the value of the last map key.
     #[cold]
     fn enter_entry(&mut self) -> bool {
-        let key = &self.body[self.lists.last().map_or(0, |it| it.place)..];
+        let key = &self.body[self.lists.last().map_or(0, |it| it.position)..];
         let name = match Tokens::new(key, self.names.known()).token() {
             Ok(Token::Text(text)) => text.to_owned(),
             _ => String::new(),
@@ -105,16 +113,16 @@ impl<'p> Writer<'p> {
 
     #[inline(never)]
     fn end_items(&mut self) {
-        let Some(List { start, said, taken, outer, .. }) = self.lists.pop() else { return };
+        let Some(List { start, announced, written_items, outer, .. }) = self.lists.pop() else { return };
         self.parts = outer;
-        if taken != said {
-            self.mend(start, taken);
+        if written_items != announced {
+            self.patch_length(start, written_items);
         }
     }
 
-    /// Mends the length, where it was not known beforehand.
+    /// Replaces the length in the header at `start` with the actual `length`.
     #[cold]
-    fn mend(&mut self, start: usize, length: usize) {
+    fn patch_length(&mut self, start: usize, length: usize) {
         let mut right = Vec::new();
         put_number(&mut right, length as u64);
         let wrong = self.body[start + 1..].iter().take_while(|byte| **byte >= 0x80).count() + 1;

@@ -1,6 +1,6 @@
-//! Writing values down, with their names.
+//! The serde `Serializer` of the self-describing format.
 //!
-//! What is generic here is compiled for each type there is, so it is short.
+//! Generic methods are compiled for every serialized type, so they are kept short.
 mod fields;
 mod items;
 
@@ -11,44 +11,44 @@ use serde::ser::{Serialize, Serializer};
 use self::fields::Fields;
 use self::items::{Items, List};
 use super::Error;
-use super::names::Used;
-use super::parts::{Parts, WHOLE};
+use super::names::NameInterner;
+use super::parts::{Selection, WHOLE};
 use super::shared;
 use super::token::{
     ABSENT, AGAIN, BARE_VARIANT, BYTES, FALSE, FLOAT, LIST, MAP, MARK, NEGATIVE, NEXT, NULL, NUMBER, SHAPE,
     SHARED, SOME, TEXT, TRUE, TUPLE, Tokens, VARIANT, put_large_number, put_number,
 };
 
-/// A body in the making.
+/// Builds a body and its name table.
 ///
-/// What serde gives it, it takes; whoever has values of no Rust type writes them with the methods below.
+/// It implements serde's `Serializer`. Values without a Rust type can be written with its inherent methods.
 #[derive(Debug)]
 pub struct Writer<'p> {
-    names: Used,
+    names: NameInterner,
     body: Vec<u8>,
-    /// What is wanted of the value that comes next.
-    parts: &'p Parts,
-    /// Types whose values are marked; None: the body is for a file.
+    /// The selected parts of the next value.
+    parts: &'p Selection,
+    /// The names of the types whose values are marked, or `None` when writing a file.
     marks: Option<&'static [&'static str]>,
-    for_people: bool,
-    /// Shared values, by where they lie: their numbers.
+    human_readable: bool,
+    /// The addresses of the shared values written so far. The index is the value's number.
     shared: IndexSet<usize, FxBuildHasher>,
-    /// The number of the one that came last.
+    /// The number of the most recent shared value.
     last_shared: usize,
-    /// The lists, tuples and maps that the next value lies in and whose items are counted, from the outside in.
+    /// The stack of open lists, tuples and maps whose items are counted, outermost first.
     lists: Vec<List<'p>>,
-    /// The names of the fields so far of the open structs that have no shape yet, from the outside in.
+    /// The field names collected so far for the open structs that have no shape yet, outermost first.
     field_names: Vec<&'static str>,
 }
 
 impl Default for Writer<'_> {
     fn default() -> Self {
         Self {
-            names: Used::default(),
+            names: NameInterner::default(),
             body: Vec::new(),
             parts: &WHOLE,
             marks: None,
-            for_people: false,
+            human_readable: false,
             shared: IndexSet::default(),
             last_shared: 0,
             lists: Vec::new(),
@@ -57,50 +57,54 @@ impl Default for Writer<'_> {
     }
 }
 
-/// What a [`Writer`] has in hand between two values that are read at once: names, which stay, and room.
+/// Scratch state for serializing values that are read back immediately. It keeps the name table and the
+/// buffer between calls.
 #[derive(Debug, Default)]
-pub struct Desk {
-    names: Used,
+pub struct Scratch {
+    names: NameInterner,
     body: Vec<u8>,
 }
 
-impl Desk {
-    /// Takes down `parts` of a value as it shows itself to people. Values of the types in `marks` are marked.
+impl Scratch {
+    /// Serializes the selected `parts` of `value` in its human-readable representation, and returns the
+    /// tokens. Values of the types named in `marks` are preceded by a mark.
     ///
     /// # Errors
-    /// If the value refuses to be written.
+    /// Fails if the value's `Serialize` implementation fails.
     pub fn show<T: Serialize + ?Sized>(
         &mut self,
         value: &T,
-        parts: &Parts,
+        parts: &Selection,
         marks: &'static [&'static str],
     ) -> Result<Tokens<'_, '_>, Error> {
-        self.take_down(&|writer| value.serialize(writer), parts, marks, true)
+        self.write_tokens(&|writer| value.serialize(writer), parts, marks, true)
     }
 
-    /// Takes down a value as it is saved. Values of the types in `marks` are marked.
+    /// Serializes `value` in the representation used for files, and returns the tokens. Values of the types
+    /// named in `marks` are preceded by a mark.
     ///
     /// # Errors
-    /// If the value refuses to be written.
+    /// Fails if the value's `Serialize` implementation fails.
     pub fn mark<T: Serialize + ?Sized>(
         &mut self,
         value: &T,
         marks: &'static [&'static str],
     ) -> Result<Tokens<'_, '_>, Error> {
-        self.take_down(&|writer| value.serialize(writer), &WHOLE, marks, false)
+        self.write_tokens(&|writer| value.serialize(writer), &WHOLE, marks, false)
     }
 
     #[inline(never)]
-    fn take_down(
+    fn write_tokens(
         &mut self,
         value: &dyn Fn(&mut Writer<'_>) -> Result<(), Error>,
-        parts: &Parts,
+        parts: &Selection,
         marks: &'static [&'static str],
-        for_people: bool,
+        human_readable: bool,
     ) -> Result<Tokens<'_, '_>, Error> {
         let Self { names, mut body } = std::mem::take(self);
         body.clear();
-        let mut writer = Writer { names, body, parts, marks: Some(marks), for_people, ..Writer::default() };
+        let mut writer =
+            Writer { names, body, parts, marks: Some(marks), human_readable, ..Writer::default() };
         let done = value(&mut writer);
         *self = Self { names: writer.names, body: writer.body };
         done.map(|()| Tokens::new(&self.body, self.names.known()))
@@ -108,7 +112,7 @@ impl Desk {
 }
 
 impl<'p> Writer<'p> {
-    /// Returns the names followed by the body.
+    /// Returns the name table followed by the body.
     pub fn finish(mut self) -> Vec<u8> {
         let mut names = Vec::new();
         self.names.write(&mut names);
@@ -116,17 +120,17 @@ impl<'p> Writer<'p> {
         self.body
     }
 
-    /// Nothing.
+    /// Writes the unit value or `None`.
     pub fn null(&mut self) {
         self.body.push(NULL);
     }
 
-    /// A truth value.
+    /// Writes a Boolean.
     pub fn truth(&mut self, it: bool) {
         self.body.push(if it { TRUE } else { FALSE });
     }
 
-    /// A whole number from 0 on.
+    /// Writes an unsigned integer.
     pub fn whole(&mut self, it: u128) {
         match u64::try_from(it) {
             Ok(it) => self.small(it),
@@ -142,7 +146,7 @@ impl<'p> Writer<'p> {
         if it < 0x80 { self.body.push(it as u8) } else { self.put_after(NUMBER, it) }
     }
 
-    /// A whole number.
+    /// Writes a signed integer.
     pub fn signed(&mut self, it: i128) {
         if it < 0 {
             self.body.push(NEGATIVE);
@@ -156,49 +160,49 @@ impl<'p> Writer<'p> {
         if it < 0 { self.put_after(NEGATIVE, !it as u64) } else { self.small(it as u64) }
     }
 
-    /// A number.
+    /// Writes a floating-point number.
     pub fn float(&mut self, it: f64) {
         self.body.push(FLOAT);
         self.body.extend_from_slice(&it.to_le_bytes());
     }
 
-    /// Text.
+    /// Writes a string.
     pub fn text(&mut self, it: &str) {
         self.begin(TEXT, it.len());
         self.body.extend_from_slice(it.as_bytes());
     }
 
-    /// Bytes.
+    /// Writes a byte string.
     pub fn bytes(&mut self, it: &[u8]) {
         self.begin(BYTES, it.len());
         self.body.extend_from_slice(it);
     }
 
-    /// A list of so many values, which follow.
+    /// Starts a list. The caller must then write `length` items.
     pub fn list(&mut self, length: usize) {
         self.begin(LIST, length);
     }
 
-    /// A tuple of so many values, which follow.
+    /// Starts a tuple. The caller must then write `length` items.
     pub fn tuple(&mut self, length: usize) {
         self.begin(TUPLE, length);
     }
 
-    /// A map of so many keys and values, which follow in turn.
+    /// Starts a map. The caller must then write `length` pairs of key and value.
     pub fn map(&mut self, length: usize) {
         self.begin(MAP, length);
     }
 
-    /// Where the next value begins.
+    /// Returns the offset at which the next value will start.
     #[inline]
     pub fn here(&self) -> usize {
         self.body.len()
     }
 
-    /// Says of the value that began at `start` that it is optional, and there.
+    /// Wraps the value that was written at offset `start` in `Some`.
     #[inline]
     pub fn mark_some(&mut self, start: usize) {
-        // Only what could be taken for a missing value has to say so.
+        // The tag is needed only if the content could be mistaken for `None` or for another tag.
         if matches!(self.body[start], NULL | SOME) {
             self.put_some(start);
         }
@@ -209,18 +213,18 @@ impl<'p> Writer<'p> {
         self.body.insert(start, SOME);
     }
 
-    /// A variant that holds nothing.
+    /// Writes a unit variant.
     ///
     /// # Errors
-    /// If there are too many names.
+    /// Fails if the body has too many distinct variant names.
     pub fn bare_variant(&mut self, name: &'static str) -> Result<(), Error> {
         self.put_name(BARE_VARIANT, name)
     }
 
-    /// A variant; what it holds follows.
+    /// Starts a variant. The caller must then write its content.
     ///
     /// # Errors
-    /// If there are too many names.
+    /// Fails if the body has too many distinct variant names.
     pub fn variant(&mut self, name: &'static str) -> Result<(), Error> {
         self.put_name(VARIANT, name)
     }
@@ -230,10 +234,10 @@ impl<'p> Writer<'p> {
         self.names.name(name).map(|number| self.body.extend_from_slice(&numbered(first, number)))
     }
 
-    /// A struct with these fields, whose values follow.
+    /// Starts a struct. The caller must then write the values of `fields`.
     ///
     /// # Errors
-    /// If there are too many kinds of structs.
+    /// Fails if the body has too many distinct struct shapes.
     pub fn fields(&mut self, fields: &[&'static str]) -> Result<(), Error> {
         let shape = self.names.shape(fields)?;
         self.body.extend_from_slice(&numbered(SHAPE, shape));
@@ -245,16 +249,16 @@ impl<'p> Writer<'p> {
         self.put_after(token, length as u64);
     }
 
-    /// Writes a token and the number that belongs to it.
+    /// Writes a token followed by a varint.
     #[inline(never)]
     fn put_after(&mut self, token: u8, number: u64) {
         self.body.push(token);
         put_number(&mut self.body, number);
     }
 
-    /// Whether anything is wanted of what a field or a variant holds, when `parts` are of what it is in. If not, that stands in
-    /// its place.
-    fn enter(&mut self, parts: &'p Parts, name: &str) -> bool {
+    /// Narrows the selection from `parts` to its field or variant `name`. If that is not selected, writes a
+    /// placeholder and returns `false`.
+    fn enter(&mut self, parts: &'p Selection, name: &str) -> bool {
         let wanted = parts.of(name);
         match wanted {
             Some(wanted) => self.parts = wanted,
@@ -263,31 +267,32 @@ impl<'p> Writer<'p> {
         wanted.is_some()
     }
 
-    /// A variant; whether anything is wanted of what it holds.
+    /// Starts a variant. Returns `true` if its content is selected.
     #[inline(never)]
     fn enter_variant(&mut self, name: &'static str) -> Result<bool, Error> {
         self.variant(name)?;
         Ok(self.parts.is_whole() || self.enter(self.parts, name))
     }
 
-    /// Begins a variant of the enum `of` that holds one value. Returns `true` if that value is wanted.
+    /// Starts a newtype variant of the enum `of`. Returns `true` if its content is selected.
     #[inline(never)]
     fn enter_newtype_variant(&mut self, of: &str, name: &'static str) -> Result<bool, Error> {
         Ok(self.marks.is_some() && self.mark(of) || self.enter_variant(name)?)
     }
 
-    /// Apart, so that the code that writes a type stands once.
+    /// Serializes `value`. Not inlined, so that the code for each type is generated only once.
     #[inline(never)]
     fn value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
         value.serialize(self)
     }
 
-    /// Takes note of a shared value, which lies at `place`; whether it must be written.
+    /// Writes the token for the shared value at `address`. Returns `true` on its first occurrence, when its
+    /// content must follow.
     #[inline(never)]
-    fn is_new(&mut self, place: usize) -> bool {
-        // Copies of a list share its items in their order.
-        if self.shared.get_index(self.last_shared + 1) != Some(&place) {
-            return self.look_up_shared(place);
+    fn is_new(&mut self, address: usize) -> bool {
+        // Copies of a list refer to their shared items in the same order, so try the next number first.
+        if self.shared.get_index(self.last_shared + 1) != Some(&address) {
+            return self.look_up_shared(address);
         }
         self.last_shared += 1;
         self.body.push(NEXT);
@@ -295,8 +300,8 @@ impl<'p> Writer<'p> {
     }
 
     #[inline(never)]
-    fn look_up_shared(&mut self, place: usize) -> bool {
-        let (number, new) = self.shared.insert_full(place);
+    fn look_up_shared(&mut self, address: usize) -> bool {
+        let (number, new) = self.shared.insert_full(address);
         self.last_shared = number;
         if new {
             self.body.push(SHARED);
@@ -306,18 +311,18 @@ impl<'p> Writer<'p> {
         new
     }
 
-    /// Marks the next value if its type, which has this name, is one of those; whether it is.
+    /// Writes a mark if the type `name` is in `marks`. Returns `true` if it did.
     #[inline(never)]
     fn mark(&mut self, name: &str) -> bool {
-        let place = self.marks.and_then(|marks| marks.iter().position(|it| *it == name));
-        if let Some(place) = place {
-            self.body.extend_from_slice(&[MARK, place as u8]);
+        let index = self.marks.and_then(|marks| marks.iter().position(|it| *it == name));
+        if let Some(index) = index {
+            self.body.extend_from_slice(&[MARK, index as u8]);
         }
-        place.is_some()
+        index.is_some()
     }
 }
 
-/// The token of a shape or of a variant.
+/// Encodes the two-byte token of a shape or a variant.
 #[inline]
 fn numbered(first: u8, number: u16) -> [u8; 2] {
     (u16::from(first) << 8 | number).to_be_bytes()
@@ -354,7 +359,7 @@ impl<'a, 'p> Serializer for &'a mut Writer<'p> {
     }
     #[inline]
     fn is_human_readable(&self) -> bool {
-        self.for_people
+        self.human_readable
     }
     fn serialize_char(self, it: char) -> Result<(), Error> {
         self.text(it.encode_utf8(&mut [0; 4]));
