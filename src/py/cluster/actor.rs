@@ -1,8 +1,8 @@
-//! Whatever may live in a world that Python made: a node of ours, or an object of the user's, and what takes snapshots
-//! around either.
+//! The node type of worlds created from Python: a built-in node (`Ours`), a node written in Python
+//! (`Theirs`), or a snapshot recorder that wraps either.
 //!
-//! The two may talk. What one of ours says reaches a user's node as the bridge shows it,
-//! `{"raft": {"request_vote": {...}}}`, and a user's node says the same to one of ours.
+//! Built-in and Python nodes can exchange messages. A Python node receives and sends built-in messages in the
+//! form that the bridge uses, such as `{"raft": {"request_vote": {...}}}`.
 use distlab_data::{Deserialize, Serialize};
 use distlab_protocols::snapshot::{self, Snapshot};
 use distlab_protocols::{AnyCall, AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyReply, AnyTimer, AnyWrite};
@@ -11,30 +11,31 @@ use distlab_py_convert::errors::class::HandlerError;
 use distlab_py_convert::fault;
 use distlab_py_convert::plain::Plain;
 use distlab_sim::{
-    Believed, Broken, Cx, Effect, Json, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Part, Protocol,
-    Reading, Request, Status, Step, Storage, View, Whole, lie,
+    Broken, Cx, Effect, Json, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Part, Protocol, Reading,
+    Request, Status, Step, Storage, TimeEstimate, View, Whole, lie,
 };
 use pyo3::prelude::*;
 
-use super::context::{Scene, scene};
+use super::context::{HandlerEnv, with_env};
 use super::lying;
 use super::node::{Answer, PyNode};
 
-/// One of ours, or one of theirs.
+/// Defines an enum with one variant for built-in protocols and one for Python nodes, plus optional extra
+/// variants.
 macro_rules! either {
-    ($(#[$meta:meta])* $Name:ident { $($(#[$own:meta])* $Own:ident,)* } $ours:ty, $theirs:ty $(, $around:ty)?) => {
+    ($(#[$meta:meta])* $Name:ident { $($(#[$own:meta])* $Own:ident,)* } $builtin:ty, $python:ty $(, $recorder:ty)?) => {
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
-        #[allow(clippy::large_enum_variant)] // nearly all are of the larger kind
+        #[allow(clippy::large_enum_variant)] // nearly all values are of the larger variant
         pub enum $Name {
             $($(#[$own])* $Own,)*
-            /// Of one of the protocols here.
-            Ours($ours),
-            /// Of a node written in Python.
-            Theirs($theirs),
-            $(/// Of what takes snapshots around either.
-            Snapshot(Box<$around>),)?
+            /// Belongs to a built-in protocol.
+            Ours($builtin),
+            /// Belongs to a node written in Python.
+            Theirs($python),
+            $(/// Belongs to the snapshot recorder that wraps a node.
+            Snapshot(Box<$recorder>),)?
         }
     };
 }
@@ -42,26 +43,28 @@ macro_rules! either {
 either! { /** A node. */ Actor {} AnyNode, PyNode, Snapshot<Actor> }
 either! { /** A message. */ Msg {} AnyMsg, Plain, snapshot::Msg<Actor> }
 either! { /** A timer. */ Timer {} AnyTimer, Plain }
-either! { /** A question. */ Call {} AnyCall, Plain }
-either! { /** An answer. */ Reply { /** The node is of another kind than the question. */ Foreign, } AnyReply, Answer }
-either! { /** A disk. */ #[derive(Default)] Disk { /** Not formatted. */ #[default] Blank, } AnyDisk, Whole<Plain> }
+either! { /** A client request. */ Call {} AnyCall, Plain }
+either! { /** A response. */ Reply { /** The request does not belong to the node's protocol. */ Foreign, } AnyReply, Answer }
+either! { /** A disk. */ #[derive(Default)] Disk { /** Not yet initialized. */ #[default] Blank, } AnyDisk, Whole<Plain> }
 either! { /** A write to a disk. */ Write {} AnyWrite, Plain }
 
-/// What one of ours does as what an actor does. No `Part`, as in the union of ours.
+/// Wraps an effect of a built-in node as an effect of an [`Actor`]. As in the union of built-in protocols,
+/// this is a plain function and not a `Part`.
 #[inline]
-fn ours(effect: Effect<AnyNode>) -> Option<Effect<Actor>> {
+fn builtin(effect: Effect<AnyNode>) -> Option<Effect<Actor>> {
     Some(effect.map(Msg::Ours, Timer::Ours, Reply::Ours, Write::Ours))
 }
 
-const THEIRS: Part<Actor, PyNode> = Part {
+const PYTHON: Part<Actor, PyNode> = Part {
     msg: Msg::Theirs,
     timer: Timer::Theirs,
     reply: Reply::Theirs,
-    disk: Disk::theirs,
+    disk: Disk::python,
     write: Write::Theirs,
 };
 
-/// A snapshot's messages travel as they are, and the application's as if nobody took snapshots.
+/// Embeds the snapshot recorder. Plain application messages are unwrapped, so they look the same as without
+/// snapshots.
 const SNAPSHOT: Part<Actor, Snapshot<Actor>> = Part {
     msg: Msg::from,
     timer: |timer| timer,
@@ -89,7 +92,7 @@ impl From<Msg> for snapshot::Msg<Actor> {
 }
 
 impl Actor {
-    /// What runs the protocol, without what takes snapshots around it.
+    /// Returns the node that runs the protocol, without any snapshot recorder around it.
     pub fn core(&self) -> &Self {
         match self {
             Self::Snapshot(it) => it.inner.core(),
@@ -97,7 +100,7 @@ impl Actor {
         }
     }
 
-    /// See [`core`](Self::core).
+    /// Like [`core`](Self::core), but returns a mutable reference.
     pub fn core_mut(&mut self) -> &mut Self {
         match self {
             Self::Snapshot(it) => it.inner.core_mut(),
@@ -105,7 +108,7 @@ impl Actor {
         }
     }
 
-    /// See [`core`](Self::core).
+    /// Like [`core`](Self::core), but consumes the actor.
     pub fn into_core(self) -> Self {
         match self {
             Self::Snapshot(it) => it.inner.into_core(),
@@ -115,22 +118,22 @@ impl Actor {
 }
 
 impl Disk {
-    fn ours(&mut self) -> &mut AnyDisk {
+    fn builtin(&mut self) -> &mut AnyDisk {
         if matches!(self, Self::Blank) {
             *self = Self::Ours(AnyDisk::default());
         }
         match self {
             Self::Ours(disk) => disk,
-            _ => unreachable!("a node's disk is its own"),
+            _ => unreachable!("a disk belongs to its node's protocol"),
         }
     }
-    fn theirs(&mut self) -> &mut Whole<Plain> {
+    fn python(&mut self) -> &mut Whole<Plain> {
         if matches!(self, Self::Blank) {
             *self = Self::Theirs(Whole::default());
         }
         match self {
             Self::Theirs(disk) => disk,
-            _ => unreachable!("a node's disk is its own"),
+            _ => unreachable!("a disk belongs to its node's protocol"),
         }
     }
 }
@@ -139,8 +142,8 @@ impl Storage for Disk {
     type Write = Write;
     fn apply(&mut self, write: Write) -> Write {
         match write {
-            Write::Ours(write) => Write::Ours(self.ours().apply(write)),
-            Write::Theirs(write) => Write::Theirs(self.theirs().apply(write)),
+            Write::Ours(write) => Write::Ours(self.builtin().apply(write)),
+            Write::Theirs(write) => Write::Theirs(self.python().apply(write)),
         }
     }
     fn corrupt(&mut self) -> Vec<Write> {
@@ -164,7 +167,7 @@ impl Protocol for Actor {
     type Call = Call;
     type Reply = Reply;
     type Disk = Disk;
-    type Monitor = Watch;
+    type Monitor = BuiltinMonitor;
 
     fn format(&self) -> Disk {
         match self {
@@ -177,7 +180,7 @@ impl Protocol for Actor {
         match self.core() {
             Self::Theirs(_) => true,
             Self::Ours(node) => node.calls_out(),
-            Self::Snapshot(_) => false, // the core is what is inside
+            Self::Snapshot(_) => false, // `core` never returns a recorder
         }
     }
     fn says(&self, msg: &Msg) -> bool {
@@ -196,34 +199,36 @@ impl Protocol for Actor {
     }
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
         match self {
-            Self::Ours(node) => cx.lift_through(Disk::ours, ours, |cx| node.on_start(cx)),
-            Self::Theirs(node) => cx.lift(&THEIRS, |cx| node.on_start(cx)),
+            Self::Ours(node) => cx.lift_through(Disk::builtin, builtin, |cx| node.on_start(cx)),
+            Self::Theirs(node) => cx.lift(&PYTHON, |cx| node.on_start(cx)),
             Self::Snapshot(node) => cx.lift(&SNAPSHOT, |cx| node.on_start(cx)),
         }
     }
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         match (self, msg) {
             (Self::Snapshot(node), msg) => cx.lift(&SNAPSHOT, |cx| node.on_message(cx, from, msg.into())),
-            // A node that takes no part in snapshots hears the application only.
+            // A node without a recorder receives only the application's messages.
             (node, Msg::Snapshot(msg)) => match *msg {
                 snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => node.on_message(cx, from, msg),
                 _ => cx.note("foreign message", 0),
             },
             (Self::Ours(node), Msg::Ours(msg)) => {
-                cx.lift_through(Disk::ours, ours, |cx| node.on_message(cx, from, msg))
+                cx.lift_through(Disk::builtin, builtin, |cx| node.on_message(cx, from, msg))
             }
-            (Self::Theirs(node), Msg::Theirs(msg)) => cx.lift(&THEIRS, |cx| node.on_message(cx, from, msg)),
+            (Self::Theirs(node), Msg::Theirs(msg)) => cx.lift(&PYTHON, |cx| node.on_message(cx, from, msg)),
             (Self::Ours(node), Msg::Theirs(msg)) => {
-                let msg = crossing(|py, scene| from_python(&msg.decode(py)?, Some(&scene.names), "message"));
+                let msg =
+                    convert_message(|py, env| from_python(&msg.decode(py)?, Some(&env.names), "message"));
                 if let Some(msg) = msg {
-                    cx.lift_through(Disk::ours, ours, |cx| node.on_message(cx, from, msg));
+                    cx.lift_through(Disk::builtin, builtin, |cx| node.on_message(cx, from, msg));
                 }
             }
             (Self::Theirs(node), Msg::Ours(msg)) => {
-                let msg =
-                    crossing(|py, scene| Plain::encode(&to_python(py, Some(&scene.names), &msg)?, "message"));
+                let msg = convert_message(|py, env| {
+                    Plain::encode(&to_python(py, Some(&env.names), &msg)?, "message")
+                });
                 if let Some(msg) = msg {
-                    cx.lift(&THEIRS, |cx| node.on_message(cx, from, msg));
+                    cx.lift(&PYTHON, |cx| node.on_message(cx, from, msg));
                 }
             }
         }
@@ -232,9 +237,9 @@ impl Protocol for Actor {
         match (self, timer) {
             (Self::Snapshot(node), timer) => cx.lift(&SNAPSHOT, |cx| node.on_timer(cx, timer)),
             (Self::Ours(node), Timer::Ours(timer)) => {
-                cx.lift_through(Disk::ours, ours, |cx| node.on_timer(cx, timer))
+                cx.lift_through(Disk::builtin, builtin, |cx| node.on_timer(cx, timer))
             }
-            (Self::Theirs(node), Timer::Theirs(timer)) => cx.lift(&THEIRS, |cx| node.on_timer(cx, timer)),
+            (Self::Theirs(node), Timer::Theirs(timer)) => cx.lift(&PYTHON, |cx| node.on_timer(cx, timer)),
             _ => cx.note("foreign timer", 0),
         }
     }
@@ -242,16 +247,18 @@ impl Protocol for Actor {
         match (self, call) {
             (Self::Snapshot(node), call) => cx.lift(&SNAPSHOT, |cx| node.on_call(cx, op, call)),
             (Self::Ours(node), Call::Ours(call)) => {
-                cx.lift_through(Disk::ours, ours, |cx| node.on_call(cx, op, call))
+                cx.lift_through(Disk::builtin, builtin, |cx| node.on_call(cx, op, call))
             }
-            (Self::Theirs(node), Call::Theirs(call)) => cx.lift(&THEIRS, |cx| node.on_call(cx, op, call)),
+            (Self::Theirs(node), Call::Theirs(call)) => cx.lift(&PYTHON, |cx| node.on_call(cx, op, call)),
             _ => cx.reply(op, Reply::Foreign),
         }
     }
     fn on_down(&mut self, cx: &mut Cx<'_, Self>, of: NodeId, incarnation: u32) {
         match self {
-            Self::Ours(node) => cx.lift_through(Disk::ours, ours, |cx| node.on_down(cx, of, incarnation)),
-            Self::Theirs(node) => cx.lift(&THEIRS, |cx| node.on_down(cx, of, incarnation)),
+            Self::Ours(node) => {
+                cx.lift_through(Disk::builtin, builtin, |cx| node.on_down(cx, of, incarnation))
+            }
+            Self::Theirs(node) => cx.lift(&PYTHON, |cx| node.on_down(cx, of, incarnation)),
             Self::Snapshot(node) => cx.lift(&SNAPSHOT, |cx| node.on_down(cx, of, incarnation)),
         }
     }
@@ -277,7 +284,7 @@ impl Protocol for Actor {
             _ => Status::new(),
         }
     }
-    fn time(&self, reading: Reading) -> Believed {
+    fn time(&self, reading: Reading) -> TimeEstimate {
         match self {
             Self::Ours(node) => node.time(reading),
             Self::Theirs(node) => node.time(reading),
@@ -317,7 +324,7 @@ impl Protocol for Actor {
         (!all.is_empty()).then(|| all.swap_remove(below(all.len() as u64) as usize))
     }
     fn own_lie(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
-        lying::own(number, to, msg)
+        lying::apply_function(number, to, msg)
     }
     fn weight(msg: &Msg) -> Option<u64> {
         match msg {
@@ -335,18 +342,19 @@ impl Protocol for Actor {
     }
 }
 
-/// A message on its way between the two kinds of nodes. One that cannot cross stops the run.
-fn crossing<R>(convert: impl FnOnce(Python<'_>, &Scene) -> PyResult<R>) -> Option<R> {
-    let missing = || Err(HandlerError::new_err("nodes of both kinds can only talk in a Cluster"));
-    let converted = Python::attach(|py| scene(|it| convert(py, it)).unwrap_or_else(missing));
+/// Converts a message between a built-in node and a Python node. A conversion error stops the run.
+fn convert_message<R>(convert: impl FnOnce(Python<'_>, &HandlerEnv) -> PyResult<R>) -> Option<R> {
+    let missing =
+        || Err(HandlerError::new_err("built-in and Python nodes can communicate only in a Cluster"));
+    let converted = Python::attach(|py| with_env(|it| convert(py, it)).unwrap_or_else(missing));
     converted.map_err(|error| fault::keep(None, error)).ok()
 }
 
-/// The invariants of our protocols; a user's node has none.
+/// Checks the invariants of the built-in protocols. Python nodes are hidden from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Watch(AnyMonitor);
+pub struct BuiltinMonitor(AnyMonitor);
 
-impl Monitor<Actor> for Watch {
+impl Monitor<Actor> for BuiltinMonitor {
     const INVARIANTS: &'static [&'static str] = AnyMonitor::INVARIANTS;
 
     fn check(&mut self, view: &View<'_, Actor>, step: &Step<'_, Actor>, report: &mut Vec<Broken>) {

@@ -1,4 +1,4 @@
-//! What a handler written in Python may read and do.
+//! The context object that handlers written in Python receive.
 use std::cell::Cell;
 
 use distlab_py_convert::bridge::Names;
@@ -14,34 +14,35 @@ use scoped_tls_hkt::{ReborrowMut, scoped_thread_local};
 
 use super::node::{Answer, PyNode};
 
-/// What all handlers of a world's nodes share.
-pub struct Scene {
-    /// What its nodes are called.
+/// The environment that all Python handlers of one world share.
+pub struct HandlerEnv {
+    /// The names of the nodes.
     pub names: Names,
-    /// The one context object handed to every handler: what it stands for changes, it does not.
+    /// The single context object that is passed to every handler. It forwards to the `Cx` of the running
+    /// handler.
     pub context: Py<Context>,
-    /// What some nodes make of their messages, by number.
+    /// The user's functions that falsify messages, indexed by the number in `LieKind::Own`.
     pub lies: Vec<Py<PyAny>>,
 }
 
-impl Scene {
-    /// A scene without nodes.
+impl HandlerEnv {
+    /// Creates an environment without nodes.
     pub fn new(py: Python<'_>) -> PyResult<Self> {
         Ok(Self { names: Names::default(), context: Py::new(py, Context)?, lies: Vec::new() })
     }
 
-    /// A scene with the same nodes.
+    /// Returns an environment with the same names and functions, for a fork of the world.
     pub fn copy(&self, py: Python<'_>) -> PyResult<Self> {
         let lies = self.lies.iter().map(|it| it.clone_ref(py)).collect();
         Ok(Self { names: self.names.copy(py), lies, ..Self::new(py)? })
     }
 }
 
-scoped_thread_local!(static SCENE: Scene);
-scoped_thread_local!(static mut LIVE: for<'a> Live<'a>);
+scoped_thread_local!(static ENV: HandlerEnv);
+scoped_thread_local!(static mut ACTIVE: for<'a> ActiveCx<'a>);
 
-/// The context of the handler that runs. A trait object, because its own type must not name a lifetime.
-struct Live<'a>(&'a mut (dyn Visit + 'a));
+/// The `Cx` of the running handler. It is a trait object to erase the inner lifetime of `Cx`.
+struct ActiveCx<'a>(&'a mut (dyn Visit + 'a));
 
 trait Visit {
     fn visit(&mut self, body: &mut dyn FnMut(&mut Cx<'_, PyNode>));
@@ -53,48 +54,49 @@ impl Visit for Cx<'_, PyNode> {
     }
 }
 
-impl<'a, 'b: 'a> ReborrowMut<'a> for Live<'b> {
-    type Result = Live<'a>;
-    fn reborrow_mut(&'a mut self) -> Live<'a> {
-        Live(self.0)
+impl<'a, 'b: 'a> ReborrowMut<'a> for ActiveCx<'b> {
+    type Result = ActiveCx<'a>;
+    fn reborrow_mut(&'a mut self) -> ActiveCx<'a> {
+        ActiveCx(self.0)
     }
 }
 
-/// Runs a world's nodes: `body` does, in this scene.
-pub fn in_scene<R>(scene: &Scene, body: impl FnOnce() -> R) -> R {
-    SCENE.set(scene, body)
+/// Runs `body` with `env` as this thread's current environment.
+pub fn in_env<R>(env: &HandlerEnv, body: impl FnOnce() -> R) -> R {
+    ENV.set(env, body)
 }
 
-/// Looks at the scene, if there is one.
-pub fn scene<R>(body: impl FnOnce(&Scene) -> R) -> Option<R> {
-    SCENE.is_set().then(|| SCENE.with(body))
+/// Calls `body` with this thread's current environment, or returns `None` if there is none.
+pub fn with_env<R>(body: impl FnOnce(&HandlerEnv) -> R) -> Option<R> {
+    ENV.is_set().then(|| ENV.with(body))
 }
 
-/// Runs a handler: until `body` returns, [`Context`] stands for `cx`.
-pub fn live<R>(cx: &mut Cx<'_, PyNode>, body: impl FnOnce() -> R) -> R {
-    LIVE.set(Live(cx), body)
+/// Runs `body` with `cx` as the target of the Python [`Context`] object.
+pub fn with_active_cx<R>(cx: &mut Cx<'_, PyNode>, body: impl FnOnce() -> R) -> R {
+    ACTIVE.set(ActiveCx(cx), body)
 }
 
-/// Does something with the context of the handler that runs. No Python code may run inside.
-fn with<R>(body: impl FnOnce(&mut Cx<'_, PyNode>) -> R) -> PyResult<R> {
-    if !LIVE.is_set() {
+/// Calls `body` with the `Cx` of the running handler. `body` must not run Python code.
+fn with_cx<R>(body: impl FnOnce(&mut Cx<'_, PyNode>) -> R) -> PyResult<R> {
+    if !ACTIVE.is_set() {
         return Err(HandlerError::new_err(
             "a context can only be used by the handler it was given to, while it runs",
         ));
     }
     let (body, result) = (Cell::new(Some(body)), Cell::new(None));
-    LIVE.with(|live| {
-        live.0.visit(&mut |cx| result.set(body.take().map(|body| body(cx))));
+    ACTIVE.with(|active| {
+        active.0.visit(&mut |cx| result.set(body.take().map(|body| body(cx))));
     });
-    Ok(result.into_inner().expect("a visit runs its body once"))
+    Ok(result.into_inner().expect("`visit` calls its closure exactly once"))
 }
 
 fn with_names<R>(body: impl FnOnce(&Names) -> R) -> PyResult<R> {
-    scene(|it| body(&it.names))
-        .ok_or_else(|| HandlerError::new_err("there is no cluster around this handler"))
+    with_env(|it| body(&it.names))
+        .ok_or_else(|| HandlerError::new_err("this handler is not running in a cluster"))
 }
 
-/// What a handler may read and do; only while it runs.
+/// A handler's access to the clock, the disk, the network, timers and randomness. Valid only while the
+/// handler runs.
 #[pyclass(frozen, module = "distlab", name = "Context")]
 pub struct Context;
 
@@ -103,116 +105,120 @@ impl Context {
     /// The name of this node.
     #[getter]
     fn id(&self, py: Python<'_>) -> PyResult<Py<PyString>> {
-        let id = with(|cx| cx.id)?;
+        let id = with_cx(|cx| cx.id)?;
         with_names(|names| names.get(id).map(|it| it.clone_ref(py)))?
             .ok_or_else(|| HandlerError::new_err("this node has no name"))
     }
 
-    /// What this node's own clock shows, in seconds.
+    /// The reading of this node's local clock, in seconds.
     #[getter]
     fn now(&self) -> PyResult<f64> {
-        with(|cx| cx.now() as f64 / 1e9)
+        with_cx(|cx| cx.now() as f64 / 1e9)
     }
 
-    /// The names of all nodes, this one included.
+    /// The names of all nodes, including this one.
     #[getter]
     fn nodes<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
-        with(|_| ())?;
+        with_cx(|_| ())?;
         with_names(|names| PyTuple::new(py, names.all()))?
     }
 
-    /// Sends a copy of ``msg``. It leaves when everything written before is durable; ``at_once``: now.
+    /// Send a copy of ``msg`` once all earlier writes are durable, or immediately if ``at_once`` is true.
     #[pyo3(signature = (to, msg, *, at_once = false))]
     fn send(&self, to: &Bound<'_, PyAny>, msg: &Bound<'_, PyAny>, at_once: bool) -> PyResult<()> {
         let (to, msg) = (find(to)?, Plain::encode(msg, "message")?);
-        with(|cx| if at_once { cx.send_at_once(to, msg) } else { cx.send(to, msg) })
+        with_cx(|cx| if at_once { cx.send_at_once(to, msg) } else { cx.send(to, msg) })
     }
 
-    /// Sets the timer ``name`` (any data) to fire after ``span`` on this node's clock, replacing an earlier setting.
-    /// ``span`` is a duration, or a pair ``(shortest, longest)`` of which one in between is drawn.
+    /// Arm the timer ``name`` (any plain data) to fire after ``span`` on this node's clock, replacing its
+    /// previous deadline. ``span`` is a duration, or a pair ``(shortest, longest)`` from which a duration is
+    /// drawn uniformly.
     fn arm(&self, name: &Bound<'_, PyAny>, span: &Bound<'_, PyAny>) -> PyResult<()> {
         let (name, span) = (Plain::encode(name, "timer")?, duration::span(span, "span")?);
-        with(|cx| cx.arm(name, span))
+        with_cx(|cx| cx.arm(name, span))
     }
 
-    /// Hands on the message that is being handled: a copy of ``msg`` leaves from its first byte on, as it comes, and not
-    /// when all of it is there. It waits for no disk.
+    /// Send a copy of ``msg`` with cut-through forwarding: its transfer starts at the first byte of the
+    /// message being handled. It does not wait for the disk.
     fn relay(&self, to: &Bound<'_, PyAny>, msg: &Bound<'_, PyAny>) -> PyResult<()> {
         let (to, msg) = (find(to)?, Plain::encode(msg, "message")?);
-        with(|cx| cx.relay(to, msg))
+        with_cx(|cx| cx.relay(to, msg))
     }
 
-    /// Sets the timer ``name`` to go off when this node's disk has read or written so many bytes, after all that it was
-    /// given before.
+    /// Queue a read or write of ``disk`` bytes on this node's disk, and arm the timer ``name`` to fire when
+    /// it completes.
     #[pyo3(signature = (name, *, disk))]
     fn work(&self, name: &Bound<'_, PyAny>, disk: &Bound<'_, PyAny>) -> PyResult<()> {
         let units = disk.py().import(intern!(disk.py(), "distlab.units"))?;
         let bytes = units.call_method1(intern!(disk.py(), "size"), (disk, "disk"))?.extract()?;
         let name = Plain::encode(name, "timer")?;
-        with(|cx| cx.work(name, Work::disk(bytes)))
+        with_cx(|cx| cx.work(name, Work::disk(bytes)))
     }
 
-    /// Cancels the timer ``name`` if it is set.
+    /// Cancel the timer ``name`` if it is armed.
     fn disarm(&self, name: &Bound<'_, PyAny>) -> PyResult<()> {
         let name = Plain::encode(name, "timer")?;
-        with(|cx| cx.disarm(name))
+        with_cx(|cx| cx.disarm(name))
     }
 
-    /// Has this node told of every crash of ``node``, ``after`` so long, by ``on_down``: a perfect detector of failures. If
-    /// it is down, of that too. It lasts until this node crashes, or calls ``unwatch``.
+    /// Subscribe to the crashes of ``node`` (a perfect failure detector): ``on_down`` is called ``after``
+    /// each crash, and also if ``node`` is already down. The subscription lasts until this node crashes or
+    /// calls ``unwatch``.
     #[pyo3(signature = (node, after = None))]
     fn watch(&self, node: &Bound<'_, PyAny>, after: Option<&Bound<'_, PyAny>>) -> PyResult<()> {
         let after = after.map_or(Ok(0), |it| duration::nanoseconds(it, "after"))?;
         let node = find(node)?;
-        with(|cx| cx.watch(node, after))
+        with_cx(|cx| cx.watch(node, after))
     }
 
-    /// Is not told of crashes of ``node`` any more.
+    /// Unsubscribe from the crashes of ``node``.
     fn unwatch(&self, node: &Bound<'_, PyAny>) -> PyResult<()> {
         let node = find(node)?;
-        with(|cx| cx.unwatch(node))
+        with_cx(|cx| cx.unwatch(node))
     }
 
-    /// One of ``0 .. n-1``: drawn by the simulator, each in turn by the explorer.
+    /// Return an integer from ``0`` to ``n - 1``. The simulator draws it uniformly, and the model checker
+    /// explores every value.
     fn choose(&self, n: &Bound<'_, PyAny>) -> PyResult<u32> {
         if n.is_instance_of::<PyBool>() {
             return Err(bad_type("n", n, "a whole number"));
         }
         match n.extract::<u32>() {
-            Ok(n) if n > 0 => with(|cx| cx.choose(n)),
+            Ok(n) if n > 0 => with_cx(|cx| cx.choose(n)),
             _ => Err(bad_value("n", n, "a whole number from 1 to 4294967295")),
         }
     }
 
-    /// True with probability ``p`` (to a millionth): drawn by the simulator, both ways by the explorer.
+    /// Return True with probability ``p``, rounded to a millionth. The model checker explores both results.
     fn chance(&self, p: &Bound<'_, PyAny>) -> PyResult<bool> {
         match p.extract::<f64>() {
-            Ok(it) if (0.0..=1.0).contains(&it) => with(|cx| cx.chance((it * 1e6).round() as u32)),
+            Ok(it) if (0.0..=1.0).contains(&it) => with_cx(|cx| cx.chance((it * 1e6).round() as u32)),
             Ok(_) => Err(bad_value("p", p, "a probability from 0 to 1")),
             Err(_) => Err(bad_type("p", p, "a probability from 0 to 1")),
         }
     }
 
-    /// What this node wrote last; None if it never did. It survives a crash as soon as it is durable.
+    /// The value that this node wrote last, or None if it has written nothing. It survives crashes once it is
+    /// durable.
     #[getter]
     fn disk<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        with(|cx| cx.disk().0.clone())?.decode(py)
+        with_cx(|cx| cx.disk().0.clone())?.decode(py)
     }
 
-    /// Replaces what is on disk by a copy of ``value``.
+    /// Replace the disk contents with a copy of ``value``.
     fn write(&self, value: &Bound<'_, PyAny>) -> PyResult<()> {
         let value = Plain::encode(value, "disk")?;
-        with(|cx| cx.write(value))
+        with_cx(|cx| cx.write(value))
     }
 
-    /// Whether everything this node wrote so far is durable.
+    /// Whether all of this node's writes so far are durable.
     #[getter]
     fn durable(&self) -> PyResult<bool> {
-        with(|cx| cx.durable())
+        with_cx(|cx| cx.durable())
     }
 
-    /// Answers an operation. ``outcome`` says whether it took effect: ``"ok"``, ``"fail"``, or ``"info"``
-    /// if that cannot be known. The answer leaves when everything written before is durable.
+    /// Respond to an operation once all earlier writes are durable. ``outcome`` says whether it took effect:
+    /// ``"ok"``, ``"fail"``, or ``"info"`` if that is unknown.
     #[pyo3(signature = (op, value = None, *, outcome = "ok", at_once = false))]
     fn reply(&self, op: u64, value: Option<&Bound<'_, PyAny>>, outcome: &str, at_once: bool) -> PyResult<()> {
         let outcome = match outcome {
@@ -227,16 +233,17 @@ impl Context {
         };
         let value = value.map(|it| Plain::encode(it, "reply")).transpose()?.unwrap_or_default();
         let answer = Answer { outcome, value };
-        with(|cx| if at_once { cx.reply_at_once(OpId(op), answer) } else { cx.reply(OpId(op), answer) })
+        with_cx(|cx| if at_once { cx.reply_at_once(OpId(op), answer) } else { cx.reply(OpId(op), answer) })
     }
 
-    /// Marks a situation worth seeing in traces and counting over runs; ``number`` belongs to it.
+    /// Record a notable event, which appears in traces and is counted in the metrics. ``number`` is an
+    /// associated value.
     #[pyo3(signature = (label, number = 0))]
     fn note(&self, label: String, number: u64) -> PyResult<()> {
-        with(|cx| cx.note(label, number))
+        with_cx(|cx| cx.note(label, number))
     }
 
-    /// A context kept in a node is no state of the node: copies share it.
+    /// Return the context itself. A context that a node stores is not part of its state, so copies share it.
     fn __deepcopy__<'py>(slf: &Bound<'py, Self>, _memo: &Bound<'py, PyAny>) -> Bound<'py, Self> {
         slf.clone()
     }
@@ -250,6 +257,6 @@ impl Context {
 }
 
 fn find(node: &Bound<'_, PyAny>) -> PyResult<NodeId> {
-    with(|_| ())?;
+    with_cx(|_| ())?;
     with_names(|names| names.find(node))?
 }

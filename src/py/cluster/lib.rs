@@ -1,6 +1,6 @@
-//! Clusters as Python sees them, and their exploration: everything crosses as data or as numpy columns, and no line here
-//! knows any one protocol.
-#![allow(missing_docs)] // for the bindings alone
+//! Python bindings for clusters and their model checking. All values cross the boundary as plain data or
+//! numpy columns, so no code here is specific to a protocol.
+#![allow(missing_docs)] // only the bindings use this crate
 
 mod actor;
 mod context;
@@ -16,7 +16,7 @@ mod world;
 
 use pyo3::prelude::*;
 
-/// Adds what is here to the native module.
+/// Adds this crate's classes and functions to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<world::PyWorld>()?;
     m.add_class::<context::Context>()?;

@@ -1,4 +1,5 @@
-//! Lies of nodes written in Python, and lies that are functions.
+//! Byzantine faults that need Python: falsifying the messages of Python nodes, and applying user-supplied
+//! functions.
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::fault;
 use distlab_py_convert::plain::Plain;
@@ -8,13 +9,13 @@ use pyo3::prelude::*;
 use pyo3::types::PyList;
 
 use super::actor::Msg;
-use super::context::scene;
+use super::context::with_env;
 use super::shown;
 
-/// The module that knows how Python's data can be changed.
+/// The Python module that mutates Python values.
 const MODULE: &str = "distlab.cluster.lying";
 
-/// A message with another value in the place that `path` leads to.
+/// Returns a copy of `msg` with the field at `path` set to `value`.
 pub fn changed(msg: &Plain, path: &str, value: &Json) -> Result<Plain, String> {
     Python::attach(|py| {
         let value = to_python(py, None, value)?;
@@ -24,7 +25,7 @@ pub fn changed(msg: &Plain, path: &str, value: &Json) -> Result<Plain, String> {
     .map_err(|error| error.to_string())
 }
 
-/// Every message that differs in a detail.
+/// Returns the messages that differ from `msg` in a single value.
 pub fn slight(msg: &Plain) -> Vec<Plain> {
     let lies = Python::attach(|py| -> PyResult<_> {
         let lies = py.import(MODULE)?.call_method1(intern!(py, "slight"), (msg.decode(py)?,))?;
@@ -36,25 +37,26 @@ pub fn slight(msg: &Plain) -> Vec<Plain> {
     })
 }
 
-/// What a function makes of a message.
-pub fn own(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
+/// Applies the user's function `number` to a message addressed to `to`. If the function returns `None`, the
+/// message is unchanged.
+pub fn apply_function(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
     if fault::waits() {
         return None;
     }
-    let said = Python::attach(|py| {
-        scene(|scene| -> PyResult<Option<Msg>> {
-            let Some(function) = scene.lies.get(number as usize) else { return Ok(None) };
-            let message = shown::msg(py, &scene.names, msg)?;
-            let said = function.bind(py).call1((scene.names.get(to), &message))?;
-            let said = if said.is_none() { message } else { said };
+    let falsified = Python::attach(|py| {
+        with_env(|env| -> PyResult<Option<Msg>> {
+            let Some(function) = env.lies.get(number as usize) else { return Ok(None) };
+            let message = shown::msg(py, &env.names, msg)?;
+            let falsified = function.bind(py).call1((env.names.get(to), &message))?;
+            let falsified = if falsified.is_none() { message } else { falsified };
             Ok(match msg {
-                Msg::Ours(_) => Some(Msg::Ours(from_python(&said, Some(&scene.names), "message")?)),
-                Msg::Theirs(_) => Some(Msg::Theirs(Plain::encode(&said, "message")?)),
+                Msg::Ours(_) => Some(Msg::Ours(from_python(&falsified, Some(&env.names), "message")?)),
+                Msg::Theirs(_) => Some(Msg::Theirs(Plain::encode(&falsified, "message")?)),
                 Msg::Snapshot(_) => None,
             })
         })
     });
-    said.unwrap_or(Ok(None)).unwrap_or_else(|error| {
+    falsified.unwrap_or(Ok(None)).unwrap_or_else(|error| {
         fault::keep(None, error);
         None
     })

@@ -1,11 +1,12 @@
-//! State machines written in Python, replicated like ours.
+//! Replicated state machines written in Python.
 //!
-//! A class with `apply(command)`, and perhaps `query(question)`, `snapshot()` and `restore(state)`. Its state is what
-//! `snapshot()` returns, or without it what its attributes hold. A query must leave it as it is: it is taken down before
-//! and after each, O(its size).
+//! A state machine is a class with `apply(command)` and, optionally, `query(question)`, `snapshot()` and
+//! `restore(state)`. Its state is the result of `snapshot()` or, without that method, its attributes. A query
+//! must not change the state. This is checked by encoding the state before and after each query, which takes
+//! time proportional to its size.
 //!
-//! A class whose methods have names that are not ours to choose, such as a service, has `__apply__(command)` in place of all
-//! four: its state is its attributes.
+//! A class whose method names belong to the user, such as an RPC service, defines `__apply__(command)`
+//! instead of those four methods. Its state is always its attributes.
 use std::sync::{Arc, OnceLock};
 
 use distlab_components::store::custom::{Behavior, Made, Origin};
@@ -23,66 +24,68 @@ use pyo3::types::{PyDict, PyType};
 use super::node::deepcopy;
 use super::watchdog;
 
-/// An instance of a user's class.
+/// An instance of a user's state machine class.
 struct PyMachine {
     object: Py<PyAny>,
     class: Arc<Class>,
-    /// Whether it has `__apply__`.
-    is_free: bool,
-    /// Its state, once it was taken down, until the next command.
-    taken: OnceLock<Plain>,
+    /// Whether the class defines `__apply__`.
+    has_dunder_apply: bool,
+    /// The encoded state, cached until the next command.
+    encoded: OnceLock<Plain>,
 }
 
 impl PyMachine {
-    /// A new instance, in a state if there is one.
+    /// Creates an instance, in the encoded `state` if one is given.
     fn new(py: Python<'_>, class: Arc<Class>, state: Option<&[u8]>) -> PyResult<Self> {
         let own = class.object.bind(py);
-        let is_free = own.hasattr(intern!(py, "__apply__"))?;
-        let made = match state {
+        let has_dunder_apply = own.hasattr(intern!(py, "__apply__"))?;
+        let instance = match state {
             None => own.call0()?,
             Some(state) => {
                 let state = Plain::from_bytes(state)?.decode(py)?;
-                if !is_free && own.hasattr(intern!(py, "restore"))? {
-                    let made = own.call0()?;
-                    made.call_method1(intern!(py, "restore"), (state,))?;
-                    made
+                if !has_dunder_apply && own.hasattr(intern!(py, "restore"))? {
+                    let instance = own.call0()?;
+                    instance.call_method1(intern!(py, "restore"), (state,))?;
+                    instance
                 } else {
-                    let made = plain::new_object(py, &class)?; // its attributes are all there is to know
-                    attributes(&made)?.update(state.cast::<PyDict>().map_err(PyErr::from)?.as_mapping())?;
-                    made
+                    let instance = plain::new_object(py, &class)?; // the attributes are the whole state
+                    attributes(&instance)?
+                        .update(state.cast::<PyDict>().map_err(PyErr::from)?.as_mapping())?;
+                    instance
                 }
             }
         };
-        order::attributes(&made)?.map_or(Ok(()), |own| order::settle(&own, true))?;
-        Ok(Self { object: made.unbind(), class, is_free, taken: OnceLock::new() })
+        order::attributes(&instance)?.map_or(Ok(()), |own| order::sort_sets(&own, true))?;
+        Ok(Self { object: instance.unbind(), class, has_dunder_apply, encoded: OnceLock::new() })
     }
 
     fn encode(&self, py: Python<'_>) -> PyResult<Plain> {
-        if let Some(taken) = self.taken.get() {
-            return Ok(taken.clone());
+        if let Some(encoded) = self.encoded.get() {
+            return Ok(encoded.clone());
         }
-        let taken = self.take_down(py)?;
-        let _ = self.taken.set(taken.clone()); // if another was quicker, the state is the same
-        Ok(taken)
+        let encoded = self.encode_uncached(py)?;
+        let _ = self.encoded.set(encoded.clone()); // a concurrent call stores the same value
+        Ok(encoded)
     }
 
-    fn take_down(&self, py: Python<'_>) -> PyResult<Plain> {
+    fn encode_uncached(&self, py: Python<'_>) -> PyResult<Plain> {
         let object = self.object.bind(py);
-        let snapshot = if self.is_free { None } else { object.getattr_opt(intern!(py, "snapshot"))? };
+        let snapshot =
+            if self.has_dunder_apply { None } else { object.getattr_opt(intern!(py, "snapshot"))? };
         match snapshot {
             Some(snapshot) => Plain::encode(&snapshot.call0()?, "snapshot()"),
             None => Plain::encode(attributes(object)?.as_any(), "__dict__"),
         }
     }
 
-    /// What `query(question)` returns, if it leaves the state as it is.
-    fn ask(&self, py: Python<'_>, question: &Value) -> PyResult<Value> {
+    /// Calls `query(question)` and returns the result. Fails if the query changed the state.
+    fn checked_query(&self, py: Python<'_>, question: &Value) -> PyResult<Value> {
         let before = self.encode(py)?;
         let question = object(py, question)?;
         let answer =
             watchdog::call(self.object.bind(py), intern!(py, "query"), (&question,).into_pyobject(py)?)?;
         let answer = from_python(&answer, None, "query()")?;
-        let after = self.take_down(py)?;
+        let after = self.encode_uncached(py)?;
         if before == after {
             return Ok(answer);
         }
@@ -93,70 +96,71 @@ impl PyMachine {
 
 impl Behavior for PyMachine {
     fn apply(&mut self, command: &Value) -> Value {
-        self.taken = OnceLock::new();
-        answer(|py| {
+        self.encoded = OnceLock::new();
+        call_user(|py| {
             let command = object(py, command)?;
             let object = self.object.bind(py);
-            let answer = if self.is_free {
+            let answer = if self.has_dunder_apply {
                 object.call_method1(intern!(py, "__apply__"), (command,))?
             } else {
                 watchdog::call(object, intern!(py, "apply"), (command,).into_pyobject(py)?)?
             };
-            order::attributes(object)?.map_or(Ok(()), |own| order::settle(&own, false))?;
+            order::attributes(object)?.map_or(Ok(()), |own| order::sort_sets(&own, false))?;
             from_python(&answer, None, "apply()")
         })
     }
 
     fn query(&self, question: &Value) -> Option<Value> {
-        let asks = Python::attach(|py| self.object.bind(py).hasattr(intern!(py, "query")));
-        asks.is_ok_and(|asks| asks).then(|| answer(|py| self.ask(py, question)))
+        let has_query = Python::attach(|py| self.object.bind(py).hasattr(intern!(py, "query")));
+        has_query.is_ok_and(|has_query| has_query).then(|| call_user(|py| self.checked_query(py, question)))
     }
 
     fn state(&self) -> Bytes {
-        kept(|py| Ok(self.encode(py)?.bytes().into())).unwrap_or_default()
+        or_halt(|py| Ok(self.encode(py)?.bytes().into())).unwrap_or_default()
     }
 
     fn show(&self) -> String {
-        kept(|py| Ok(format!("{:?}", self.encode(py)?))).unwrap_or_default()
+        or_halt(|py| Ok(format!("{:?}", self.encode(py)?))).unwrap_or_default()
     }
 
     fn copy(&self) -> Arc<dyn Behavior> {
-        let copy = kept(|py| {
+        let copy = or_halt(|py| {
             let object = self.object.bind(py);
-            if !self.is_free && object.hasattr(intern!(py, "snapshot"))? {
+            if !self.has_dunder_apply && object.hasattr(intern!(py, "snapshot"))? {
                 return Self::new(py, self.class.clone(), Some(self.encode(py)?.bytes()));
             }
-            // What is in two places of its state is one thing in the copy, too.
-            let (object, taken) = (deepcopy(object)?.unbind(), self.taken.clone());
-            Ok(Self { object, class: self.class.clone(), is_free: self.is_free, taken })
+            // A deep copy preserves aliasing within the state.
+            let (object, encoded) = (deepcopy(object)?.unbind(), self.encoded.clone());
+            Ok(Self { object, class: self.class.clone(), has_dunder_apply: self.has_dunder_apply, encoded })
         });
         Arc::new(copy.unwrap_or_else(|| {
             Python::attach(|py| {
                 let (object, class) = (self.object.clone_ref(py), self.class.clone());
-                Self { object, class, is_free: self.is_free, taken: OnceLock::new() }
+                Self { object, class, has_dunder_apply: self.has_dunder_apply, encoded: OnceLock::new() }
             })
         }))
     }
 }
 
-/// An instance's attributes.
+/// Returns the `__dict__` of an instance.
 fn attributes<'py>(object: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyDict>> {
     Ok(object.getattr(intern!(object.py(), "__dict__"))?.cast_into::<PyDict>()?)
 }
 
-/// What a user's method returns; null while an exception waits.
-fn answer(body: impl FnOnce(Python<'_>) -> PyResult<Value>) -> Value {
-    if fault::waits() { Value::Null } else { kept(body).unwrap_or_default() }
+/// Calls a user's method and returns its result, or null if an exception is pending or the call raises one.
+fn call_user(body: impl FnOnce(Python<'_>) -> PyResult<Value>) -> Value {
+    if fault::waits() { Value::Null } else { or_halt(body).unwrap_or_default() }
 }
 
-/// What `body` gives. An exception waits for the end of the event.
-fn kept<T>(body: impl FnOnce(Python<'_>) -> PyResult<T>) -> Option<T> {
+/// Runs `body` with the interpreter attached. An exception is deferred to the end of the event, and halts the
+/// world.
+fn or_halt<T>(body: impl FnOnce(Python<'_>) -> PyResult<T>) -> Option<T> {
     Python::attach(body).map_err(fault::keep_and_halt).ok()
 }
 
 fn make(kind: &str, state: Option<&[u8]>) -> Made {
-    kept(|py| {
-        let class = known(kind).ok_or_else(|| {
+    or_halt(|py| {
+        let class = class_of_kind(kind).ok_or_else(|| {
             let problem = format!(
                 "the state machine class {kind} is not known here: give it to load(..., nodes=[...])"
             );
@@ -167,18 +171,18 @@ fn make(kind: &str, state: Option<&[u8]>) -> Made {
     .map(|it| Arc::new(it) as Arc<dyn Behavior>)
 }
 
-/// The classes of state machines by their kinds: of several classes with one name, as a notebook makes them when a cell
-/// runs again, each has a number.
+/// The state machine classes by kind name. Classes with the same name, which a notebook creates when a cell
+/// is run again, get a numeric suffix.
 static KINDS: Mutex<Vec<(String, Arc<Class>)>> = Mutex::new(Vec::new());
 
-/// The class of a kind; of one that another process has named, the class of that name.
-fn known(kind: &str) -> Option<Arc<Class>> {
+/// Returns the class of `kind`. For a kind from another process, falls back to the class with the same name.
+fn class_of_kind(kind: &str) -> Option<Arc<Class>> {
     let name = kind.split('#').next().unwrap_or_default();
     let here = || KINDS.lock().iter().find(|(known, _)| known == kind).map(|(_, class)| class.clone());
     plain::given(name).or_else(here).or_else(|| plain::named(name))
 }
 
-/// The kind of a class.
+/// Returns the kind name of `class`, registering the class if it is new.
 fn kind_of(class: &Arc<Class>) -> String {
     let mut kinds = KINDS.lock();
     if let Some((kind, _)) = kinds.iter().find(|(_, known)| Arc::ptr_eq(known, class)) {
@@ -190,17 +194,18 @@ fn kind_of(class: &Arc<Class>) -> String {
     kind
 }
 
-/// Where machines of Python come from, for [`come_from`](distlab_components::store::custom::come_from).
+/// The constructor of Python state machines, which `distlab_components::store::custom` calls when it
+/// deserializes one.
 pub const ORIGIN: Origin = Origin { make };
 
-/// The class of a kind that is known here.
+/// Returns the class of the state machine kind `kind`, if it is registered in this process.
 #[pyfunction]
 pub fn machine_class(py: Python<'_>, kind: &str) -> Option<Py<PyType>> {
-    known(kind).map(|it| it.object.clone_ref(py))
+    class_of_kind(kind).map(|it| it.object.clone_ref(py))
 }
 
-/// Makes a class of state machines known; its name. `state`, as its attributes' encoding: what it begins with, if not with
-/// what the class itself makes.
+/// Validates and registers a state machine class, and returns its kind name. `state` is the encoded initial
+/// state. Without it, the class is called with no arguments.
 #[pyfunction]
 #[pyo3(signature = (class_, state = None))]
 pub fn state_machine(class_: &Bound<'_, PyAny>, state: Option<&[u8]>) -> PyResult<String> {
@@ -215,8 +220,8 @@ pub fn state_machine(class_: &Bound<'_, PyAny>, state: Option<&[u8]>) -> PyResul
     let py = class.py();
     py.import(intern!(py, "distlab._usercode.set_warnings"))?
         .call_method1(intern!(py, "look_at"), (class,))?;
-    let made = PyMachine::new(class.py(), known.clone(), state);
-    made.and_then(|it| it.encode(class.py())).map_err(|cause| {
+    let instance = PyMachine::new(class.py(), known.clone(), state);
+    instance.and_then(|it| it.encode(class.py())).map_err(|cause| {
         let error = wrong();
         error.set_cause(class.py(), Some(cause));
         error

@@ -1,4 +1,4 @@
-//! Nodes written in Python, run by the same engine as ours.
+//! Nodes written in Python, which run on the same engine as built-in nodes.
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -6,7 +6,7 @@ use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_py_convert::bridge::parts::pick;
-use distlab_py_convert::bridge::{Error, Parts, from_python};
+use distlab_py_convert::bridge::{Error, Selection, from_python};
 use distlab_py_convert::errors::class::{HandlerError, ParameterTypeError, SerializationError};
 use distlab_py_convert::fault;
 use distlab_py_convert::plain::{self, Plain, Shape, order};
@@ -20,25 +20,26 @@ use pyo3::types::{PyDict, PyString, PyTuple};
 use serde::de::Error as _;
 use serde::{Deserializer, Serializer};
 
-use super::context::{Context, Scene, live, scene};
+use super::context::{Context, HandlerEnv, with_active_cx, with_env};
 use super::watchdog;
 
 /// The Python module that validates nodes and reads their status.
 const INSPECT: &str = "distlab.cluster.inspection";
 
-/// A user's object, with at least one of `on_start`, `on_message`, `on_timer`, `on_call`, `on_down`.
+/// A user's object that defines at least one of `on_start`, `on_message`, `on_timer`, `on_call` and
+/// `on_down`.
 ///
-/// As data it is its class and what its attributes hold.
+/// It is compared, hashed and serialized by its class and the values of its attributes.
 pub struct PyNode {
     object: Py<PyAny>,
-    /// Its `__dict__`, looked up once.
-    own: Option<Py<PyDict>>,
-    has: Handlers,
-    /// Whether its class keeps attributes in `__slots__`.
+    /// The object's `__dict__`, cached.
+    dict: Option<Py<PyDict>>,
+    handlers: Handlers,
+    /// Whether the object's class stores attributes in `__slots__`.
     has_slots: bool,
 }
 
-/// Which handlers a class defines.
+/// The handlers that a class defines.
 #[derive(Clone, Copy)]
 struct Handlers {
     on_start: bool,
@@ -49,7 +50,7 @@ struct Handlers {
 }
 
 impl Handlers {
-    /// Those of the base class do nothing, and count as missing.
+    /// Finds the handlers of `object`. The empty handlers inherited from `Node` count as missing.
     fn of(object: &Bound<'_, PyAny>) -> PyResult<Self> {
         let py = object.py();
         let base = py.import(intern!(py, "distlab.cluster.node"))?.getattr(intern!(py, "Node"))?;
@@ -74,21 +75,21 @@ impl Handlers {
     }
 }
 
-/// What a node answers an operation.
+/// A Python node's response to an operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Answer {
     /// Whether the operation took effect.
     pub outcome: Outcome,
-    /// What it returns.
+    /// The return value.
     pub value: Plain,
 }
 
 impl PyNode {
-    /// A copy of the user's object, as a node.
+    /// Validates the user's object, and creates a node from a deep copy of it.
     pub fn new(object: &Bound<'_, PyAny>) -> PyResult<Self> {
-        let has = Handlers::of(object)?;
-        if !has.any() || object.is_instance_of::<pyo3::types::PyType>() {
-            let allowed = "an object with on_message, on_timer, on_call or on_start of its own (not a class)";
+        let handlers = Handlers::of(object)?;
+        if !handlers.any() || object.is_instance_of::<pyo3::types::PyType>() {
+            let allowed = "an object with on_message, on_timer, on_call or on_start defined (not a class)";
             return Err(ParameterTypeError::new_err(("node", object.clone().unbind(), allowed)));
         }
         let (py, class) = (object.py(), object.get_type());
@@ -96,17 +97,17 @@ impl PyNode {
         plain::remember(&class)?;
         py.import(intern!(py, "distlab._usercode.set_warnings"))?
             .call_method1(intern!(py, "look_at"), (class,))?;
-        Self::of(deepcopy(object)?, has)
+        Self::of(deepcopy(object)?, handlers)
     }
 
-    /// A node of an object that nobody else has.
-    fn of(object: Bound<'_, PyAny>, has: Handlers) -> PyResult<Self> {
-        let own = order::attributes(&object)?.map(Bound::unbind);
+    /// Creates a node from an object that is not referenced elsewhere.
+    fn of(object: Bound<'_, PyAny>, handlers: Handlers) -> PyResult<Self> {
+        let dict = order::attributes(&object)?.map(Bound::unbind);
         let has_slots = object.get_type().hasattr(intern!(object.py(), "__slots__"))?;
-        Ok(Self { object: object.unbind(), own, has, has_slots })
+        Ok(Self { object: object.unbind(), dict, handlers, has_slots })
     }
 
-    /// The live object itself.
+    /// Returns the Python object itself, not a copy.
     pub fn object<'py>(&self, py: Python<'py>) -> &Bound<'py, PyAny> {
         self.object.bind(py)
     }
@@ -117,7 +118,7 @@ impl PyNode {
         Ok(inspect.call_method1(intern!(py, "status_of"), (&self.object,))?.cast_into()?)
     }
 
-    /// Returns the status that the engine compares: compound values are canonical text.
+    /// Returns the status that the engine compares, in which compound values are converted to canonical text.
     fn facts(&self, py: Python<'_>) -> PyResult<Status> {
         let facts =
             py.import(intern!(py, INSPECT))?.call_method1(intern!(py, "facts_of"), (&self.object,))?;
@@ -125,27 +126,31 @@ impl PyNode {
         facts.into_iter().map(|(name, value)| Ok((interned(name)?, value))).collect()
     }
 
-    /// What its attributes hold.
+    /// Returns a deep copy of the object's attributes.
     pub fn attributes<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
-        let whole = self.attribute_parts(py, &Parts::Whole).map_err(|it| it.into_pyerr(py, ""))?;
+        let whole = self.attribute_parts(py, &Selection::Whole).map_err(|it| it.into_pyerr(py, ""))?;
         Ok(whole.cast_into()?)
     }
 
-    /// Parts of what its attributes hold.
-    pub fn attribute_parts<'py>(&self, py: Python<'py>, parts: &Parts) -> Result<Bound<'py, PyAny>, Error> {
+    /// Returns a deep copy of the selected parts of the object's attributes.
+    pub fn attribute_parts<'py>(
+        &self,
+        py: Python<'py>,
+        parts: &Selection,
+    ) -> Result<Bound<'py, PyAny>, Error> {
         let attributes = pick(parts, order::all_attributes(self.object.bind(py))?.as_any())?;
         Ok(py.import(intern!(py, "copy"))?.call_method1(intern!(py, "deepcopy"), (attributes,))?)
     }
 
-    /// The same node with other attributes.
+    /// Returns a copy of the node whose attributes are replaced with `attributes`.
     pub fn with_attributes(&self, attributes: &Bound<'_, PyDict>) -> PyResult<Self> {
         let py = attributes.py();
         let object = deepcopy(self.object.bind(py))?;
         let attributes = deepcopy(attributes)?.cast_into::<PyDict>()?;
-        order::settle(&attributes, true)?;
-        order::attributes(&object)?.inspect(|own| own.clear());
+        order::sort_sets(&attributes, true)?;
+        order::attributes(&object)?.inspect(|dict| dict.clear());
         order::set_attributes(&object, &attributes)?;
-        Self::of(object, self.has)
+        Self::of(object, self.handlers)
     }
 
     fn encode(&self, py: Python<'_>) -> PyResult<Plain> {
@@ -153,7 +158,7 @@ impl PyNode {
         plain::encode_object(object, &*plain::remember(&object.get_type())?)
     }
 
-    /// The encoding, where nothing may fail: an exception waits for the end of the event.
+    /// Encodes the node for callers that cannot fail. An exception is deferred to the end of the event.
     fn plain(&self) -> Plain {
         Python::attach(|py| self.encode(py)).unwrap_or_else(|error| {
             fault::keep(None, error);
@@ -172,41 +177,42 @@ impl PyNode {
         };
         let object = plain::new_object(py, &class)?;
         state.decode_into(&object)?;
-        let has = Handlers::of(&object)?;
-        Self::of(object, has)
+        let handlers = Handlers::of(&object)?;
+        Self::of(object, handlers)
     }
 
-    /// Calls a handler; `args` gets its first argument.
-    fn react(
+    /// Calls the method `handler`. `args` builds its arguments, of which the context is the first.
+    fn call_handler(
         &self,
         cx: &mut Cx<'_, Self>,
         handler: &'static str,
-        args: impl for<'py> FnOnce(Python<'py>, &Scene, Bound<'py, Context>) -> PyResult<Bound<'py, PyTuple>>,
+        args: impl for<'py> FnOnce(Python<'py>, &HandlerEnv, Bound<'py, Context>) -> PyResult<Bound<'py, PyTuple>>,
     ) {
         if fault::waits() {
             return;
         }
         let node = cx.id;
         let called = Python::attach(|py| {
-            let args = scene(|it| args(py, it, it.context.bind(py).clone())).unwrap_or_else(|| {
+            let args = with_env(|it| args(py, it, it.context.bind(py).clone())).unwrap_or_else(|| {
                 Err(HandlerError::new_err("a node written in Python runs in a Cluster only"))
             })?;
             let object = self.object.bind(py);
-            let returned = live(cx, || watchdog::call(object, &PyString::intern(py, handler), args))?;
+            let returned =
+                with_active_cx(cx, || watchdog::call(object, &PyString::intern(py, handler), args))?;
             if !returned.is_none() {
                 let arguments = (object, handler, returned);
                 py.import(intern!(py, INSPECT))?.call_method1(intern!(py, "refuse_suspended"), arguments)?;
             }
             if self.has_slots {
-                order::settle_slots(object, false)?;
+                order::sort_sets_in_slots(object, false)?;
             }
-            self.own.as_ref().map_or(Ok(()), |own| order::settle(own.bind(py), false))
+            self.dict.as_ref().map_or(Ok(()), |dict| order::sort_sets(dict.bind(py), false))
         });
         called.unwrap_or_else(|error| fault::keep(Some(node), error));
     }
 
-    /// Something came that the class has no handler for.
-    fn refuse(&self, cx: &Cx<'_, Self>, what: &str, handler: &str) {
+    /// Defers an error for an input that the class has no handler for.
+    fn missing_handler(&self, cx: &Cx<'_, Self>, what: &str, handler: &str) {
         let error = Python::attach(|py| {
             let class = self.object.bind(py).get_type().name().map(|it| it.to_string()).unwrap_or_default();
             HandlerError::new_err(format!("a {class} node got a {what}, but {class} defines no {handler}"))
@@ -224,45 +230,47 @@ impl Protocol for PyNode {
     type Monitor = ();
 
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
-        if self.has.on_start {
-            self.react(cx, "on_start", |py, _, context| (context,).into_pyobject(py));
+        if self.handlers.on_start {
+            self.call_handler(cx, "on_start", |py, _, context| (context,).into_pyobject(py));
         }
     }
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Plain) {
-        if !self.has.on_message {
-            return self.refuse(cx, "message", "on_message");
+        if !self.handlers.on_message {
+            return self.missing_handler(cx, "message", "on_message");
         }
-        self.react(cx, "on_message", |py, scene, context| {
-            (context, scene.names.get(from), msg.decode(py)?).into_pyobject(py)
+        self.call_handler(cx, "on_message", |py, env, context| {
+            (context, env.names.get(from), msg.decode(py)?).into_pyobject(py)
         });
     }
 
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Plain) {
-        if !self.has.on_timer {
-            return self.refuse(cx, "timer", "on_timer");
+        if !self.handlers.on_timer {
+            return self.missing_handler(cx, "timer", "on_timer");
         }
-        self.react(cx, "on_timer", |py, _, context| (context, timer.decode(py)?).into_pyobject(py));
+        self.call_handler(cx, "on_timer", |py, _, context| (context, timer.decode(py)?).into_pyobject(py));
     }
 
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Plain) {
-        if !self.has.on_call {
-            return self.refuse(cx, "call", "on_call");
+        if !self.handlers.on_call {
+            return self.missing_handler(cx, "call", "on_call");
         }
-        self.react(cx, "on_call", |py, _, context| (context, op.0, call.decode(py)?).into_pyobject(py));
+        self.call_handler(cx, "on_call", |py, _, context| {
+            (context, op.0, call.decode(py)?).into_pyobject(py)
+        });
     }
 
     fn on_down(&mut self, cx: &mut Cx<'_, Self>, node: NodeId, incarnation: u32) {
-        if !self.has.on_down {
-            return self.refuse(cx, "notice of a crash", "on_down");
+        if !self.handlers.on_down {
+            return self.missing_handler(cx, "notice of a crash", "on_down");
         }
-        self.react(cx, "on_down", |py, scene, context| {
-            (context, scene.names.get(node), incarnation).into_pyobject(py)
+        self.call_handler(cx, "on_down", |py, env, context| {
+            (context, env.names.get(node), incarnation).into_pyobject(py)
         });
     }
 
     fn watches(&self) -> bool {
-        self.has.on_down
+        self.handlers.on_down
     }
 
     fn status(&self, _disk: &Self::Disk) -> Status {
@@ -276,9 +284,10 @@ impl Protocol for PyNode {
         msg.weight()
     }
 
-    /// `("read", key)`, `("write", key, value)`, `("scan", key, count)`, `("read_modify_write", key, value)`,
-    /// `("transfer", keys)`, `("command", command)`, and of what only state machines know `(verb, key, value)`; of a request
-    /// for several keys, all of them as a list.
+    /// Translates a request to one of the tuples `("read", key)`, `("write", key, value)`,
+    /// `("scan", key, count)`, `("read_modify_write", key, value)`, `("transfer", keys)`,
+    /// `("command", command)` or, for operations of specific state machines, `(verb, key, value)`. For a
+    /// request with several keys, `key` is the list of all of them.
     fn compose(&self, request: &Request) -> Option<Plain> {
         let keys = || [&request.key].into_iter().chain(request.others.iter()).cloned().map(Value::Text);
         let key = if request.others.is_empty() { Value::Text(request.key.clone()) } else { keys().collect() };
@@ -292,14 +301,14 @@ impl Protocol for PyNode {
             Access::Only(Verb::Command) => vec!["command".into(), value],
             Access::Only(verb) => vec![label(&verb).into(), key, value],
         };
-        self.has.on_call.then(|| Plain::tuple(call))
+        self.handlers.on_call.then(|| Plain::tuple(call))
     }
 
-    /// Of `("write", key, value)`, the kind, the key and the argument.
+    /// Splits a call such as `("write", key, value)` into its kind, key and argument.
     fn describe(call: &Plain, reply: Option<&Answer>) -> Operation {
         let result = reply.map(|it| it.value.value()).unwrap_or_default();
         let kind = Label::Borrowed(call.kind());
-        let (key, arguments) = terms(call).unwrap_or_default();
+        let (key, arguments) = split_call(call).unwrap_or_default();
         let mut arguments = arguments.iter().map(Plain::value);
         let argument = match arguments.len() {
             0 | 1 => arguments.next().unwrap_or_default(),
@@ -314,17 +323,18 @@ impl Protocol for PyNode {
     }
 }
 
-/// Returns a name of a status entry as the static string that [`Status`] needs. Each distinct name is leaked once.
+/// Interns the name of a status entry, because [`Status`] needs static strings. Each distinct name is leaked
+/// once.
 fn interned(name: String) -> PyResult<&'static str> {
-    const MOST: usize = 100_000;
+    const MAX_NAMES: usize = 100_000;
     static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut names = NAMES.lock();
     if let Some(known) = names.get(name.as_str()) {
         return Ok(known);
     }
-    if names.len() >= MOST {
+    if names.len() >= MAX_NAMES {
         let problem =
-            format!("status() has returned more than {MOST} different keys: use a fixed set of keys");
+            format!("status() has returned more than {MAX_NAMES} different keys: use a fixed set of keys");
         return Err(HandlerError::new_err(problem));
     }
     let name = &*name.leak();
@@ -332,41 +342,49 @@ fn interned(name: String) -> PyResult<&'static str> {
     Ok(name)
 }
 
-/// The key and the arguments of a call in the terms of histories, `(kind, key, *arguments)`.
-pub fn terms(call: &Plain) -> Option<(Plain, Vec<Plain>)> {
+/// Returns the key and the arguments of a call of the form `(kind, key, *arguments)`.
+pub fn split_call(call: &Plain) -> Option<(Plain, Vec<Plain>)> {
     let mut parts = call.items()?.into_iter();
     parts.next().filter(Plain::is_text)?;
     Some((parts.next().unwrap_or_default(), parts.collect()))
 }
 
-/// A copy that shares nothing, and whose sets have an order of their own.
+/// Returns a deep copy of `object` in which all sets have a deterministic order.
 pub(super) fn deepcopy<'py>(object: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
     let py = object.py();
     let copy = py.import(intern!(py, "copy"))?.getattr(intern!(py, "deepcopy"))?;
     let copied = copy.call1((object,)).and_then(|it| {
-        order::attributes(&it)?.map_or(Ok(()), |own| order::settle(&own, true))?;
-        order::settle_slots(&it, true)?;
+        order::attributes(&it)?.map_or(Ok(()), |dict| order::sort_sets(&dict, true))?;
+        order::sort_sets_in_slots(&it, true)?;
         Ok(it)
     });
     copied.map_err(|cause| {
         let class = object.get_type().name().map(|it| it.to_string()).unwrap_or_default();
-        let problem =
-            format!("a node is copied when it joins and when a run forks, and this one cannot be: {cause}");
+        let problem = format!(
+            "a node is copied when it joins and when a run forks, but copying this one failed: {cause}"
+        );
         let error = SerializationError::new_err((class, object.clone().unbind(), "", problem));
         error.set_cause(py, Some(cause));
         error
     })
 }
 
-/// A node that restarts, or that a fork takes along.
+/// Deep-copies the Python object, for a restart or a fork.
 impl Clone for PyNode {
     fn clone(&self) -> Self {
         Python::attach(|py| {
-            deepcopy(self.object.bind(py)).and_then(|it| Self::of(it, self.has)).unwrap_or_else(|error| {
-                fault::keep(None, error);
-                let own = self.own.as_ref().map(|it| it.clone_ref(py));
-                Self { object: self.object.clone_ref(py), own, has: self.has, has_slots: self.has_slots }
-            })
+            deepcopy(self.object.bind(py)).and_then(|it| Self::of(it, self.handlers)).unwrap_or_else(
+                |error| {
+                    fault::keep(None, error);
+                    let dict = self.dict.as_ref().map(|it| it.clone_ref(py));
+                    Self {
+                        object: self.object.clone_ref(py),
+                        dict,
+                        handlers: self.handlers,
+                        has_slots: self.has_slots,
+                    }
+                },
+            )
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Plans of faults: runs that go through one, and the least of one that still breaks something.
+//! Bindings for fault plans: running a world through a plan, and shrinking a failing plan.
 use distlab_check::plans::{Broken, Effort, Ordeal, Plan, Strike, smallest, strikes};
 use distlab_py_convert::bridge::{Names, from_python, to_python};
 use distlab_sim::{Fault, Time};
@@ -8,23 +8,23 @@ use pyo3::types::PyDict;
 
 type Object<'py> = Bound<'py, PyAny>;
 
-/// Faults by the nanosecond, as data.
+/// A fault plan as Python data: pairs of a time in nanoseconds and a fault.
 pub type Planned<'py> = Vec<(Time, Object<'py>)>;
 
-/// A plan out of Python.
+/// Converts a plan from Python.
 pub fn read(plan: &[(Time, Object<'_>)], names: &Names) -> PyResult<Plan> {
-    let fault = |(place, (at, it)): (usize, &(Time, Object<'_>))| {
-        Ok((*at, from_python(it, Some(names), &format!("plan[{place}]"))?))
+    let fault = |(index, (at, it)): (usize, &(Time, Object<'_>))| {
+        Ok((*at, from_python(it, Some(names), &format!("plan[{index}]"))?))
     };
     plan.iter().enumerate().map(fault).collect()
 }
 
-/// A plan for Python.
+/// Converts a plan to Python.
 pub fn show<'py>(py: Python<'py>, names: &Names, plan: &[(Time, Fault)]) -> PyResult<Planned<'py>> {
     plan.iter().map(|(at, fault)| Ok((*at, to_python(py, Some(names), fault)?))).collect()
 }
 
-/// A run on its way through a plan.
+/// The state of a fault run: a world's progress through a fault plan.
 #[pyclass(frozen, module = "distlab._core", name = "Ordeal")]
 pub struct PyOrdeal(pub Mutex<Ordeal>);
 
@@ -55,7 +55,7 @@ impl PyOrdeal {
     }
 }
 
-/// Of every fault of a plan its place, and that of its repair.
+/// Returns, for each fault of a plan, its index and the index of its repair.
 #[pyfunction]
 pub fn paired_faults(
     py: Python<'_>,
@@ -72,7 +72,8 @@ fn named(py: Python<'_>, nodes: &[String]) -> Names {
     names
 }
 
-/// The least of a plan for which `fails` is true, and how many times it was asked; None: it is not for the plan itself.
+/// Shrinks a plan while `fails` stays true. Returns the result and the number of calls of `fails`, or `None`
+/// if the original plan does not fail.
 #[pyfunction]
 pub fn smallest_plan<'py>(
     py: Python<'py>,
@@ -83,10 +84,10 @@ pub fn smallest_plan<'py>(
 ) -> PyResult<Option<(Planned<'py>, u32)>> {
     let names = named(py, &nodes);
     let effort = if weaken { Effort::Weaker } else { Effort::Fewer };
-    let asks = |plan: &[(Time, Fault)]| {
+    let still_fails = |plan: &[(Time, Fault)]| {
         py.check_signals()?;
         fails.call1((show(py, &names, plan)?,))?.is_truthy()
     };
-    let found = smallest(&read(&plan, &names)?, effort, asks)?;
+    let found = smallest(&read(&plan, &names)?, effort, still_fails)?;
     found.map(|it| Ok((show(py, &names, &it.plan)?, it.runs))).transpose()
 }

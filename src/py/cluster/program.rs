@@ -1,4 +1,5 @@
-//! Programs written in Python that share a memory: generators that yield what they need, and are sent it.
+//! Python programs on distributed shared memory. Each is a generator that yields requests and is sent their
+//! results.
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use distlab_components::foreign::{Behavior, Here, Next, Origin, Shared};
@@ -10,28 +11,30 @@ use pyo3::exceptions::PyStopIteration;
 use pyo3::intern;
 use pyo3::prelude::*;
 
-/// So often a program may ask for the same again, with nothing else between, before it is taken to wait for others.
-const PATIENCE: u32 = 100_000;
-/// So often, once it has waited for them in this way.
-const LOOKS: u32 = 1_000;
-/// The longest that it then waits before it looks again, if nothing changes before.
-const LONGEST: Time = 50_000_000;
-/// After so many steps at one time some passes whatever they were: a program without an end must not stop the clock.
-const MOST: u64 = 1 << 20;
-/// After so many steps somebody may want to interrupt it.
-const SIGNALS: u64 = 1 << 10;
+/// The number of identical rounds of requests after which a program is considered to be spinning on another
+/// machine.
+const SPIN_ROUNDS: u32 = 100_000;
+/// The same threshold for a loop that has already been paused for spinning.
+const REPEATED_SPIN_ROUNDS: u32 = 1_000;
+/// The maximum backoff of a spinning program, in nanoseconds.
+const MAX_BACKOFF: Time = 50_000_000;
+/// After this many steps at one instant, time advances regardless, so that an endless program cannot stop the
+/// clock.
+const MAX_STEPS_PER_INSTANT: u64 = 1 << 20;
+/// The number of steps between checks for Ctrl-C.
+const SIGNAL_CHECK_STEPS: u64 = 1 << 10;
 
-/// Something that a program asks for. Its documentation for Python is in `_core.pyi`.
+/// A request that a program yields. Its Python documentation is in `_core.pyi`.
 #[pyclass(frozen, module = "distlab._core", name = "Request")]
 pub struct Request {
     kind: u8,
     at: u64,
-    /// Of a number, what to write.
+    /// For the write of an integer, the value to write.
     number: i64,
-    /// Of an array, its bytes, and what to send when they are read.
+    /// For an array access, the array's bytes. `answer` is the object to send back after a read.
     bytes: Option<Py<PyArray1<u8>>>,
     answer: Option<Py<PyAny>>,
-    /// Whether it was yielded.
+    /// Whether the request has been yielded.
     done: AtomicBool,
 }
 
@@ -55,88 +58,91 @@ impl Request {
     }
 }
 
-/// What a generator was asked for last.
-enum Asked {
-    /// Nothing: it has not begun, or what it needed is there.
+/// The state of a generator's last request.
+enum LastRequest {
+    /// No request is pending: the program has not started, or its last request has completed.
     Nothing,
-    /// Something that is not done yet.
+    /// The request has not completed, and is retried when the program runs again.
     Open(Py<Request>),
 }
 
-/// A generator.
+/// A running Python program.
 struct Generator {
     send: Py<PyAny>,
-    asked: Asked,
+    last: LastRequest,
     here: Here,
-    pace: Pace,
+    spin: SpinDetector,
 }
 
-/// What a generator has done since time has passed, to tell whether it waits for others: then it goes round and round.
+/// Detects spin loops, from the requests that a program has made since time last advanced.
 ///
-/// One request is remembered, and another one after ever more steps if it does not come again (Brent's way to find a cycle).
+/// It uses Brent's cycle detection: one request is remembered, and replaced after doubling intervals if it
+/// does not recur.
 #[derive(Default)]
-struct Pace {
+struct SpinDetector {
     steps: u64,
-    /// That request, how many steps ago it came, and after how many another one is taken.
+    /// The remembered request. `ago` counts the steps since it occurred, and it is replaced after `window`
+    /// steps.
     mark: Option<(u8, u64, i64)>,
     ago: u64,
     window: u64,
-    /// What was asked since then, in the round before, and when it has waited last: a sum of all, and their kinds.
+    /// The hash sum and the bitmask of kinds of the requests in the current round. `before` is the same for
+    /// the previous round, and `waited_for` for the round that last caused a pause.
     now: (u64, u8),
     before: (u64, u8),
     waited_for: (u64, u8),
-    /// How many rounds were the same.
+    /// The number of consecutive identical rounds.
     rounds: u32,
-    /// How often it has waited.
+    /// The number of pauses so far, which determines the backoff.
     waits: u32,
 }
 
-impl Pace {
-    /// One request more; how long to wait before that, if so.
+impl SpinDetector {
+    /// Records a request. Returns the time to pause before executing it, if the program is spinning.
     fn step(&mut self, request: &Request, here: Here) -> PyResult<Option<Time>> {
-        let asked = (request.kind, request.at, request.number);
+        let last = (request.kind, request.at, request.number);
         self.steps += 1;
         self.ago += 1;
-        if self.mark == Some(asked) {
+        if self.mark == Some(last) {
             self.rounds = if self.now == self.before { self.rounds + 1 } else { 0 };
             (self.before, self.now, self.ago) = (self.now, (0, 0), 0);
         } else if self.ago > self.window {
-            (self.mark, self.ago, self.window) = (Some(asked), 0, 2 * self.window + 1);
+            (self.mark, self.ago, self.window) = (Some(last), 0, 2 * self.window + 1);
             (self.before, self.now, self.rounds) = ((0, 0), (0, 0), 0);
         }
-        let mixed = (asked.1 ^ (asked.2 as u64).rotate_left(24) ^ u64::from(asked.0) << 56)
+        let mixed = (last.1 ^ (last.2 as u64).rotate_left(24) ^ u64::from(last.0) << 56)
             .wrapping_add(1)
             .wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        self.now = (self.now.0.wrapping_add(mixed ^ mixed >> 29), self.now.1 | 1 << asked.0);
+        self.now = (self.now.0.wrapping_add(mixed ^ mixed >> 29), self.now.1 | 1 << last.0);
         let only_reads = self.before.1 & !0b101 == 0;
-        if self.steps.is_multiple_of(MOST) {
-            if here.is_blind && here.machines > 1 && only_reads && self.rounds >= LOOKS {
+        if self.steps.is_multiple_of(MAX_STEPS_PER_INSTANT) {
+            if here.is_blind && here.machines > 1 && only_reads && self.rounds >= REPEATED_SPIN_ROUNDS {
                 let problem = format!(
-                    "m{} reads the same place again and again, and nothing changes: what others write is only sure to be seen \
+                    "m{} keeps reading the same address, which never changes: writes of other machines are only guaranteed to be visible \
                      after m.lock(...) or m.barrier()",
                     here.machine.0
                 );
                 return Err(ProgramError::new_err((problem,)));
             }
-            return Ok(Some(1_000 << (self.steps / MOST).min(40)));
+            return Ok(Some(1_000 << (self.steps / MAX_STEPS_PER_INSTANT).min(40)));
         }
-        let patience = if self.before == self.waited_for { LOOKS } else { PATIENCE };
-        let in_vain = here.machines == 1 || (here.is_blind && only_reads);
-        if in_vain || self.rounds < patience {
+        let threshold = if self.before == self.waited_for { REPEATED_SPIN_ROUNDS } else { SPIN_ROUNDS };
+        let pointless = here.machines == 1 || (here.is_blind && only_reads);
+        if pointless || self.rounds < threshold {
             return Ok(None);
         }
         (self.rounds, self.waited_for, self.waits) = (0, self.before, self.waits + 1);
-        Ok(Some((1_000 << self.waits.min(20)).min(LONGEST)))
+        Ok(Some((1_000 << self.waits.min(20)).min(MAX_BACKOFF)))
     }
 
-    /// It needs something before it goes on: perhaps time passes.
-    fn heed(&mut self, next: &Next, here: Here) {
-        let passes = match next {
+    /// Resets the detector if `next` lets simulated time pass.
+    fn observe(&mut self, next: &Next, here: Here) {
+        let time_passes = match next {
             Next::Work(time) => *time > 0,
             Next::Barrier => here.machines > 1,
             next => matches!(next, Next::Fault { .. }),
         };
-        if passes {
+        if time_passes {
             *self = Self { waited_for: self.waited_for, ..Self::default() };
         }
     }
@@ -148,7 +154,7 @@ impl Behavior for Generator {
         if fault::waits() {
             return waits;
         }
-        Python::attach(|py| self.go_on(py, memory)).unwrap_or_else(|error| {
+        Python::attach(|py| self.advance(py, memory)).unwrap_or_else(|error| {
             let why = error.to_string();
             fault::keep(Some(self.here.machine), error);
             Next::Fail(why.into())
@@ -157,35 +163,35 @@ impl Behavior for Generator {
 }
 
 impl Generator {
-    fn go_on(&mut self, py: Python<'_>, memory: &mut dyn Shared) -> PyResult<Next> {
-        let (mut request, mut is_new) = match std::mem::replace(&mut self.asked, Asked::Nothing) {
-            Asked::Open(request) => (request, false),
-            Asked::Nothing => match self.tell(py, py.None())? {
+    fn advance(&mut self, py: Python<'_>, memory: &mut dyn Shared) -> PyResult<Next> {
+        let (mut request, mut is_new) = match std::mem::replace(&mut self.last, LastRequest::Nothing) {
+            LastRequest::Open(request) => (request, false),
+            LastRequest::Nothing => match self.resume(py, py.None())? {
                 Ok(request) => (request, true),
                 Err(end) => return Ok(end),
             },
         };
         loop {
             if is_new {
-                if self.pace.steps.is_multiple_of(SIGNALS) {
+                if self.spin.steps.is_multiple_of(SIGNAL_CHECK_STEPS) {
                     py.check_signals()?;
                 }
-                if let Some(pause) = self.pace.step(request.get(), self.here)? {
-                    self.asked = Asked::Open(request);
+                if let Some(pause) = self.spin.step(request.get(), self.here)? {
+                    self.last = LastRequest::Open(request);
                     return Ok(Next::Pause(pause));
                 }
             }
             let answer = match serve(py, request.get(), memory)? {
                 Ok(answer) => answer,
                 Err(next) => {
-                    self.pace.heed(&next, self.here);
+                    self.spin.observe(&next, self.here);
                     if matches!(next, Next::Fault { .. }) {
-                        self.asked = Asked::Open(request);
+                        self.last = LastRequest::Open(request);
                     }
                     return Ok(next);
                 }
             };
-            request = match self.tell(py, answer)? {
+            request = match self.resume(py, answer)? {
                 Ok(request) => request,
                 Err(end) => return Ok(end),
             };
@@ -193,16 +199,17 @@ impl Generator {
         }
     }
 
-    /// Sends the generator something; what it asks for then, or `Err`: that it has ended.
-    fn tell(&self, py: Python<'_>, answer: Py<PyAny>) -> PyResult<Result<Py<Request>, Next>> {
+    /// Sends `answer` to the generator. Returns its next request, or `Err` with the result if it has
+    /// finished.
+    fn resume(&self, py: Python<'_>, answer: Py<PyAny>) -> PyResult<Result<Py<Request>, Next>> {
         match self.send.call1(py, (answer,)) {
-            Ok(asked) => match asked.bind(py).cast::<Request>() {
+            Ok(last) => match last.bind(py).cast::<Request>() {
                 Ok(request) => {
                     request.get().done.store(true, Ordering::Relaxed);
                     Ok(Ok(request.clone().unbind()))
                 }
                 Err(_) => {
-                    let shown = asked.bind(py).repr()?;
+                    let shown = last.bind(py).repr()?;
                     let problem = format!(
                         "a program yields {shown}: expected what m.read, m.write, m.lock, m.unlock, m.barrier or m.work returns"
                     );
@@ -219,7 +226,8 @@ impl Generator {
     }
 }
 
-/// What comes of a request; `Err`: what is needed first.
+/// Executes a request on the local memory and returns the result, or `Err` with the action that the node must
+/// take first.
 fn serve(py: Python<'_>, request: &Request, memory: &mut dyn Shared) -> PyResult<Result<Py<PyAny>, Next>> {
     let (at, none) = (request.at, || Ok(py.None()));
     let fault = |len: usize, write| Ok(Err(Next::Fault { at, len: len as u64, write }));
@@ -262,7 +270,12 @@ fn make(kind: &str, given: &str, here: Here) -> Option<Box<dyn Behavior>> {
         let programs = py.import(intern!(py, "distlab.cluster.programs"))?;
         let arguments = (kind, given, here.machine.0, here.machines);
         let send = programs.call_method1(intern!(py, "begin"), arguments)?.getattr(intern!(py, "send"))?;
-        Ok::<_, PyErr>(Generator { send: send.unbind(), asked: Asked::Nothing, here, pace: Pace::default() })
+        Ok::<_, PyErr>(Generator {
+            send: send.unbind(),
+            last: LastRequest::Nothing,
+            here,
+            spin: SpinDetector::default(),
+        })
     });
     made.map_err(|error| fault::keep(Some(NodeId(here.machine.0)), error))
         .ok()
@@ -271,10 +284,11 @@ fn make(kind: &str, given: &str, here: Here) -> Option<Box<dyn Behavior>> {
 
 fn refuse(kind: &str, limit: u64) {
     let allowed = format!(
-        "more than the {limit} bytes that others have told {kind} while it ran: a copy has to be told all of them again"
+        "more than the {limit} bytes that other machines have changed while {kind} ran: a copy of the program must replay all of them"
     );
     fault::keep(None, ParameterError::new_err(("replay_limit", limit, allowed)));
 }
 
-/// Where programs of Python come from, for [`come_from`](distlab_components::foreign::come_from).
+/// The constructor of Python programs, which `distlab_components::foreign` calls when it clones or
+/// deserializes one.
 pub const ORIGIN: Origin = Origin { make, refuse };

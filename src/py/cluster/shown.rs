@@ -1,7 +1,8 @@
-//! What nodes say, keep and answer, as Python sees it: of our own protocols as data, of a user's node the value itself.
+//! Converts messages, state and responses to Python: plain data for built-in protocols, and the original
+//! values for Python nodes.
 use distlab_protocols::snapshot;
 use distlab_py_convert::bridge::parts::pick;
-use distlab_py_convert::bridge::{Error, Names, Parts, parts_to_python, to_python};
+use distlab_py_convert::bridge::{Error, Names, Selection, parts_to_python, to_python};
 use distlab_sim::{Protocol, label};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
@@ -10,17 +11,18 @@ use super::actor::{Actor, Call, Disk, Msg, Reply, Timer};
 
 type Object<'py> = Bound<'py, PyAny>;
 
-/// A message.
+/// Converts a message.
 pub fn msg<'py>(py: Python<'py>, names: &Names, msg: &Msg) -> PyResult<Object<'py>> {
     match msg {
         Msg::Ours(msg) => to_python(py, Some(names), msg),
         Msg::Theirs(msg) => msg.decode(py),
-        Msg::Snapshot(msg) => about_snapshot(py, names, msg),
+        Msg::Snapshot(msg) => snapshot_msg(py, names, msg),
     }
 }
 
-/// A message of a snapshot: what it carries of the application as ever, the rest in short.
-fn about_snapshot<'py>(py: Python<'py>, names: &Names, msg: &snapshot::Msg<Actor>) -> PyResult<Object<'py>> {
+/// Converts a message of the snapshot protocol. Application messages are unwrapped, and others are reduced to
+/// their kind and snapshot id.
+fn snapshot_msg<'py>(py: Python<'py>, names: &Names, msg: &snapshot::Msg<Actor>) -> PyResult<Object<'py>> {
     let id = match msg {
         snapshot::Msg::App(it) | snapshot::Msg::Red((it, ..)) => return self::msg(py, names, it),
         snapshot::Msg::Begin(id) | snapshot::Msg::Take(id) => id,
@@ -33,7 +35,7 @@ fn about_snapshot<'py>(py: Python<'py>, names: &Names, msg: &snapshot::Msg<Actor
     Ok(shown.into_any())
 }
 
-/// A question.
+/// Converts a client request.
 pub fn call<'py>(py: Python<'py>, names: &Names, call: &Call) -> PyResult<Object<'py>> {
     match call {
         Call::Ours(call) => to_python(py, Some(names), call),
@@ -41,7 +43,8 @@ pub fn call<'py>(py: Python<'py>, names: &Names, call: &Call) -> PyResult<Object
     }
 }
 
-/// The status of a node. `state` is `None` while it is down: a built-in node then reports from its disk, a user's nothing.
+/// Returns the status of a node. `state` is `None` while the node is down: a built-in node then reports from
+/// its disk, and a Python node reports nothing.
 pub fn status<'py>(
     py: Python<'py>,
     state: Option<&Actor>,
@@ -61,7 +64,7 @@ pub fn status<'py>(
     Ok(facts)
 }
 
-/// A timer.
+/// Converts a timer name.
 pub fn timer<'py>(py: Python<'py>, names: &Names, timer: &Timer) -> PyResult<Object<'py>> {
     match timer {
         Timer::Ours(timer) => to_python(py, Some(names), timer),
@@ -69,7 +72,7 @@ pub fn timer<'py>(py: Python<'py>, names: &Names, timer: &Timer) -> PyResult<Obj
     }
 }
 
-/// An answer.
+/// Converts a response.
 pub fn reply<'py>(py: Python<'py>, names: &Names, reply: &Reply) -> PyResult<Object<'py>> {
     match reply {
         Reply::Ours(reply) => to_python(py, Some(names), reply),
@@ -78,21 +81,21 @@ pub fn reply<'py>(py: Python<'py>, names: &Names, reply: &Reply) -> PyResult<Obj
     }
 }
 
-/// A live state; None of a node that is down.
+/// Converts a node's in-memory state, which is `None` while the node is down.
 pub fn state<'py>(py: Python<'py>, names: &Names, state: Option<&Actor>) -> PyResult<Object<'py>> {
-    state_parts(py, names, &Parts::Whole, state).map_err(|it| it.into_pyerr(py, ""))
+    state_parts(py, names, &Selection::Whole, state).map_err(|it| it.into_pyerr(py, ""))
 }
 
-/// What is on a disk.
+/// Converts the contents of a disk.
 pub fn disk<'py>(py: Python<'py>, names: &Names, disk: &Disk) -> PyResult<Object<'py>> {
-    disk_parts(py, names, &Parts::Whole, disk).map_err(|it| it.into_pyerr(py, ""))
+    disk_parts(py, names, &Selection::Whole, disk).map_err(|it| it.into_pyerr(py, ""))
 }
 
-/// Parts of a live state.
+/// Converts the selected parts of a node's in-memory state.
 pub fn state_parts<'py>(
     py: Python<'py>,
     names: &Names,
-    parts: &Parts,
+    parts: &Selection,
     state: Option<&Actor>,
 ) -> Result<Object<'py>, Error> {
     match state.map(Actor::core) {
@@ -102,11 +105,11 @@ pub fn state_parts<'py>(
     }
 }
 
-/// Parts of what is on a disk.
+/// Converts the selected parts of the contents of a disk.
 pub fn disk_parts<'py>(
     py: Python<'py>,
     names: &Names,
-    parts: &Parts,
+    parts: &Selection,
     disk: &Disk,
 ) -> Result<Object<'py>, Error> {
     match disk {

@@ -10,16 +10,16 @@ const MODULE: &str = "distlab._usercode.watchdog";
 
 /// A call of a handler that has not returned yet.
 struct Call {
-    /// Number of the call, unique in the process.
+    /// The number of the call, unique in the process.
     serial: u64,
-    /// Python's identifier of the thread that runs it.
+    /// Python's identifier of the thread that runs the call.
     thread: u64,
     object: Py<PyAny>,
 }
 
 struct Calls {
     running: Vec<Call>,
-    /// Number of calls begun so far.
+    /// The number of calls started so far.
     begun: u64,
     /// The value of `begun` at the watchdog's last poll.
     polled: u64,
@@ -69,11 +69,11 @@ fn begin(object: &Bound<'_, PyAny>) -> PyResult<u64> {
 }
 
 fn end(serial: u64) {
-    CALLS.lock().running.retain(|it| it.serial != serial); // the caller still owns the object: no Python code runs
+    CALLS.lock().running.retain(|it| it.serial != serial); // the caller still owns the object, so no destructor runs
 }
 
-/// Returns the running calls as `(serial, thread, object)`, or `None` if the watchdog thread is to end because no
-/// handler has run since its last poll.
+/// Returns the running calls as `(serial, thread, object)`. Returns `None` if no handler has run since the
+/// last poll, which tells the watchdog thread to exit.
 #[pyfunction]
 pub fn running_handlers(py: Python<'_>) -> Option<Vec<(u64, u64, Py<PyAny>)>> {
     let mut calls = CALLS.lock();
@@ -83,7 +83,8 @@ pub fn running_handlers(py: Python<'_>) -> Option<Vec<(u64, u64, Py<PyAny>)>> {
     calls.watched.then(|| running.collect())
 }
 
-/// Forgets the watchdog and the calls of other threads, which a forked process does not inherit.
+/// Resets the state after `fork()`: the child process inherits neither the watchdog thread nor the calls of
+/// other threads.
 #[pyfunction]
 pub fn reset_watchdog() {
     let mut calls = CALLS.lock();

@@ -1,8 +1,9 @@
-//! Contents as Python has them: bytes of its own are kept as they are, and come back as the same object.
+//! The Python class `Content`, for file contents. A `bytes` object is wrapped without copying, and converts
+//! back to the same object.
 use std::sync::Arc;
 
 use distlab_components::content::{Content, MOST};
-use distlab_data::aside;
+use distlab_data::side_table;
 use pyo3::basic::CompareOp;
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
@@ -13,16 +14,17 @@ use super::errors::{bad_type, bad_value};
 use super::saved;
 
 const KIND: &str = "content";
-const ALLOWED: &str = "bytes, something with a buffer of them, or a distlab.Content";
+const ALLOWED: &str = "bytes, a bytes-like object, or a distlab.Content";
 
-/// The most that is ever made into bytes: more is a mistake, and would take the memory of everybody.
-const MOST_BYTES: u64 = 1 << 33;
+/// The maximum size of a content that is converted to `bytes`. A larger request is almost certainly a mistake
+/// that would exhaust memory.
+const MAX_BYTES: u64 = 1 << 33;
 
-/// Bytes that are shared by whoever holds them.
+/// An immutable byte string whose copies share their storage.
 #[pyclass(frozen, subclass, module = "distlab", name = "Content")]
 pub struct PyContent(Content);
 
-/// A content out of Python. Bytes are not copied.
+/// Converts a Python value to a content. A `bytes` object is not copied.
 pub fn read(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<Content> {
     if let Ok(content) = value.cast::<PyContent>() {
         return Ok(content.get().0.clone());
@@ -30,7 +32,7 @@ pub fn read(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<Content> {
     let bytes = match value.cast::<PyBytes>() {
         Ok(bytes) => bytes.clone(),
         Err(_) if value.is_instance_of::<PyString>() => return Err(bad_type(parameter, value, ALLOWED)),
-        // What can change is copied.
+        // Other buffers may be mutable, so copy them.
         Err(_) => {
             let view = PyMemoryView::from(value).map_err(|_| bad_type(parameter, value, ALLOWED))?;
             value.py().get_type::<PyBytes>().call1((view,))?.cast_into()?
@@ -40,52 +42,53 @@ pub fn read(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<Content> {
     Ok(value.py().detach(|| Content::new(bytes)))
 }
 
-/// Puts a content aside that is read next; returns its number.
-pub(super) fn put_aside(value: &Bound<'_, PyAny>) -> PyResult<u64> {
+/// Converts `value` to a content, stores it in the side table, and returns its index.
+pub(super) fn store(value: &Bound<'_, PyAny>) -> PyResult<u64> {
     let content = read(value, "content")?;
-    Ok(aside::put(|| Arc::new(content)).unwrap_or(u64::MAX))
+    Ok(side_table::put(|| Arc::new(content)).unwrap_or(u64::MAX))
 }
 
-/// A content that was put aside, as Python has it.
-pub(super) fn taken(py: Python<'_>, number: u64) -> PyResult<Option<Bound<'_, PyAny>>> {
-    let content = aside::get(number).and_then(|it| it.downcast::<Content>().ok());
+/// Returns the content at index `number` of the side table as a Python object.
+pub(super) fn fetch(py: Python<'_>, number: u64) -> PyResult<Option<Bound<'_, PyAny>>> {
+    let content = side_table::get(number).and_then(|it| it.downcast::<Content>().ok());
     content.map(|it| show(py, &it)).transpose()
 }
 
-/// A content, if a value is one.
-pub(super) fn own(value: &Bound<'_, PyAny>) -> Option<Content> {
+/// Returns the content of `value` if it is a `Content` object.
+pub(super) fn downcast(value: &Bound<'_, PyAny>) -> Option<Content> {
     value.cast::<PyContent>().ok().map(|it| it.get().0.clone())
 }
 
-/// A content as a part of a value at rest: descriptions, and the bytes that it has of its own.
+/// Encodes a content for a [`Plain`](crate::plain::Plain): its literal bytes, and descriptions of its
+/// generated parts.
 pub(super) fn encode(content: &Content) -> Result<Vec<u8>, distlab_data::Error> {
-    aside::without(|| distlab_data::write(&content.by_itself()))
+    side_table::without(|| distlab_data::write(&content.by_itself()))
 }
 
-/// What [`encode`] took down.
+/// Decodes the output of [`encode`].
 pub(super) fn decode(encoded: &[u8]) -> Option<Content> {
-    aside::without(|| distlab_data::read(encoded)).ok()
+    side_table::without(|| distlab_data::read(encoded)).ok()
 }
 
-/// A content in words.
-pub(super) fn described(content: &Content) -> String {
+/// Returns the `repr` of a content.
+pub(super) fn repr(content: &Content) -> String {
     match content.len() {
         ..=64 => format!("Content({content:?})"),
         len => format!("<Content of {len} bytes>"),
     }
 }
 
-/// A content for Python.
+/// Wraps a content in a Python `Content` object.
 pub fn show<'py>(py: Python<'py>, content: &Content) -> PyResult<Bound<'py, PyAny>> {
     Ok(Bound::new(py, PyContent(content.clone()))?.into_any())
 }
 
-/// The bytes of a content.
+/// Returns the content as a Python `bytes` object.
 pub fn bytes<'py>(py: Python<'py>, content: &Content) -> PyResult<Bound<'py, PyBytes>> {
     if let Some(own) = content.keeper::<PyBackedBytes>() {
         return Ok(own.into_pyobject(py)?.cast_into()?);
     }
-    if content.len() > MOST_BYTES {
+    if content.len() > MAX_BYTES {
         let allowed = "at most 8 GiB at a time: a slice of it";
         return Err(ParameterError::new_err(("content", content.len(), allowed)));
     }
@@ -147,7 +150,7 @@ impl PyContent {
         bytes(py, &self.0)
     }
 
-    /// For numpy: the bytes, which cannot be written to.
+    /// Return the bytes as a numpy array, which is read-only unless it is copied or converted.
     #[pyo3(signature = (dtype = None, copy = None))]
     fn __array__<'py>(
         &self,
@@ -163,21 +166,21 @@ impl PyContent {
         }
     }
 
-    fn __getitem__<'py>(&self, place: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
-        let py = place.py();
-        if let Ok(slice) = place.cast::<PySlice>() {
+    fn __getitem__<'py>(&self, key: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+        let py = key.py();
+        if let Ok(slice) = key.cast::<PySlice>() {
             let it = slice.indices(self.0.len() as isize)?;
             if it.step != 1 {
-                return Err(bad_value("slice", place, "a slice without a step"));
+                return Err(bad_value("slice", key, "a slice without a step"));
             }
             return show(py, &self.0.slice(it.start as u64..it.stop.max(it.start) as u64));
         }
-        let index = place.extract::<i64>().map_err(|_| {
-            ParameterTypeError::new_err(("place", place.clone().unbind(), "a whole number, or a slice"))
+        let index = key.extract::<i64>().map_err(|_| {
+            ParameterTypeError::new_err(("place", key.clone().unbind(), "a whole number, or a slice"))
         })?;
         let at = if index < 0 { index + self.0.len() as i64 } else { index };
         if !(0..self.0.len() as i64).contains(&at) {
-            return Err(pyo3::exceptions::PyIndexError::new_err("no byte is there"));
+            return Err(pyo3::exceptions::PyIndexError::new_err("Content index out of range"));
         }
         let mut byte = [0];
         self.0.read(at as u64, &mut byte);
@@ -205,10 +208,10 @@ impl PyContent {
         })
     }
 
-    /// That of equal bytes, where there can be some.
+    /// Return the hash of the equal `bytes`, or of the digest if the content is too large to convert.
     fn __hash__(&self, py: Python<'_>) -> PyResult<isize> {
         match self.0.len() {
-            ..=MOST_BYTES => bytes(py, &self.0)?.hash(),
+            ..=MAX_BYTES => bytes(py, &self.0)?.hash(),
             _ => self.0.digest().into_pyobject(py)?.hash(),
         }
     }
@@ -222,6 +225,6 @@ impl PyContent {
     }
 
     fn __repr__(&self) -> String {
-        described(&self.0)
+        repr(&self.0)
     }
 }

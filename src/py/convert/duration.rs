@@ -1,4 +1,5 @@
-//! Durations as users write them: float seconds, `"150ms"`, a `timedelta` of Python, numpy or pandas.
+//! Parses durations from Python: seconds as a number, a string such as `"150ms"`, or a timedelta of Python,
+//! numpy or pandas.
 use distlab_sim::{Span, Time};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyDelta, PyDeltaAccess, PyFloat, PyInt, PyString, PyTuple};
@@ -7,23 +8,24 @@ use super::errors::{bad_type, bad_value};
 
 const ALLOWED: &str = "seconds as a number, text like '150ms' (ns, us, ms, s, min, h, d), or a timedelta";
 
-/// The longest there is: 100 years.
-const MOST_NS: u64 = 100 * 365 * 86_400 * 1_000_000_000;
+/// The maximum duration: 100 years.
+const MAX_NS: u64 = 100 * 365 * 86_400 * 1_000_000_000;
 
-/// A duration in nanoseconds; `parameter` is what an error calls it.
+/// Parses a non-negative duration to nanoseconds. `parameter` is the name used in errors.
 pub fn nanoseconds(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<Time> {
-    let found = u64::try_from(either_way(value, parameter)?).ok().filter(|ns| *ns <= MOST_NS);
+    let found = u64::try_from(signed_nanoseconds(value, parameter)?).ok().filter(|ns| *ns <= MAX_NS);
     found.ok_or_else(|| bad_value(parameter, value, "a duration from 0 to 100 years"))
 }
 
-/// A duration that may be negative, in nanoseconds.
+/// Parses a duration that may be negative to nanoseconds.
 pub fn offset(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<i64> {
-    let found = i64::try_from(either_way(value, parameter)?).ok().filter(|ns| ns.unsigned_abs() <= MOST_NS);
-    found.ok_or_else(|| bad_value(parameter, value, "a duration of at most 100 years, or minus that"))
+    let found =
+        i64::try_from(signed_nanoseconds(value, parameter)?).ok().filter(|ns| ns.unsigned_abs() <= MAX_NS);
+    found.ok_or_else(|| bad_value(parameter, value, "a positive or negative duration of at most 100 years"))
 }
 
-/// In nanoseconds, however long it is.
-fn either_way(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<i128> {
+/// Parses a duration of any sign and size to nanoseconds.
+fn signed_nanoseconds(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<i128> {
     if let Ok(text) = value.cast::<PyString>() {
         let text = text.to_string_lossy();
         let (sign, length) = text.trim().strip_prefix('-').map_or((1, text.trim()), |length| (-1, length));
@@ -31,7 +33,7 @@ fn either_way(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<i128> {
     }
     let wrong = || bad_type(parameter, value, ALLOWED);
     if value.is_instance_of::<PyDelta>() && value.hasattr("to_timedelta64")? {
-        let exact = value.call_method0("to_timedelta64")?; // of pandas, whose nanoseconds Python's have no place for
+        let exact = value.call_method0("to_timedelta64")?; // a pandas timedelta: keep its nanoseconds
         return ticks(&exact)?.ok_or_else(wrong);
     }
     if let Ok(delta) = value.cast::<PyDelta>() {
@@ -45,20 +47,21 @@ fn either_way(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<i128> {
         Some(kind) if !"iuf".contains(kind) => Err(wrong()),
         _ => {
             let seconds = number(value).ok_or_else(wrong)?;
-            // NaN is as wrong as what is too long.
+            // Map NaN to an out-of-range value, so that the caller rejects it.
             Ok(if seconds.is_nan() { i128::MAX } else { (seconds * 1e9).round() as i128 })
         }
     }
 }
 
-/// What kind of thing numpy holds, by the letter that it has for it; None: it is not numpy's, or has not one value.
+/// Returns the `dtype.kind` of a numpy scalar, `"array"` for an array, and `None` for other objects.
 fn numpy_kind(value: &Bound<'_, PyAny>) -> Option<String> {
     let dtype = value.getattr("dtype").ok()?;
-    let is_one = value.getattr("ndim").and_then(|it| it.extract::<u32>()).is_ok_and(|it| it == 0);
-    if is_one { dtype.getattr("kind").ok()?.extract().ok() } else { Some("array".into()) }
+    let is_scalar = value.getattr("ndim").and_then(|it| it.extract::<u32>()).is_ok_and(|it| it == 0);
+    if is_scalar { dtype.getattr("kind").ok()?.extract().ok() } else { Some("array".into()) }
 }
 
-/// Of a `numpy.timedelta64` its nanoseconds; None where it is no time, or counts months.
+/// Converts a `numpy.timedelta64` to nanoseconds. Returns `None` for NaT and for unsupported units such as
+/// months.
 fn ticks(value: &Bound<'_, PyAny>) -> PyResult<Option<i128>> {
     let numpy = value.py().import("numpy")?;
     let (unit, size): (String, i128) =
@@ -79,7 +82,7 @@ fn ticks(value: &Bound<'_, PyAny>) -> PyResult<Option<i128>> {
     Ok((count != i128::from(i64::MIN) * size).then_some(count * unit_ns))
 }
 
-/// Seconds, of Python or of anything that is a number; one that is too large is infinite.
+/// Converts any number except a `bool` to a float. An integer that is too large becomes infinity.
 fn number(value: &Bound<'_, PyAny>) -> Option<f64> {
     if value.is_instance_of::<PyBool>() {
         return None;
@@ -87,7 +90,7 @@ fn number(value: &Bound<'_, PyAny>) -> Option<f64> {
     value.extract::<f64>().ok().or_else(|| value.is_instance_of::<PyInt>().then_some(f64::INFINITY))
 }
 
-/// A duration, or a pair of them: the shortest and the longest it can be.
+/// Parses a duration, or a pair `(shortest, longest)` of durations.
 pub fn span(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<Span> {
     let Ok(pair) = value.cast::<PyTuple>() else { return Ok(Span::exactly(nanoseconds(value, parameter)?)) };
     if pair.len() != 2 {
@@ -101,7 +104,8 @@ pub fn span(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<Span> {
     Ok(Span { min, max })
 }
 
-/// Exact, unlike arithmetic with floats: `"0.1ms"` is 100,000 ns. Digits below a nanosecond are dropped.
+/// Parses a string with integer arithmetic, so that `"0.1ms"` is exactly 100,000 ns. Digits below a
+/// nanosecond are dropped.
 fn parse(text: &str) -> Option<i128> {
     let unit_at = text.find(|c: char| !matches!(c, '0'..='9' | '.' | '_'))?;
     let (number, unit) = text.split_at(unit_at);

@@ -1,4 +1,4 @@
-//! The exceptions of `distlab.errors`, raised from here.
+//! Raises the exceptions of `distlab.errors` from Rust.
 use std::fmt::Display;
 
 use distlab_sim::{Error, Invalid};
@@ -6,7 +6,7 @@ use pyo3::prelude::*;
 
 use super::bridge::Names;
 
-/// The classes as Rust types; each is looked up in Python when first raised.
+/// The exception classes as Rust types. Each is imported from Python on first use.
 pub mod class {
     #![allow(missing_docs)]
     use pyo3::import_exception;
@@ -38,17 +38,17 @@ pub mod class {
     import_exception!(distlab.errors, UnknownNode);
 }
 
-/// An argument of the right type whose value is not allowed.
+/// Returns the error for an argument that has the right type but an invalid value.
 pub fn bad_value(parameter: &str, value: &Bound<'_, PyAny>, allowed: impl Display) -> PyErr {
     class::ParameterError::new_err((parameter.to_owned(), value.clone().unbind(), allowed.to_string()))
 }
 
-/// An argument of the wrong type.
+/// Returns the error for an argument of the wrong type.
 pub fn bad_type(parameter: &str, value: &Bound<'_, PyAny>, allowed: impl Display) -> PyErr {
     class::ParameterTypeError::new_err((parameter.to_owned(), value.clone().unbind(), allowed.to_string()))
 }
 
-/// What the engine refused or stopped for.
+/// Converts an error of the simulator to the matching exception.
 pub fn from_engine(py: Python<'_>, error: &Error, names: &Names) -> PyErr {
     let name = |id| names.get(id).map(|it| it.clone_ref(py));
     match error {
@@ -57,9 +57,7 @@ pub fn from_engine(py: Python<'_>, error: &Error, names: &Names) -> PyErr {
             let known: Vec<_> = names.all().iter().map(|it| it.clone_ref(py)).collect();
             class::UnknownNode::new_err((*id, known))
         }
-        Error::NotPending { id } => {
-            class::ParameterError::new_err(("id", *id, "the id of something pending"))
-        }
+        Error::NotPending { id } => class::ParameterError::new_err(("id", *id, "the id of a pending event")),
         Error::Node { name, .. } => class::ParameterError::new_err(("", name.clone(), "", error.to_string())),
         Error::Invariant(it) => class::InvariantViolation::new_err((
             it.invariant.to_string(),
@@ -77,12 +75,12 @@ pub fn from_engine(py: Python<'_>, error: &Error, names: &Names) -> PyErr {
     }
 }
 
-/// A parameter outside of what is allowed.
+/// Converts an invalid-parameter error to a `ParameterError`.
 pub fn from_invalid(py: Python<'_>, it: &Invalid) -> PyErr {
     class::ParameterError::new_err((it.parameter.clone(), number_or_text(py, &it.value), it.allowed))
 }
 
-/// The engine keeps the value it complains about as text.
+/// Converts the rejected value, which the simulator stores as text, back to a number if possible.
 fn number_or_text(py: Python<'_>, text: &str) -> Py<PyAny> {
     let number = py.get_type::<pyo3::types::PyInt>().call1((text,));
     let number = number.or_else(|_| py.get_type::<pyo3::types::PyFloat>().call1((text,)));

@@ -1,34 +1,36 @@
-//! Exceptions on their way from a node written in Python, through the engine, to whoever runs the world.
+//! Carries exceptions from Python handlers through the simulator to the Python caller.
 //!
-//! Handlers run on the thread that runs the world, and the engine's functions return no exceptions. So the
-//! first one waits here, handlers do nothing while it waits, and the world's wrapper looks after each event.
+//! Handlers run on the thread that runs the world, and the simulator's functions cannot return exceptions. So
+//! the first exception is stored in a thread-local slot. Handlers do nothing while it is pending, and the
+//! bindings check the slot after each event.
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use distlab_sim::NodeId;
 use pyo3::prelude::*;
 
-/// An exception, and the node it came from, if from a handler.
+/// A deferred exception.
 pub struct Fault {
-    /// Whose handler raised it.
+    /// The node whose handler raised the exception, if it came from a handler.
     pub node: Option<NodeId>,
-    /// What it raised.
+    /// The exception.
     pub error: PyErr,
-    /// Whether the world cannot go on: what should have happened has not, and nobody knows where.
+    /// Whether the world must be halted, because the exception left it in an unknown state.
     pub halts: bool,
 }
 
-/// How many exceptions wait, in all threads: nearly always none, which costs less to see than to look for one's own.
-static WAITING: AtomicUsize = AtomicUsize::new(0);
+/// The number of pending exceptions in all threads. It is nearly always 0, and cheaper to read than the
+/// thread-local slot.
+static PENDING: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! { static FAULT: RefCell<Option<Fault>> = const { RefCell::new(None) } }
 
-/// Keeps an exception, unless an earlier one waits.
+/// Defers an exception, unless an earlier one is pending.
 pub fn keep(node: Option<NodeId>, error: PyErr) {
     put(Fault { node, error, halts: false });
 }
 
-/// Keeps an exception after which the world cannot go on.
+/// Like [`keep`], for an exception after which the world must be halted.
 pub fn keep_and_halt(error: PyErr) {
     put(Fault { node: None, error, halts: true });
 }
@@ -36,18 +38,18 @@ pub fn keep_and_halt(error: PyErr) {
 fn put(fault: Fault) {
     if !waits() {
         FAULT.set(Some(fault));
-        WAITING.fetch_add(1, Ordering::Relaxed);
+        PENDING.fetch_add(1, Ordering::Relaxed);
     }
 }
 
-/// Whether an exception waits.
+/// Returns `true` if an exception is pending on this thread.
 pub fn waits() -> bool {
-    WAITING.load(Ordering::Relaxed) > 0 && FAULT.with_borrow(Option::is_some)
+    PENDING.load(Ordering::Relaxed) > 0 && FAULT.with_borrow(Option::is_some)
 }
 
-/// The exception that waits, from now on no longer.
+/// Removes and returns the pending exception.
 pub fn take() -> Option<Fault> {
     let fault = FAULT.take()?;
-    WAITING.fetch_sub(1, Ordering::Relaxed);
+    PENDING.fetch_sub(1, Ordering::Relaxed);
     Some(fault)
 }

@@ -13,39 +13,39 @@ use crate::{
     saved,
 };
 
-/// A duration in nanoseconds: float seconds, text like ``"150ms"``, or a ``timedelta``.
+/// Converts a duration to nanoseconds: seconds as a number, a string such as ``"150ms"``, or a ``timedelta``.
 #[pyfunction]
 #[pyo3(signature = (value, parameter = "duration"))]
 fn nanoseconds(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<u64> {
     duration::nanoseconds(value, parameter)
 }
 
-/// A duration that may be negative, in nanoseconds.
+/// Converts a duration that may be negative to nanoseconds.
 #[pyfunction]
 #[pyo3(signature = (value, parameter = "offset"))]
 fn signed_nanoseconds(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<i64> {
     duration::offset(value, parameter)
 }
 
-/// The encoding of a value: what a node written in Python may send, store and answer.
+/// Returns the canonical encoding of a value that a Python node may send, store or return.
 #[pyfunction]
 fn encode<'py>(value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyBytes>> {
     Ok(PyBytes::new(value.py(), Plain::encode(value, "value")?.bytes()))
 }
 
-/// The value of an encoding.
+/// Decodes the output of `encode`.
 #[pyfunction]
 fn decode<'py>(py: Python<'py>, encoding: &[u8]) -> PyResult<Bound<'py, PyAny>> {
     Plain::from_bytes(encoding)?.decode(py)
 }
 
-/// Data as everything saved is. `kind` is what it is, in a word.
+/// Serializes a value in the format of saved files. `kind` is a single word that names the kind of object.
 #[pyfunction]
 fn save_data<'py>(kind: &str, value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyBytes>> {
     saved::bytes(value.py(), kind, &Plain::encode(value, kind)?)
 }
 
-/// The data of [`save_data`]; `nodes` are classes that it may be of.
+/// Deserializes the output of [`save_data`]. `nodes` lists classes whose instances it may contain.
 #[pyfunction]
 #[pyo3(signature = (kind, saved, nodes = Vec::new()))]
 fn load_data<'py>(
@@ -57,7 +57,7 @@ fn load_data<'py>(
     give(&nodes, || saved::load_new::<Plain>(kind, saved)?.decode(py))
 }
 
-/// The version that saved this, if it is a later one than this.
+/// Returns the distlab version that wrote a file, if it is newer than this version.
 #[pyfunction]
 fn later_version(saved: &[u8]) -> Option<&str> {
     saved::later_version(saved)
@@ -69,13 +69,13 @@ fn saved_body(kind: &str, saved: &[u8]) -> PyResult<Vec<u8>> {
     saved::body(kind, saved)
 }
 
-/// Returns the users' classes that this process has encoded or was given, by the names that files use for them.
+/// Returns the user classes that this process has encoded or was given, keyed by their names in files.
 #[pyfunction]
 fn known_classes(py: Python<'_>) -> BTreeMap<String, Py<PyType>> {
     known().iter().map(|it| (it.key.clone(), it.object.clone_ref(py))).collect()
 }
 
-/// The text of a file, whatever encoding it was saved in; `parameter` is what an error calls it.
+/// Decodes the contents of a text file in UTF-8 or UTF-16. `parameter` is the name used in errors.
 #[pyfunction]
 #[pyo3(signature = (bytes, parameter = "text"))]
 fn decode_text(bytes: &[u8], parameter: &str) -> PyResult<String> {
@@ -85,13 +85,13 @@ fn decode_text(bytes: &[u8], parameter: &str) -> PyResult<String> {
     })
 }
 
-/// Values in the order of their encodings.
+/// Sorts values by their encodings.
 #[pyfunction]
 fn in_order(values: Vec<Bound<'_, PyAny>>) -> PyResult<Vec<Bound<'_, PyAny>>> {
     order::in_order(values)
 }
 
-/// Adds these functions, the version and the class of contents to the native module.
+/// Adds these functions, the version and the class `Content` to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add("__version__", env!("CARGO_PKG_VERSION"))?;
     m.add_function(wrap_pyfunction!(nanoseconds, m)?)?;

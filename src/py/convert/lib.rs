@@ -1,5 +1,5 @@
-//! What crosses between Python and the core, and what is said when it cannot.
-#![allow(missing_docs)] // for the bindings alone
+//! Converts values and errors between Python and Rust.
+#![allow(missing_docs)] // only the bindings use this crate
 
 pub mod bridge;
 pub mod content;

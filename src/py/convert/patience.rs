@@ -1,4 +1,4 @@
-//! Runs long work without the interpreter lock, while the calling thread watches for Ctrl-C.
+//! Runs long work without the GIL, while the calling thread checks for Ctrl-C.
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;

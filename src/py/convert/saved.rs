@@ -1,4 +1,4 @@
-//! What is saved, and what is opened again: one form for everything (see [`distlab_data`]).
+//! Saves and loads objects in the common file format (see [`distlab_data`]).
 pub use distlab_data::file::later_version;
 use distlab_data::{file, positional};
 use pyo3::prelude::*;
@@ -8,14 +8,14 @@ use serde::de::DeserializeOwned;
 
 use super::errors::class::{SaveFileError, SerializationError};
 
-/// A value as a file has it. `kind` is what it is, in a word.
+/// Serializes a value to the contents of a file. `kind` is a single word that names the kind of object.
 pub fn save<T: Serialize + ?Sized>(kind: &str, value: &T) -> PyResult<Vec<u8>> {
     let body = distlab_data::write(value)
         .map_err(|error| SerializationError::new_err((kind.to_owned(), None::<()>, "", error.to_string())))?;
     Ok(file::save(kind, &body))
 }
 
-/// As [`save`], off the interpreter lock, as Python's bytes.
+/// Like [`save`], but releases the GIL and returns Python `bytes`.
 pub fn bytes<'py, T: Serialize + Sync + ?Sized>(
     py: Python<'py>,
     kind: &str,
@@ -24,7 +24,7 @@ pub fn bytes<'py, T: Serialize + Sync + ?Sized>(
     Ok(PyBytes::new(py, &py.detach(|| save(kind, value))?))
 }
 
-/// A value from what [`save`] made, or from the bare body that format 1 had for it.
+/// Deserializes the output of [`save`], or the headerless body that format 1 used for this kind.
 pub fn load<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
     if file::is_saved(saved) {
         return load_new(kind, saved);
@@ -33,22 +33,24 @@ pub fn load<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
     read(kind, &body.map_err(|_| SaveFileError::new_err(format!("this is no saved {kind}")))?)
 }
 
-/// A value from what [`save`] made.
+/// Deserializes the output of [`save`].
 pub fn load_new<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
-    let refused = |error: file::Refused| SaveFileError::new_err(error.to_string());
+    let refused = |error: file::OpenError| SaveFileError::new_err(error.to_string());
     let body = body(kind, saved)?;
     match (distlab_data::read_known(&body), file::later_version(saved)) {
-        (Err(_) | Ok((_, false)), Some(version)) => Err(refused(file::Refused::Unknown(version.to_owned()))),
+        (Err(_) | Ok((_, false)), Some(version)) => {
+            Err(refused(file::OpenError::Unknown(version.to_owned())))
+        }
         (read, _) => read.map(|it| it.0).map_err(|error| unreadable(kind, &error)),
     }
 }
 
-/// Returns the decompressed body of a file that [`save`] made.
+/// Returns the decompressed body of the output of [`save`].
 pub fn body(kind: &str, saved: &[u8]) -> PyResult<Vec<u8>> {
     file::open(kind, saved).map_err(|error| SaveFileError::new_err(error.to_string()))
 }
 
-/// A value from the body of a file.
+/// Deserializes a value from the decompressed body of a file.
 pub fn read<T: DeserializeOwned>(kind: &str, body: &[u8]) -> PyResult<T> {
     distlab_data::read(body).map_err(|error| unreadable(kind, &error))
 }

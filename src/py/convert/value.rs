@@ -1,10 +1,10 @@
-//! Values of operations as Python values.
+//! Converts the keys, arguments and results of operations to Python.
 use distlab_sim::Value;
 use pyo3::prelude::*;
 
 use crate::bridge::to_python;
 
-/// As a Python value.
+/// Converts a [`Value`] to a Python object.
 pub fn object<'py>(py: Python<'py>, value: &Value) -> PyResult<Bound<'py, PyAny>> {
     match value {
         Value::Null => Ok(py.None().into_bound(py)),

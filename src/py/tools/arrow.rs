@@ -1,9 +1,9 @@
-//! Columns for other people's data frames: Arrow's C stream interface, in a capsule of Python's.
+//! Exports columns to data frame libraries through Arrow's C stream interface, wrapped in a Python capsule.
 //!
-//! The three structs are those of the interface, field by field. What a consumer calls gets references where C has
-//! pointers, and what a struct owns is a box where C has `void *private_data`: so it all works without `unsafe`, and
-//! releasing needs neither the interpreter nor its lock. A consumer may move a struct elsewhere and mark the original
-//! as released; hence what is owned is dropped by `release` alone.
+//! The three structs match those of the interface field by field. Callbacks take references where C has
+//! pointers, and `private_data` is a box instead of a `void *`. No `unsafe` is therefore needed, and
+//! releasing does not need the interpreter or the GIL. A consumer may move a struct and mark the original as
+//! released, so owned data is dropped only by `release`.
 use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::mem::{ManuallyDrop, MaybeUninit};
 use std::ptr;
@@ -13,20 +13,20 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyCapsule;
 
-/// The flag of a field that may be null.
+/// `ARROW_FLAG_NULLABLE`: the field may contain nulls.
 const NULLABLE: i64 = 2;
-/// The code of an error for which the caller is to blame, on every platform that Python runs on.
+/// The error code for an invalid argument. It is the same on all platforms that Python supports.
 const EINVAL: c_int = 22;
 
 type Owned<T> = Option<ManuallyDrop<Box<T>>>;
 
-/// Adds what is here to the native module.
+/// Adds this module's functions to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(arrow_stream, m)?)?;
     m.add_function(wrap_pyfunction!(join_words, m)?)
 }
 
-/// Words in a row, by their codes; a code that is beyond them adds nothing.
+/// Concatenates `words[code]` for each of `codes`. A code that is out of range adds nothing.
 #[pyfunction]
 fn join_words<'py>(
     py: Python<'py>,
@@ -40,14 +40,15 @@ fn join_words<'py>(
     Ok(text.into_pyarray(py))
 }
 
-/// A column on its way: name, format, how many nulls, buffers (None: left out).
-type Given<'py> = (CString, CString, i64, Vec<Option<PyReadonlyArray1<'py, u8>>>);
+/// A column as passed from Python: name, Arrow format string, null count, and buffers (`None` for an omitted
+/// one).
+type ColumnArgs<'py> = (CString, CString, i64, Vec<Option<PyReadonlyArray1<'py, u8>>>);
 
-/// A stream of one batch, as a capsule; the buffers are copied.
+/// Returns a capsule with a stream of one record batch. The buffers are copied.
 #[pyfunction]
 fn arrow_stream<'py>(
     py: Python<'py>,
-    columns: Vec<Given<'py>>,
+    columns: Vec<ColumnArgs<'py>>,
     rows: i64,
 ) -> PyResult<Bound<'py, PyCapsule>> {
     let mut table = Table { fields: Vec::new(), batch: Some(Vec::new()), rows };
@@ -63,7 +64,7 @@ fn arrow_stream<'py>(
     PyCapsule::new_with_value(py, Stream::new(table), c"arrow_array_stream")
 }
 
-/// Bytes in memory that is aligned for every type, and never empty, so that its address is one.
+/// Copies bytes to 8-byte-aligned memory. The result is never empty, so its address is valid.
 fn words(bytes: &[u8]) -> Vec<u64> {
     let (whole, rest) = bytes.as_chunks::<8>();
     let mut last = [0; 8];
@@ -74,7 +75,7 @@ fn words(bytes: &[u8]) -> Vec<u64> {
     words
 }
 
-/// What a stream has to give.
+/// The schema and the single batch of a stream.
 struct Table {
     fields: Vec<(CString, CString)>,
     batch: Option<Vec<Column>>,
@@ -86,7 +87,7 @@ struct Column {
     buffers: Vec<Option<Vec<u64>>>,
 }
 
-/// `ArrowArrayStream`.
+/// The C struct `ArrowArrayStream`.
 #[repr(C)]
 struct Stream {
     get_schema: Option<extern "C" fn(&mut Stream, &mut MaybeUninit<Schema>) -> c_int>,
@@ -108,7 +109,7 @@ impl Stream {
     }
 }
 
-/// A capsule that nobody has taken the stream out of releases it.
+/// Releases the stream if no consumer has moved it out of the capsule.
 impl Drop for Stream {
     fn drop(&mut self) {
         if let Some(release) = self.release {
@@ -117,7 +118,7 @@ impl Drop for Stream {
     }
 }
 
-/// `ArrowSchema`.
+/// The C struct `ArrowSchema`.
 #[repr(C)]
 struct Schema {
     format: *const c_char,
@@ -157,7 +158,7 @@ impl Schema {
     }
 }
 
-/// `ArrowArray`.
+/// The C struct `ArrowArray`.
 #[repr(C)]
 struct Array {
     length: i64,
@@ -172,7 +173,7 @@ struct Array {
     private_data: Owned<ArrayParts>,
 }
 
-/// What the pointers of an array lead to.
+/// The data that the pointers of an [`Array`] refer to.
 struct ArrayParts {
     #[expect(dead_code, reason = "read through the addresses")]
     buffers: Vec<Option<Vec<u64>>>,
@@ -202,7 +203,7 @@ impl Array {
         }
     }
 
-    /// What ends a stream.
+    /// Returns a released array, which marks the end of a stream.
     fn end() -> Self {
         let none = Column { nulls: 0, buffers: Vec::new() };
         let mut array = Self::new(0, none, Vec::new());

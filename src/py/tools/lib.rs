@@ -1,5 +1,6 @@
-//! What Python uses without a cluster: histories and their judges, memory, hashing, clocks, goroutines.
-#![allow(missing_docs)] // for the bindings alone
+//! Python bindings for the features that need no cluster: histories and consistency checkers, memory,
+//! hashing, clocks and goroutines.
+#![allow(missing_docs)] // only the bindings use this crate
 
 mod arrow;
 mod causality;
@@ -17,10 +18,10 @@ mod words;
 
 use pyo3::prelude::*;
 
-/// Adds what is here to the native module.
+/// Adds this crate's classes and functions to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    // The numpy crate sets itself up on first use by running Python code, and panics if Ctrl+C interrupts that. A first
-    // use at the end of a long call is likely to meet a pending Ctrl+C, so do it now.
+    // The numpy crate initializes itself on first use by running Python code, and panics if Ctrl-C interrupts
+    // that. A first use at the end of a long call is likely to meet a pending Ctrl-C, so initialize it now.
     drop(numpy::PyArrayMethods::readonly(&numpy::PyArray1::<u8>::from_vec(m.py(), Vec::new())));
     m.add_class::<history::PyHistory>()?;
     arrow::register(m)?;

@@ -1,4 +1,4 @@
-//! Values of histories as Python values and back.
+//! Converts the values of histories to and from Python.
 use distlab_check::consistency::history::formats::edn::DEEPEST;
 use distlab_check::consistency::history::number;
 use distlab_py_convert::errors::class::HistoryError;
@@ -6,7 +6,7 @@ use distlab_sim::Value;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyDict, PyFloat, PyFrozenSet, PyInt, PyList, PySet, PyString, PyTuple};
 
-/// As a Python value.
+/// Converts a history value to a Python object.
 pub fn object<'py>(py: Python<'py>, value: &Value) -> PyResult<Bound<'py, PyAny>> {
     match (number::digits(value), value) {
         (Some(digits), _) => numeral(py, digits),
@@ -18,11 +18,11 @@ pub fn object<'py>(py: Python<'py>, value: &Value) -> PyResult<Bound<'py, PyAny>
     }
 }
 
-/// A number by its digits; a ratio, which Clojure has, as text.
+/// Converts the text of a number to an `int` or a `float`. A Clojure ratio stays a string.
 fn numeral<'py>(py: Python<'py>, digits: &str) -> PyResult<Bound<'py, PyAny>> {
-    let is_whole = digits.trim_start_matches('-').bytes().all(|it| it.is_ascii_digit());
+    let is_integer = digits.trim_start_matches('-').bytes().all(|it| it.is_ascii_digit());
     match digits.parse::<f64>() {
-        Ok(_) if is_whole => py.get_type::<PyInt>().call1((digits,)),
+        Ok(_) if is_integer => py.get_type::<PyInt>().call1((digits,)),
         Ok(it) => Ok(PyFloat::new(py, it).into_any()),
         Err(_) => Ok(PyString::new(py, digits).into_any()),
     }
@@ -33,8 +33,9 @@ pub(crate) fn too_deep() -> PyErr {
     HistoryError::new_err(("value", None::<()>, format!("values nested at most {DEEPEST} levels deep")))
 }
 
-/// A value of a history: None, bool, numbers, str and lists of these as they are; a dict as the list of its pairs and a
-/// set as a list, in order, so that equal ones are equal; anything else by its repr.
+/// Converts a Python object to a history value. `None`, Booleans, numbers, strings and lists convert
+/// directly. A dict becomes a sorted list of pairs and a set becomes a sorted list, so that equal objects
+/// give equal values. Anything else becomes its `repr`.
 pub fn value_of(object: &Bound<'_, PyAny>) -> PyResult<Value> {
     nested(object, 0)
 }
@@ -49,7 +50,7 @@ fn nested(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Value> {
     } else if let Ok(it) = object.cast::<PyBool>() {
         it.is_true().into()
     } else if let Ok(it) = object.cast::<PyInt>() {
-        whole(it)?
+        integer(it)?
     } else if let Ok(it) = object.cast::<PyString>() {
         Value::from(&*it.to_string_lossy())
     } else if let Ok(it) = object.cast::<PyFloat>() {
@@ -62,17 +63,17 @@ fn nested(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Value> {
     } else if object.is_instance_of::<PySet>() || object.is_instance_of::<PyFrozenSet>() {
         ordered(object.try_iter()?.map(|it| inner(&it?)).collect::<PyResult<_>>()?)
     } else if object.hasattr("tolist")? {
-        inner(&object.call_method0("tolist")?)? // a number or an array of numpy's
+        inner(&object.call_method0("tolist")?)? // a numpy scalar or array
     } else {
         Value::from(&*object.repr()?.to_string_lossy())
     })
 }
 
-fn whole(it: &Bound<'_, PyInt>) -> PyResult<Value> {
+fn integer(it: &Bound<'_, PyInt>) -> PyResult<Value> {
     if let Ok(small) = it.extract::<i64>() {
         return Ok(Value::Int(small));
     }
-    // By the repr of int itself: an enumeration has one of its own.
+    // Use `int.__repr__`, because subclasses such as `IntEnum` override it.
     let digits = it.py().get_type::<PyInt>().call_method1("__repr__", (it,))?;
     Ok(number::number(&digits.extract::<String>()?))
 }

@@ -1,34 +1,34 @@
-//! What the built-in jobs of MapReduce find in texts.
+//! The map functions of the built-in MapReduce jobs: word count, inverted index and grep.
 
 use distlab_sim::SortedSet;
 use pyo3::prelude::*;
 
-/// Adds what is here to the native module.
+/// Adds this module's functions to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(count_words, m)?)?;
     m.add_function(wrap_pyfunction!(distinct_words, m)?)?;
     m.add_function(wrap_pyfunction!(matching_lines, m)?)
 }
 
-/// The words of a text, as `str.split` finds them.
+/// Splits a text into words, like Python's `str.split`.
 fn words(text: &str) -> impl Iterator<Item = &str> {
     let separates = |it: char| it.is_whitespace() || ('\x1c'..='\x1f').contains(&it);
     text.split(separates).filter(|it| !it.is_empty())
 }
 
-/// Each word, and 1.
+/// Returns the pair `(word, 1)` for every word of `text`.
 #[pyfunction]
 fn count_words(text: &str) -> Vec<(&str, u8)> {
     words(text).map(|it| (it, 1)).collect()
 }
 
-/// Each word once, in order.
+/// Returns the distinct words of `text` in sorted order.
 #[pyfunction]
 fn distinct_words(text: &str) -> Vec<&str> {
     words(text).collect::<SortedSet<_>>().into_iter().collect()
 }
 
-/// The lines that contain a text.
+/// Returns the lines of `text` that contain `pattern`.
 #[pyfunction]
 fn matching_lines<'a>(text: &'a str, pattern: &str) -> Vec<&'a str> {
     text.split('\n').filter(|it| it.contains(pattern)).collect()

@@ -1,4 +1,4 @@
-//! Exhaustive exploration, as Python sees it.
+//! Python bindings for the model checker.
 mod named;
 pub mod replay;
 mod run;
@@ -17,7 +17,7 @@ use run::{Lock, run};
 use settings::Settings;
 use spec::PySpec;
 
-/// Explores a specification written in Python, given in parts.
+/// Model-checks a specification written in Python. `parts` holds its initial states, actions and properties.
 #[pyfunction]
 #[pyo3(signature = (parts, settings, progress = None))]
 pub fn explore_spec<'py>(
@@ -33,7 +33,7 @@ pub fn explore_spec<'py>(
     show::report(py, &spec, &spec, &found, ran.timed_out)
 }
 
-/// Explores a specification of the core, given by name.
+/// Model-checks a built-in specification, given by its name and parameters.
 #[pyfunction]
 #[pyo3(signature = (named, settings, progress = None))]
 pub fn explore_named<'py>(

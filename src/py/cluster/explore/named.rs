@@ -1,4 +1,4 @@
-//! The specifications of the core, by name.
+//! Model checking of the built-in specifications.
 use distlab_check::explore::Model;
 use distlab_check::explore::specs::{Any, Named};
 use distlab_py_convert::bridge::to_python;
@@ -28,7 +28,7 @@ impl Show<Self> for Any {
     }
 }
 
-/// Explores a specification of the core.
+/// Builds and explores a built-in specification.
 pub fn explore<'py>(
     py: Python<'py>,
     named: &Named,

@@ -1,4 +1,4 @@
-//! Steps of a counterexample, gone again by the simulator.
+//! Replays the steps of a counterexample in the simulator.
 use std::mem::replace;
 
 use distlab_check::explore::world::{Replay, Stuck};
@@ -9,32 +9,32 @@ use distlab_sim::{Config, Error, World};
 use pyo3::prelude::*;
 
 use super::world::read_calls;
-use crate::context::in_scene;
+use crate::context::in_env;
 use crate::world::Inner;
 
 type Object<'py> = Bound<'py, PyAny>;
 
-/// From now on the world goes by steps: by hand, with a full trace, and with these calls waiting to be asked.
+/// Prepares the world for a replay: switches to manual mode and a full trace, and queues `calls`.
 pub fn begin(py: Python<'_>, inner: &mut Inner, calls: &Object<'_>) -> PyResult<()> {
     let calls = read_calls(inner, calls)?;
-    let begun = in_scene(&inner.scene, || Replay::new(&inner.world, &calls));
+    let begun = in_env(&inner.env, || Replay::new(&inner.world, &calls));
     inner.world = begun.map_err(|stuck| impossible(py, inner, &stuck, 0, None))?.into_world();
     fault::take().map_or(Ok(()), |it| Err(it.error))
 }
 
-/// Goes one step, the `index`-th from 0.
+/// Replays one step. `index` is its position in the counterexample, starting at 0.
 pub fn step(py: Python<'_>, inner: &mut Inner, step: &Object<'_>, index: usize) -> PyResult<()> {
     let read = inner.read_step(step)?;
-    let Inner { world, scene, .. } = inner;
+    let Inner { world, env, .. } = inner;
     let mut replay = Replay::resume(replace(world, World::new(Config::default())), index);
-    let gone = in_scene(scene, || replay.step(&read));
+    let result = in_env(env, || replay.step(&read));
     *world = replay.into_world();
     if let Some(fault) = fault::take() {
         return Err(fault.error);
     }
-    gone.map_err(|stuck| impossible(py, inner, &stuck, index, Some(step)))?;
+    result.map_err(|stuck| impossible(py, inner, &stuck, index, Some(step)))?;
     match inner.world.violation() {
-        Some(it) => Err(from_engine(py, &Error::Invariant(Box::new(it.clone())), &inner.scene.names)),
+        Some(it) => Err(from_engine(py, &Error::Invariant(Box::new(it.clone())), &inner.env.names)),
         None => Ok(()),
     }
 }
@@ -53,6 +53,6 @@ fn impossible(
             Vec::<u8>::new(),
             why.clone(),
         )),
-        Stuck::Refused { error, .. } => from_engine(py, error, &inner.scene.names),
+        Stuck::Refused { error, .. } => from_engine(py, error, &inner.env.names),
     }
 }

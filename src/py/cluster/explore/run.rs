@@ -1,6 +1,6 @@
-//! Explorations as Python asks for them: with a clock, with Ctrl-C, and off the interpreter lock where the model
-//! does without Python.
-#![expect(clippy::disallowed_types, reason = "a time limit is about the wall clock")]
+//! Runs the model checker with a time limit, progress reports and Ctrl-C handling. The GIL is released if the
+//! model does not call Python.
+#![expect(clippy::disallowed_types, reason = "the time limit needs the wall clock")]
 use std::time::{Duration, Instant};
 
 use distlab_check::explore::{Options, Progress};
@@ -10,86 +10,86 @@ use pyo3::prelude::*;
 
 use super::settings::Settings;
 
-/// How often to look for Ctrl-C, and to report.
-const PATIENCE: Duration = Duration::from_millis(20);
+/// The interval between checks for Ctrl-C and between progress reports.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Where a model runs.
+/// Whether the GIL is held during an exploration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lock {
-    /// It calls Python: on this thread, which keeps the lock.
+    /// The model calls Python, so it runs on this thread, which keeps the GIL.
     Kept,
-    /// It does not.
+    /// The model does not call Python.
     Released,
 }
 
-/// What came of an exploration.
-pub struct Ran<T> {
-    /// What it found, or where the model failed.
+/// The result of an exploration.
+pub struct RunResult<T> {
+    /// The report, or the error of the model.
     pub found: T,
-    /// Whether it was the time that ran out.
+    /// Whether the time limit stopped the exploration.
     pub timed_out: bool,
 }
 
-/// Lets `explore` explore; `progress(distinct, generated, depth, frontier, memory_bytes)` is called now and then.
+/// Runs `explore`, and periodically calls `progress(distinct, generated, depth, frontier, memory_bytes)`.
 pub fn run<T: Send>(
     py: Python<'_>,
     settings: &Settings,
     progress: Option<&Bound<'_, PyAny>>,
     lock: Lock,
     explore: impl FnOnce(&Options, &mut dyn FnMut(&Progress) -> bool) -> T + Send,
-) -> PyResult<Ran<T>> {
+) -> PyResult<RunResult<T>> {
     let options = settings.options();
     options.check().map_err(|it| from_invalid(py, &it))?;
-    let mut watch = Watch::new(settings, progress);
-    let body = || guarded(None, || explore(&options, &mut |progress| watch.goes_on(progress)));
+    let mut supervisor = Supervisor::new(settings, progress);
+    let body = || guarded(None, || explore(&options, &mut |progress| supervisor.should_continue(progress)));
     let found = match lock {
         Lock::Kept => body(),
         Lock::Released => py.detach(body),
     }?;
-    match watch.raised {
+    match supervisor.raised {
         Some(raised) => Err(raised),
-        None => Ok(Ran { found, timed_out: watch.timed_out }),
+        None => Ok(RunResult { found, timed_out: supervisor.timed_out }),
     }
 }
 
-/// Whoever decides whether an exploration goes on.
-struct Watch {
+/// Stops an exploration at its time limit, on Ctrl-C, or when the progress callback raises an exception.
+struct Supervisor {
     progress: Option<Py<PyAny>>,
     deadline: Option<Instant>,
-    looked: Instant,
+    last_poll: Instant,
     raised: Option<PyErr>,
     timed_out: bool,
 }
 
-impl Watch {
+impl Supervisor {
     fn new(settings: &Settings, progress: Option<&Bound<'_, PyAny>>) -> Self {
-        let patience = settings.seconds.and_then(|it| Duration::try_from_secs_f64(it).ok());
+        let time_limit = settings.seconds.and_then(|it| Duration::try_from_secs_f64(it).ok());
         Self {
             progress: progress.map(|it| it.clone().unbind()),
-            deadline: patience.and_then(|it| Instant::now().checked_add(it)),
-            looked: Instant::now(),
+            deadline: time_limit.and_then(|it| Instant::now().checked_add(it)),
+            last_poll: Instant::now(),
             raised: None,
             timed_out: false,
         }
     }
 
-    fn goes_on(&mut self, progress: &Progress) -> bool {
+    fn should_continue(&mut self, progress: &Progress) -> bool {
         let now = Instant::now();
         if self.deadline.is_some_and(|it| now >= it) {
             self.timed_out = true;
             return false;
         }
-        if now - self.looked < PATIENCE {
+        if now - self.last_poll < POLL_INTERVAL {
             return true;
         }
-        self.looked = now;
-        let looked = Python::attach(|py| {
+        self.last_poll = now;
+        let polled = Python::attach(|py| {
             py.check_signals()?;
             let Some(report) = &self.progress else { return Ok(()) };
             let Progress { distinct, generated, depth, frontier, memory_bytes } = *progress;
             report.call1(py, (distinct, generated, depth, frontier, memory_bytes)).map(drop)
         });
-        self.raised = looked.err();
+        self.raised = polled.err();
         self.raised.is_none()
     }
 }

@@ -1,8 +1,8 @@
-//! How to explore, as Python says it.
+//! The model checker's settings, as passed from Python.
 use distlab_check::explore::{Limits, Options, Strategy};
 use distlab_data::Deserialize;
 
-/// All of [`Options`], and what only somebody with a clock can keep.
+/// The fields of [`Options`], plus a wall-clock time limit, which only the bindings can enforce.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Settings {
@@ -10,7 +10,7 @@ pub struct Settings {
     depth: Option<u32>,
     states: Option<u64>,
     memory_bytes: u64,
-    /// How many threads.
+    /// The number of worker threads.
     pub threads: usize,
     symmetry: bool,
     reduction: bool,
@@ -18,11 +18,11 @@ pub struct Settings {
     deadlock: bool,
     all_counterexamples: bool,
     graph: bool,
-    /// When to give up, in seconds.
+    /// The time limit in seconds.
     pub seconds: Option<f64>,
 }
 
-/// As [`Strategy`].
+/// The deserializable counterpart of [`Strategy`].
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Order {
@@ -32,7 +32,7 @@ enum Order {
 }
 
 impl Settings {
-    /// As the core knows them.
+    /// Converts the settings to the model checker's options.
     pub fn options(&self) -> Options {
         Options {
             strategy: match self.strategy {

@@ -1,25 +1,25 @@
-//! What an exploration found, as Python sees it.
+//! Converts the model checker's reports to Python.
 use distlab_check::explore::{Claim, Counterexample, Graph, Model, Outcome, Report, Stopped};
 use numpy::PyArray1;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyTuple};
 
-/// How states and actions of a model look in Python.
+/// Converts the states and actions of a model to Python.
 pub trait Show<M: Model> {
-    /// A state.
+    /// Converts a state.
     fn state<'py>(&self, py: Python<'py>, state: &M::State) -> PyResult<Bound<'py, PyAny>>;
-    /// An action, in the state where it happens.
+    /// Converts an action that is taken in `state`.
     fn action<'py>(
         &self,
         py: Python<'py>,
         state: &M::State,
         action: &M::Action,
     ) -> PyResult<Bound<'py, PyAny>>;
-    /// What happened before the first state of a counterexample, as actions.
+    /// Returns the setup steps that precede the first state of a counterexample.
     fn before<'py>(&self, _py: Python<'py>, _found: &Counterexample<M>) -> PyResult<Vec<Bound<'py, PyAny>>> {
         Ok(Vec::new())
     }
-    /// The replies along a counterexample, each as (number of the step, node, call, reply).
+    /// Returns the responses along a counterexample, each as (step index, node, call, reply).
     fn replies<'py>(
         &self,
         _py: Python<'py>,
@@ -29,7 +29,7 @@ pub trait Show<M: Model> {
     }
 }
 
-/// A report, as a dict of what `distlab.explore` makes an `Exploration` of.
+/// Converts a report to the dict from which `distlab.explore` builds an `Exploration`.
 pub fn report<'py, M: Model>(
     py: Python<'py>,
     model: &M,
@@ -46,7 +46,7 @@ pub fn report<'py, M: Model>(
     shown.set_item("memory_bytes", found.memory_bytes)?;
     shown.set_item("symmetry", found.symmetry)?;
     shown.set_item("reduction", found.reduction)?;
-    shown.set_item("stopped", found.stopped.map(|it| if timed_out { "time" } else { why(it) }))?;
+    shown.set_item("stopped", found.stopped.map(|it| if timed_out { "time" } else { stop_reason(it) }))?;
     let level = |of: fn(&distlab_check::explore::Level) -> u64| {
         PyArray1::from_iter(py, found.levels.iter().map(of).map(|it| it as i64))
     };
@@ -86,7 +86,7 @@ fn claim(claim: Claim) -> &'static str {
     }
 }
 
-fn why(stopped: Stopped) -> &'static str {
+fn stop_reason(stopped: Stopped) -> &'static str {
     match stopped {
         Stopped::Counterexample => "counterexample",
         Stopped::Depth => "depth",

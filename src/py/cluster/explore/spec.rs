@@ -1,4 +1,5 @@
-//! Specifications written in Python: the states are the user's own values, told apart by their encoding.
+//! Model checking of specifications written in Python. States are the user's own values, identified by their
+//! encoding.
 use std::sync::Arc;
 
 use distlab_check::explore::{Claim, Model, Property};
@@ -14,38 +15,39 @@ use rustc_hash::FxBuildHasher;
 
 use super::show::Show;
 
-/// What the user's class is made of, taken apart by `distlab.spec`.
+/// The components of a user's specification, as the Python package extracts them.
 #[derive(FromPyObject)]
 #[pyo3(from_item_all)]
-struct Parts {
-    /// The specification itself.
+struct Components {
+    /// The specification object.
     spec: Py<PyAny>,
-    /// The states it may begin in.
+    /// The initial states.
     initial: Vec<Py<PyAny>>,
-    /// `actions(state)`: pairs of a name and a next state.
+    /// The function `actions(state)`, which yields pairs of an action name and a successor state.
     actions: Py<PyAny>,
-    /// Name, claim, predicate.
+    /// The properties as (name, claim, predicate).
     properties: Vec<(String, String, Py<PyAny>)>,
-    /// `representative(state)`, if it has one.
+    /// The function `representative(state)` for symmetry reduction, if there is one.
     representative: Option<Py<PyAny>>,
-    /// The kinds of actions that nobody promises.
+    /// The kinds of action that are exempt from fairness.
     unfair: Vec<String>,
 }
 
-/// A specification written in Python. Whoever explores it keeps the interpreter's lock, on one thread.
+/// A specification written in Python. It must be explored on a single thread that holds the GIL.
 pub struct PySpec {
-    parts: Parts,
+    parts: Components,
     properties: Vec<Property>,
     kinds: Mutex<IndexMap<String, bool, FxBuildHasher>>,
-    /// What the attributes of the specification itself were, if they are data.
+    /// The fingerprint of the specification's own attributes, if they can be encoded. Used to detect that an
+    /// action modifies them.
     attributes: Option<[u64; 2]>,
 }
 
-/// A state: the user's value, and the two lanes of its fingerprint.
+/// A state: the user's value and its two 64-bit fingerprints.
 #[derive(Clone)]
 pub struct PyState(Arc<(Py<PyAny>, [u64; 2])>);
 
-/// An action, with what it leads to: `actions` says both at once.
+/// An action together with its successor state, because `actions` yields both at once.
 #[derive(Clone)]
 pub struct PyAction {
     name: Arc<Py<PyAny>>,
@@ -55,10 +57,10 @@ pub struct PyAction {
 }
 
 impl PySpec {
-    /// The specification of which these are the parts.
+    /// Creates a specification from the dict of its components.
     pub fn new(parts: &Bound<'_, PyDict>) -> PyResult<Self> {
         let py = parts.py();
-        let parts: Parts = parts.extract()?;
+        let parts: Components = parts.extract()?;
         let claims = [("always", Claim::Always), ("sometimes", Claim::Sometimes)];
         let claim = |name: &str| claims.iter().find(|it| it.0 == name).map_or(Claim::Eventually, |it| it.1);
         let property =
@@ -78,13 +80,13 @@ impl PySpec {
                 _ => "a frozen dataclass (@dataclass(frozen=True))",
             };
             let problem = format!("a state must be hashable, and a {class} is not: use {instead}");
-            return Err(self.wrong(value.py(), Some(&value), action, problem));
+            return Err(self.spec_error(value.py(), Some(&value), action, problem));
         }
-        let lanes = lanes(&value)?;
-        Ok(PyState(Arc::new((value.unbind(), lanes))))
+        let fingerprints = fingerprints(&value)?;
+        Ok(PyState(Arc::new((value.unbind(), fingerprints))))
     }
 
-    fn wrong(
+    fn spec_error(
         &self,
         py: Python<'_>,
         state: Option<&Bound<'_, PyAny>>,
@@ -96,24 +98,25 @@ impl PySpec {
         SpecError::new_err((spec, problem, state, action))
     }
 
-    /// One item of what `actions` gave.
+    /// Converts one item that `actions` yielded.
     fn action(&self, item: &Bound<'_, PyAny>, state: &Bound<'_, PyAny>) -> PyResult<PyAction> {
         let py = item.py();
         let pair = item.cast::<PyTuple>().ok().filter(|it| it.len() == 2).ok_or_else(|| {
             let got = item.repr().map(|it| it.to_string()).unwrap_or_default();
-            let problem = format!("actions(state) must give pairs (name, next state), and gave {got}");
-            self.wrong(py, Some(state), None, problem)
+            let problem = format!("actions(state) must give pairs (name, next state), but gave {got}");
+            self.spec_error(py, Some(state), None, problem)
         })?;
         let (name, next) = (pair.get_item(0)?, pair.get_item(1)?);
         let kind = self.kind_of(&name)?;
         let class = match self.kinds.lock()[kind as usize] {
             true => None,
-            false => Some(lanes(&name)?[0]),
+            false => Some(fingerprints(&name)?[0]),
         };
         Ok(PyAction { next: self.state(next, Some(&name))?, name: Arc::new(name.unbind()), kind, class })
     }
 
-    /// The kind of an action is its name, or what its name begins with: of `("send", 3)`, `send`.
+    /// Returns the number of an action's kind. The kind is the action's name or, for a tuple such as
+    /// `("send", 3)`, its first item.
     fn kind_of(&self, name: &Bound<'_, PyAny>) -> PyResult<u32> {
         let first = name.cast::<PyTuple>().ok().filter(|it| !it.is_empty()).map(|it| it.get_item(0));
         let first = first.transpose()?.unwrap_or_else(|| name.clone());
@@ -129,7 +132,7 @@ impl PySpec {
         Ok(kinds.insert_full(text, unfair).0 as u32)
     }
 
-    /// Calls `actions`; `each` is told of every action, before the next one is asked for.
+    /// Calls `actions(state)`, and passes each action to `each` before requesting the next.
     fn each_action(
         &self,
         state: &Bound<'_, PyAny>,
@@ -139,9 +142,9 @@ impl PySpec {
         let items = given.try_iter().map_err(|_| {
             let got = given.get_type().name().map(|it| it.to_string()).unwrap_or_default();
             let problem = format!(
-                "actions(state) must give pairs (name, next state), one after another, and gave a {got}"
+                "actions(state) must give pairs (name, next state) in an iterable, but returned a {got}"
             );
-            self.wrong(state.py(), Some(state), None, problem)
+            self.spec_error(state.py(), Some(state), None, problem)
         })?;
         for item in items {
             each(self.action(&item?, state)?)?;
@@ -149,43 +152,43 @@ impl PySpec {
         Ok(())
     }
 
-    /// A state, or the specification itself, is not any more what it was: finds the action that did it.
+    /// Builds the error for a state or specification that was modified in place. Runs the actions again to
+    /// find the one that did it.
     fn mutated(&self, py: Python<'_>, before: &Plain, what: &str) -> PyErr {
-        let mut guilty = None;
+        let mut culprit = None;
         let state = before.decode(py);
         let found = state.and_then(|state| {
-            let (own, spec) = (lanes(&state)?, attributes(self.parts.spec.bind(py)));
+            let (own, spec) = (fingerprints(&state)?, attributes(self.parts.spec.bind(py)));
             self.each_action(&state, |action| {
-                let changed = lanes(&state)? != own || attributes(self.parts.spec.bind(py)) != spec;
-                if changed && guilty.is_none() {
-                    guilty = Some(action.name.clone_ref(py));
+                let changed = fingerprints(&state)? != own || attributes(self.parts.spec.bind(py)) != spec;
+                if changed && culprit.is_none() {
+                    culprit = Some(action.name.clone_ref(py));
                 }
                 Ok(())
             })
         });
-        let name = guilty.map(|it| it.into_bound(py));
+        let name = culprit.map(|it| it.into_bound(py));
         let action = name.as_ref().and_then(|it| it.repr().ok()).map(|it| it.to_string());
-        let who = action.map_or_else(|| "actions(state)".to_owned(), |it| format!("action {it}"));
-        let problem =
-            format!("{who} changes {what}: make the next state a new value, and leave this one alone");
-        let _ = found; // what it raised now is nothing beside this
-        self.wrong(py, before.decode(py).ok().as_ref(), name.as_ref(), problem)
+        let subject = action.map_or_else(|| "actions(state)".to_owned(), |it| format!("action {it}"));
+        let problem = format!("{subject} changes {what}: build the next state as a new value instead");
+        let _ = found; // an exception from the second run matters less than the mutation
+        self.spec_error(py, before.decode(py).ok().as_ref(), name.as_ref(), problem)
     }
 
-    /// Says where an exception of the user's code came from; it stays what it is.
-    fn note(&self, error: PyErr, place: &str, state: &Bound<'_, PyAny>) -> PyErr {
+    /// Adds a note with the location and the state to an exception from the user's code.
+    fn note(&self, error: PyErr, location: &str, state: &Bound<'_, PyAny>) -> PyErr {
         let py = state.py();
         if !error.is_instance_of::<SpecError>(py) {
             let shown = state.repr().map(|it| it.to_string_lossy().into_owned()).unwrap_or_default();
-            let note = format!("in {place}, at the state {shown}");
+            let note = format!("in {location}, at the state {shown}");
             let _ = error.value(py).call_method1(intern!(py, "add_note"), (note,));
         }
         error
     }
 }
 
-/// The two lanes of the fingerprint of a value.
-fn lanes(value: &Bound<'_, PyAny>) -> PyResult<[u64; 2]> {
+/// Returns the two 64-bit fingerprints of a value.
+fn fingerprints(value: &Bound<'_, PyAny>) -> PyResult<[u64; 2]> {
     let encoding = Plain::encode(value, "state")?;
     Ok([0, 1].map(|lane| hash(encoding.bytes(), lane)))
 }
@@ -198,9 +201,9 @@ fn hash(bytes: &[u8], lane: u64) -> u64 {
     hasher.finish()
 }
 
-/// What the attributes of a specification hold, if that is data.
+/// Returns the fingerprints of a specification's attributes, or `None` if they cannot be encoded.
 fn attributes(spec: &Bound<'_, PyAny>) -> Option<[u64; 2]> {
-    lanes(&spec.getattr(intern!(spec.py(), "__dict__")).ok()?).ok()
+    fingerprints(&spec.getattr(intern!(spec.py(), "__dict__")).ok()?).ok()
 }
 
 impl Model for PySpec {
@@ -216,15 +219,16 @@ impl Model for PySpec {
 
     fn actions(&self, state: &PyState, actions: &mut Vec<PyAction>) -> PyResult<()> {
         Python::attach(|py| {
-            // The order of the actions must not hang on that of plain frozensets, which is another one in each process.
-            let value = &order::settled(state.0.0.bind(py).clone())?;
+            // Use sorted sets, so that the order of actions does not depend on per-process hash
+            // randomization.
+            let value = &order::with_sorted_sets(state.0.0.bind(py).clone())?;
             let before = Plain::encode(value, "state")?;
             self.each_action(value, |action| {
                 actions.push(action);
                 Ok(())
             })
             .map_err(|error| self.note(error, "actions", value))?;
-            if lanes(value)? != state.0.1 {
+            if fingerprints(value)? != state.0.1 {
                 return Err(self.mutated(py, &before, "the state it is given"));
             }
             if self.attributes.is_some() && attributes(self.parts.spec.bind(py)) != self.attributes {
@@ -250,7 +254,7 @@ impl Model for PySpec {
             let value = state.0.0.bind(py);
             let chosen = representative.bind(py).call1((value,));
             let chosen = chosen.map_err(|error| self.note(error, "representative", value))?;
-            Ok(lanes(&chosen)?[usize::from(lane != 0)])
+            Ok(fingerprints(&chosen)?[usize::from(lane != 0)])
         })
     }
 
@@ -280,13 +284,13 @@ impl Model for PySpec {
     }
 
     fn heap_bytes(&self, _state: &PyState) -> usize {
-        256 // a small tuple with what it holds, and the reference count around it
+        256 // an estimate for a small tuple, its items and the `Arc`
     }
 }
 
 impl Show<Self> for PySpec {
     fn state<'py>(&self, py: Python<'py>, state: &PyState) -> PyResult<Bound<'py, PyAny>> {
-        order::settled(state.0.0.bind(py).clone())
+        order::with_sorted_sets(state.0.0.bind(py).clone())
     }
     fn action<'py>(
         &self,

@@ -1,4 +1,4 @@
-//! Worlds, explored from Python.
+//! Model checking of clusters from Python.
 use std::collections::BTreeSet;
 
 use distlab_check::explore::world::{Budget, Clocks, Failure, Judge, Messages, Setup, Timing, View, Worlds};
@@ -18,21 +18,22 @@ use super::settings::Settings;
 use super::show::{self, Show};
 use super::view::{in_view, summary};
 use crate::actor::{Actor, Call};
-use crate::context::{Scene, in_scene};
+use crate::context::{HandlerEnv, in_env};
 use crate::shown;
 use crate::world::{Inner, PyWorld};
 
 type Object<'py> = Bound<'py, PyAny>;
 
-/// What a node's situation takes in the tables of a world, with what comes of its inputs: about, and rather too much.
-const SITUATION_BYTES: u64 = 2_048;
-/// And a message.
+/// A generous estimate of the bytes that one node state and its cached transitions take in the model
+/// checker's tables.
+const NODE_STATE_BYTES: u64 = 2_048;
+/// The same estimate for one message.
 const MESSAGE_BYTES: u64 = 512;
 
-/// What may happen, as Python says it.
+/// The fault budgets and other options of an exploration, as passed from Python.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Given {
+struct SetupArgs {
     faults: Budget,
     timing: Timing,
     messages: Option<Messages>,
@@ -46,15 +47,15 @@ struct Given {
     symmetric: Vec<Vec<NodeId>>,
 }
 
-/// Claims about states of a world: predicates in Python.
-pub struct PyJudge {
+/// Checks properties of world states with predicates written in Python.
+pub struct PyProperties {
     properties: Vec<Property>,
     predicates: Vec<Py<PyAny>>,
-    scene: Scene,
+    env: HandlerEnv,
 }
 
-impl PyJudge {
-    fn new(claims: &[(String, String, Py<PyAny>)], scene: Scene, py: Python<'_>) -> Self {
+impl PyProperties {
+    fn new(claims: &[(String, String, Py<PyAny>)], env: HandlerEnv, py: Python<'_>) -> Self {
         let property = |(name, claim, _): &(String, String, Py<PyAny>)| {
             let claim = match claim.as_str() {
                 "always" => Claim::Always,
@@ -66,12 +67,12 @@ impl PyJudge {
         Self {
             properties: claims.iter().map(property).collect(),
             predicates: claims.iter().map(|it| it.2.clone_ref(py)).collect(),
-            scene,
+            env,
         }
     }
 }
 
-impl Judge<Actor> for PyJudge {
+impl Judge<Actor> for PyProperties {
     type Error = PyErr;
 
     fn properties(&self) -> &[Property] {
@@ -80,11 +81,11 @@ impl Judge<Actor> for PyJudge {
 
     fn holds(&self, property: usize, view: &View<'_, Actor>) -> PyResult<bool> {
         Python::attach(|py| {
-            let answer = in_view(py, view, &self.scene, |it| {
+            let answer = in_view(py, view, &self.env, |it| {
                 self.predicates[property].bind(py).call1((it,))?.is_truthy()
             })?;
             answer.inspect_err(|error| {
-                let state = summary(py, view, &self.scene).and_then(|it| Ok(it.repr()?.to_string()));
+                let state = summary(py, view, &self.env).and_then(|it| Ok(it.repr()?.to_string()));
                 let name = &self.properties[property].name;
                 let note = format!("in the property {name:?}, at the state {}", state.unwrap_or_default());
                 let _ = error.value(py).call_method1(intern!(py, "add_note"), (note,));
@@ -95,7 +96,7 @@ impl Judge<Actor> for PyJudge {
     fn after_handler(&self) -> PyResult<()> {
         let Some(fault) = fault::take() else { return Ok(()) };
         Python::attach(|py| {
-            if let Some(name) = fault.node.and_then(|it| self.scene.names.get(it)) {
+            if let Some(name) = fault.node.and_then(|it| self.env.names.get(it)) {
                 let note = format!("in a handler of node '{}', while exploring", name.bind(py));
                 let _ = fault.error.value(py).call_method1(intern!(py, "add_note"), (note,));
             }
@@ -104,26 +105,26 @@ impl Judge<Actor> for PyJudge {
     }
 }
 
-/// How the states and steps of a world look.
+/// Converts the states and steps of an explored world to Python.
 struct Shown<'a> {
-    worlds: &'a Worlds<Actor, PyJudge>,
+    worlds: &'a Worlds<Actor, PyProperties>,
     inner: &'a Inner,
 }
 
-impl Show<Worlds<Actor, PyJudge>> for Shown<'_> {
+impl Show<Worlds<Actor, PyProperties>> for Shown<'_> {
     fn state<'py>(
         &self,
         py: Python<'py>,
-        state: &<Worlds<Actor, PyJudge> as Model>::State,
+        state: &<Worlds<Actor, PyProperties> as Model>::State,
     ) -> PyResult<Object<'py>> {
-        summary(py, &self.worlds.view(state), &self.inner.scene)
+        summary(py, &self.worlds.view(state), &self.inner.env)
     }
 
     fn action<'py>(
         &self,
         py: Python<'py>,
-        state: &<Worlds<Actor, PyJudge> as Model>::State,
-        action: &<Worlds<Actor, PyJudge> as Model>::Action,
+        state: &<Worlds<Actor, PyProperties> as Model>::State,
+        action: &<Worlds<Actor, PyProperties> as Model>::Action,
     ) -> PyResult<Object<'py>> {
         self.inner.show_step(py, &self.worlds.describe(state, action))
     }
@@ -131,7 +132,7 @@ impl Show<Worlds<Actor, PyJudge>> for Shown<'_> {
     fn before<'py>(
         &self,
         py: Python<'py>,
-        found: &Counterexample<Worlds<Actor, PyJudge>>,
+        found: &Counterexample<Worlds<Actor, PyProperties>>,
     ) -> PyResult<Vec<Object<'py>>> {
         let steps = self.worlds.steps(&found.states, &[]).map_err(|it| failure(&it))?;
         steps.iter().map(|it| self.inner.show_step(py, it)).collect()
@@ -140,23 +141,23 @@ impl Show<Worlds<Actor, PyJudge>> for Shown<'_> {
     fn replies<'py>(
         &self,
         py: Python<'py>,
-        found: &Counterexample<Worlds<Actor, PyJudge>>,
+        found: &Counterexample<Worlds<Actor, PyProperties>>,
     ) -> PyResult<Vec<Bound<'py, PyTuple>>> {
-        let scene = &self.inner.scene;
+        let env = &self.inner.env;
         let (mut answered, mut replies) = (BTreeSet::new(), Vec::new());
         for (step, state) in found.states.iter().enumerate() {
             for op in self.worlds.view(state).operations() {
                 let Some(reply) = op.reply.filter(|_| answered.insert(op.id.0)) else { continue };
-                let call = shown::call(py, &scene.names, op.call)?;
-                let reply = shown::reply(py, &scene.names, reply)?;
-                replies.push((step, name(py, scene, op.node), call, reply).into_pyobject(py)?);
+                let call = shown::call(py, &env.names, op.call)?;
+                let reply = shown::reply(py, &env.names, reply)?;
+                replies.push((step, name(py, env, op.node), call, reply).into_pyobject(py)?);
             }
         }
         Ok(replies)
     }
 }
 
-/// Explores a world from where it is; see `distlab.exploring`.
+/// Model-checks a world from its current state. See `distlab.exploring`.
 pub fn explore<'py>(
     py: Python<'py>,
     world: &PyWorld,
@@ -169,43 +170,44 @@ pub fn explore<'py>(
     let inner = world.inner()?;
     let setup = read(&inner, setup)?;
     if inner.calls_out && !setup.symmetry.is_empty() {
-        // Names in them are plain strings, which renaming does not find: states that differ would count as one.
-        let why = "symmetry: nodes written in Python may know others by name; explore without it";
+        // Python nodes hold node names as plain strings, which a permutation cannot find, so distinct states
+        // would be merged.
+        let why = "symmetry: nodes written in Python may refer to others by name; explore without it";
         return Err(UnexplorableError::new_err(why));
     }
     let lock = if inner.calls_out || !claims.is_empty() { Lock::Kept } else { Lock::Released };
     if lock == Lock::Kept {
-        settings.threads = 1; // whoever calls Python does so from here
+        settings.threads = 1; // Python must be called from this thread, which holds the GIL
     }
-    let judge = PyJudge::new(claims, inner.scene.copy(py)?, py);
-    let worlds = in_scene(&inner.scene, || Worlds::new(&inner.world, setup, judge))
+    let checker = PyProperties::new(claims, inner.env.copy(py)?, py);
+    let worlds = in_env(&inner.env, || Worlds::new(&inner.world, setup, checker))
         .map_err(|error| refused(py, &error, &inner))?;
     let tables = || {
-        let (situations, messages) = worlds.remembered();
-        u64::from(situations) * SITUATION_BYTES + u64::from(messages) * MESSAGE_BYTES
+        let (node_states, messages) = worlds.remembered();
+        u64::from(node_states) * NODE_STATE_BYTES + u64::from(messages) * MESSAGE_BYTES
     };
-    // What the tables remember counts against the limit of memory, too.
-    let mut outgrown = false;
-    let ran = in_scene(&inner.scene, || {
-        run(py, &settings, progress, lock, |options, watch| {
+    // The model checker's tables count towards the memory limit too.
+    let mut over_limit = false;
+    let ran = in_env(&inner.env, || {
+        run(py, &settings, progress, lock, |options, supervisor| {
             explore::explore(&worlds, options, &mut |progress| {
-                outgrown |= progress.memory_bytes.saturating_add(tables()) > options.limits.memory_bytes;
-                !outgrown && watch(progress)
+                over_limit |= progress.memory_bytes.saturating_add(tables()) > options.limits.memory_bytes;
+                !over_limit && supervisor(progress)
             })
         })
     })?;
     let mut found = ran.found.map_err(|Failed { error, .. }: Failed<_>| failure(&error))?;
-    if outgrown && found.stopped == Some(Stopped::Cancelled) {
+    if over_limit && found.stopped == Some(Stopped::Cancelled) {
         found.stopped = Some(Stopped::Memory);
     }
     if settings.options().strategy != Strategy::BreadthFirst {
         let shrunk = found.counterexamples.iter().map(|it| worlds.shrink(it));
-        let shrunk = in_scene(&inner.scene, || shrunk.collect::<Result<Vec<_>, _>>());
+        let shrunk = in_env(&inner.env, || shrunk.collect::<Result<Vec<_>, _>>());
         found.counterexamples = shrunk.map_err(|error| failure(&error))?;
     }
     let shown = Shown { worlds: &worlds, inner: &inner };
-    let report = in_scene(&inner.scene, || show::report(py, &worlds, &shown, &found, ran.timed_out))?;
-    let succeeded = in_scene(&inner.scene, || worlds.replies().any(|it| Actor::outcome(it) == Outcome::Ok));
+    let report = in_env(&inner.env, || show::report(py, &worlds, &shown, &found, ran.timed_out))?;
+    let succeeded = in_env(&inner.env, || worlds.replies().any(|it| Actor::outcome(it) == Outcome::Ok));
     report
         .set_item("operations", (worlds.operation_count(), worlds.replies().next().is_some(), succeeded))?;
     Ok(report)
@@ -214,11 +216,12 @@ pub fn explore<'py>(
 fn read(inner: &Inner, given: &Bound<'_, PyDict>) -> PyResult<Setup<Actor>> {
     let py = given.py();
     let given = given.copy()?;
-    let calls = given.get_item(intern!(py, "calls"))?.expect("the facade says what is asked");
-    let invariants = given.get_item(intern!(py, "invariants"))?.expect("the facade says what to watch");
+    let calls = given.get_item(intern!(py, "calls"))?.expect("the Python package always passes `calls`");
+    let invariants =
+        given.get_item(intern!(py, "invariants"))?.expect("the Python package always passes `invariants`");
     given.del_item(intern!(py, "calls"))?;
     given.del_item(intern!(py, "invariants"))?;
-    let it: Given = from_python(&given, Some(&inner.scene.names), "")?;
+    let it: SetupArgs = from_python(&given, Some(&inner.env.names), "")?;
     Ok(Setup {
         budget: it.faults,
         timing: it.timing,
@@ -241,19 +244,20 @@ fn read(inner: &Inner, given: &Bound<'_, PyDict>) -> PyResult<Setup<Actor>> {
     })
 }
 
-/// Calls by node, each in the words of its node.
+/// Parses the calls for each node, in that node's protocol.
 pub fn read_calls(inner: &Inner, calls: &Object<'_>) -> PyResult<Vec<(NodeId, Vec<Call>)>> {
     let mut read = Vec::new();
     for pair in calls.try_iter()? {
-        let (node, asked): (Object<'_>, Vec<Object<'_>>) = pair?.extract()?;
-        let node = inner.scene.names.find(&node)?;
-        let asked = asked.iter().map(|it| inner.read_call(node, it)).collect::<PyResult<_>>()?;
-        read.push((node, asked));
+        let (node, requests): (Object<'_>, Vec<Object<'_>>) = pair?.extract()?;
+        let node = inner.env.names.find(&node)?;
+        let requests = requests.iter().map(|it| inner.read_call(node, it)).collect::<PyResult<_>>()?;
+        read.push((node, requests));
     }
     Ok(read)
 }
 
-/// Why a world cannot be explored: what is wrong with an argument, or with the moment.
+/// Converts the reason why a world cannot be explored, which is either an invalid argument or an unsupported
+/// state.
 fn refused(py: Python<'_>, error: &Error, inner: &Inner) -> PyErr {
     match error {
         Error::Node { name, why } => UnexplorableError::new_err(format!("node {name}: {why}")),
@@ -262,7 +266,7 @@ fn refused(py: Python<'_>, error: &Error, inner: &Inner) -> PyErr {
         {
             UnexplorableError::new_err(format!("{}: {}; expected {}", it.parameter, it.value, it.allowed))
         }
-        error => from_engine(py, error, &inner.scene.names),
+        error => from_engine(py, error, &inner.env.names),
     }
 }
 
@@ -273,7 +277,7 @@ fn failure(error: &Failure<PyErr>) -> PyErr {
     }
 }
 
-/// A name, interned.
-pub fn name<'py>(py: Python<'py>, scene: &Scene, node: NodeId) -> Bound<'py, PyString> {
-    scene.names.get(node).map_or_else(|| PyString::new(py, "?"), |it| it.bind(py).clone())
+/// Returns the interned Python name of a node.
+pub fn name<'py>(py: Python<'py>, env: &HandlerEnv, node: NodeId) -> Bound<'py, PyString> {
+    env.names.get(node).map_or_else(|| PyString::new(py, "?"), |it| it.bind(py).clone())
 }

@@ -1,11 +1,11 @@
-//! Traces and histories as columns.
+//! Converts traces, histories and trial results to numpy columns.
 
 use distlab_py_convert::bridge::{Names, to_python};
 use distlab_py_convert::plain::Plain;
 use distlab_py_convert::value::object;
 use distlab_sim::{
-    Believed, History, NO_LOAD, NOBODY, NodeId, Op, Operation, Outcome, Protocol, Row, RowKind, SortedMap,
-    Trial,
+    History, NO_LOAD, NO_NODE, NodeId, Op, Operation, Outcome, Protocol, Row, RowKind, SortedMap,
+    TimeEstimate, Trial,
 };
 use numpy::PyArray1;
 use pyo3::prelude::*;
@@ -13,15 +13,15 @@ use pyo3::types::{PyDict, PyList};
 
 use super::engine::Inner;
 use crate::actor::{Actor, Call};
-use crate::node::terms;
+use crate::node::split_call;
 use crate::shown;
 
-/// A node as a column shows it: its index; -1 for none.
+/// Returns the index of a node, or -1 for no node.
 fn index(node: NodeId) -> i32 {
-    if node == NOBODY { -1 } else { node.0 as i32 }
+    if node == NO_NODE { -1 } else { node.0 as i32 }
 }
 
-/// The rows of the trace from the `start`-th that is still there.
+/// Returns the trace as columns, skipping the first `start` rows that it still holds.
 pub fn trace<'py>(py: Python<'py>, inner: &Inner, start: usize) -> PyResult<Bound<'py, PyDict>> {
     let trace = inner.world.trace();
     let columns = PyDict::new(py);
@@ -38,37 +38,37 @@ pub fn trace<'py>(py: Python<'py>, inner: &Inner, start: usize) -> PyResult<Boun
     columns.set_item("cause", PyArray1::from_vec(py, column(rows(), |it| it.cause)))?;
     columns.set_item("kinds", RowKind::NAMES.to_vec())?;
     columns.set_item("labels", trace.labels().iter().map(|it| &**it).collect::<Vec<_>>())?;
-    columns.set_item("nodes", PyList::new(py, inner.scene.names.all())?)?;
+    columns.set_item("nodes", PyList::new(py, inner.env.names.all())?)?;
     columns.set_item("dropped", trace.dropped())?;
     columns.set_item("level", to_python(py, None, &trace.level())?)?;
     Ok(columns)
 }
 
-/// What every node's clock shows now, and what the node takes for the time; by node.
+/// Returns the hardware reading, the estimated time and the error bound of each node's clock.
 pub fn clocks<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Bound<'py, PyDict>> {
     let now = inner.world.now();
     let nodes = inner.world.nodes();
     let hardware: Vec<i64> = nodes.iter().map(|it| it.clock().reading(now)).collect();
-    let believed: Vec<Believed> = (nodes.iter().zip(&hardware))
+    let estimates: Vec<TimeEstimate> = (nodes.iter().zip(&hardware))
         .map(|(it, reading)| {
-            it.state().map_or(Believed { time: *reading, within: None }, |node| node.time(*reading))
+            it.state().map_or(TimeEstimate { time: *reading, within: None }, |node| node.time(*reading))
         })
         .collect();
-    let within = |it: &Believed| it.within.map_or(-1, |within| i64::try_from(within).unwrap_or(i64::MAX));
+    let within = |it: &TimeEstimate| it.within.map_or(-1, |within| i64::try_from(within).unwrap_or(i64::MAX));
     let columns = PyDict::new(py);
     columns.set_item("hardware_ns", PyArray1::from_vec(py, hardware))?;
-    columns.set_item("time_ns", PyArray1::from_vec(py, believed.iter().map(|it| it.time).collect()))?;
-    columns.set_item("within_ns", PyArray1::from_vec(py, believed.iter().map(within).collect()))?;
+    columns.set_item("time_ns", PyArray1::from_vec(py, estimates.iter().map(|it| it.time).collect()))?;
+    columns.set_item("within_ns", PyArray1::from_vec(py, estimates.iter().map(within).collect()))?;
     columns.set_item("up", PyArray1::from_vec(py, nodes.iter().map(|it| it.is_up()).collect()))?;
     Ok(columns)
 }
 
-/// A number for each different value, in the order in which they come.
-struct Numbers<K> {
+/// Assigns consecutive numbers to distinct values, in order of first occurrence.
+struct Interner<K> {
     of: SortedMap<K, u32>,
 }
 
-impl<K: Ord + Clone> Numbers<K> {
+impl<K: Ord + Clone> Interner<K> {
     fn number(&mut self, value: &K) -> u32 {
         let next = self.of.len() as u32;
         match self.of.get(value) {
@@ -84,7 +84,8 @@ impl<K: Ord + Clone> Numbers<K> {
     }
 }
 
-/// Who was asked when, and how it ended, from the `start`-th operation on: what needs no look at what was asked.
+/// Returns the node, workload, times and outcome of each operation from index `start` on. It is cheap,
+/// because it does not convert requests.
 pub fn outcomes<'py>(
     py: Python<'py>,
     history: &History<Actor>,
@@ -93,7 +94,7 @@ pub fn outcomes<'py>(
     let count = history.ops().len().saturating_sub(start);
     let (mut node, mut outcome) = (Vec::with_capacity(count), Vec::with_capacity(count));
     let [mut load, mut called, mut replied] = [(); 3].map(|()| Vec::with_capacity(count));
-    // In one walk: operations are large, and many.
+    // Fill all columns in one pass, because operations are large and numerous.
     history.ops().iter_from(start).for_each(|it| {
         node.push(index(it.node));
         load.push(if it.load == NO_LOAD { -1 } else { i64::from(it.load) });
@@ -114,7 +115,7 @@ pub fn outcomes<'py>(
     Ok(columns)
 }
 
-/// Every operation from the `start`-th.
+/// Returns all columns of the history from index `start` on.
 pub fn history<'py>(
     py: Python<'py>,
     names: &Names,
@@ -122,10 +123,10 @@ pub fn history<'py>(
     start: usize,
 ) -> PyResult<Bound<'py, PyDict>> {
     let ops = || history.ops().iter_from(start);
-    let (mut processes, mut kinds) = (Numbers { of: SortedMap::new() }, Numbers { of: SortedMap::new() });
-    let places = history.places();
+    let (mut processes, mut kinds) = (Interner { of: SortedMap::new() }, Interner { of: SortedMap::new() });
+    let positions = history.positions();
     let process: Vec<_> =
-        history.processes(&places).iter().map(|it| i64::from(processes.number(it))).skip(start).collect();
+        history.processes(&positions).iter().map(|it| i64::from(processes.number(it))).skip(start).collect();
     let (mut kind, mut reads, mut stamps) = (Vec::new(), Vec::new(), Vec::new());
     let (mut key, mut argument, mut result) = (Vec::new(), Vec::new(), Vec::new());
     for op in ops() {
@@ -144,10 +145,10 @@ pub fn history<'py>(
         let events = ops().map(|it| [it.events.0, it.events.1][number]).collect();
         columns.set_item(name, PyArray1::from_vec(py, events))?;
     }
-    let places = &places[start.min(places.len())..];
-    let called = places.iter().map(|it| i64::from(it.called)).collect();
+    let positions = &positions[start.min(positions.len())..];
+    let called = positions.iter().map(|it| i64::from(it.called)).collect();
     columns.set_item("called_index", PyArray1::from_vec(py, called))?;
-    let replied = places.iter().map(|it| it.answered.map_or(-1, i64::from)).collect();
+    let replied = positions.iter().map(|it| it.answered.map_or(-1, i64::from)).collect();
     columns.set_item("replied_index", PyArray1::from_vec(py, replied))?;
     columns.set_item("reads", PyArray1::from_vec(py, reads))?;
     columns.set_item("stamp", PyArray1::from_vec(py, stamps))?;
@@ -160,7 +161,7 @@ pub fn history<'py>(
     Ok(columns)
 }
 
-/// The key of an operation, what it was given, and what came back.
+/// Returns the key, argument and result of an operation.
 pub fn values<'py>(
     py: Python<'py>,
     names: &Names,
@@ -171,14 +172,15 @@ pub fn values<'py>(
     let Call::Theirs(call) = &op.call else {
         return Ok([key, object(py, &described.argument)?, object(py, &described.result)?]);
     };
-    // What a user's node was asked and answered may be more than a value of a history can be.
+    // The requests and responses of Python nodes may hold values that `Value` cannot represent.
     let result = op.reply().map(|it| shown::reply(py, names, it)).transpose()?;
     Ok([key, argument_of(py, call)?, result.into_pyobject(py)?])
 }
 
-/// Of `(kind, key, argument)` the argument, if there are several their list; any other call itself.
+/// Returns the argument of a call `(kind, key, *arguments)`: `None`, the only one, or a list of several. A
+/// call of any other form is returned whole.
 fn argument_of<'py>(py: Python<'py>, call: &Plain) -> PyResult<Bound<'py, PyAny>> {
-    match terms(call) {
+    match split_call(call) {
         None => call.decode(py),
         Some((_, arguments)) => match &arguments[..] {
             [] => Ok(py.None().into_bound(py)),
@@ -191,7 +193,7 @@ fn argument_of<'py>(py: Python<'py>, call: &Plain) -> PyResult<Bound<'py, PyAny>
     }
 }
 
-/// How each trial went.
+/// Returns the results of trials as columns.
 pub fn trials<'py>(py: Python<'py>, rows: &[Trial]) -> PyResult<Bound<'py, PyDict>> {
     let columns = PyDict::new(py);
     fn column<'py, T: numpy::Element>(

@@ -1,11 +1,12 @@
-//! The one way from Python into the engine: locks, panics, exceptions of handlers, Ctrl-C.
+//! The single entry point from Python into the simulator. It handles locking, panics, exceptions from
+//! handlers, and Ctrl-C.
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use distlab_py_convert::errors::class::{ClusterBusy, ClusterHalted, InternalError};
 use distlab_py_convert::errors::from_engine;
 use distlab_py_convert::fault;
-use distlab_py_convert::guard::words;
+use distlab_py_convert::guard::panic_message;
 use distlab_sim::{Error, Fault, Time, World};
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::intern;
@@ -13,73 +14,76 @@ use pyo3::prelude::*;
 
 use super::interrupt::Deferred;
 use crate::actor::Actor;
-use crate::context::{Scene, in_scene};
+use crate::context::{HandlerEnv, in_env};
 
-/// A world with what Python needs around it.
+/// A world with the lock and the status counters that Python needs.
 pub struct Engine {
     inner: Mutex<Inner>,
-    gauge: Gauge,
-    /// Called after every event and every other change, with the world unlocked: checks invariants written in Python.
+    status: SharedStatus,
+    /// Called without the lock after every event and every other change. It checks the invariants written in
+    /// Python.
     observer: Mutex<Option<Py<PyAny>>>,
 }
 
-/// What can be read, and set, while the world runs in another thread.
+/// Values that can be read or set while the world runs in another thread.
 #[derive(Default)]
-struct Gauge {
+struct SharedStatus {
     now: AtomicU64,
     events: AtomicU64,
     cancelled: AtomicBool,
 }
 
-/// What only one thread at a time may touch.
+/// The state that is protected by the engine's lock.
 pub struct Inner {
     pub world: World<Actor>,
-    pub scene: Scene,
-    /// Whether there is something written in Python, nodes or state machines: they need the interpreter at every step.
+    pub env: HandlerEnv,
+    /// Whether the world contains Python code, such as nodes or state machines, and so needs the GIL at every
+    /// step.
     pub calls_out: bool,
-    /// What the engine said when it panicked.
+    /// The reason why the world was halted for good, such as a panic.
     halted: Option<String>,
 }
 
-/// How long the world may run before somebody looks whether it still should.
+/// The target wall-clock duration of a slice, in nanoseconds. Cancellation and Ctrl-C are checked between
+/// slices.
 const SLICE_NS: u128 = 10_000_000;
 
-/// What a slice of a run comes to: whether there is more to do.
+/// The result of running one slice of events: `true` if there is more to do.
 pub type Slice = Result<bool, Error>;
 
 impl Engine {
-    pub fn new(world: World<Actor>, scene: Scene, calls_out: bool) -> Self {
+    pub fn new(world: World<Actor>, env: HandlerEnv, calls_out: bool) -> Self {
         let engine = Self {
-            inner: Mutex::new(Inner { world, scene, calls_out, halted: None }),
-            gauge: Gauge::default(),
+            inner: Mutex::new(Inner { world, env, calls_out, halted: None }),
+            status: SharedStatus::default(),
             observer: Mutex::new(None),
         };
-        engine.gauge.show(&engine.inner.lock().world);
+        engine.status.update(&engine.inner.lock().world);
         engine
     }
 
-    /// The world's time, also while it runs.
+    /// Returns the simulated time. Works while the world is running.
     pub fn now(&self) -> Time {
-        self.gauge.now.load(Ordering::Relaxed)
+        self.status.now.load(Ordering::Relaxed)
     }
 
-    /// How many inputs nodes have handled, also while it runs.
+    /// Returns the number of inputs that nodes have handled. Works while the world is running.
     pub fn events(&self) -> u64 {
-        self.gauge.events.load(Ordering::Relaxed)
+        self.status.events.load(Ordering::Relaxed)
     }
 
-    /// Ends what runs in another thread.
+    /// Asks a run in another thread to stop after its current slice.
     pub fn cancel(&self) {
-        self.gauge.cancelled.store(true, Ordering::Relaxed);
+        self.status.cancelled.store(true, Ordering::Relaxed);
     }
 
     /// Sets or removes the observer.
     pub fn set_observer(&self, observer: Option<Py<PyAny>>) {
         let previous = std::mem::replace(&mut *self.observer.lock(), observer);
-        drop(previous); // may run Python code, so not under the lock
+        drop(previous); // may run Python code, so the lock must be released first
     }
 
-    /// Whether there is an observer.
+    /// Returns `true` if there is an observer.
     pub fn is_observed(&self) -> bool {
         self.observer.lock().is_some()
     }
@@ -89,7 +93,7 @@ impl Engine {
         observer.map_or(Ok(()), |it| it.call0(py).map(drop))
     }
 
-    /// Looks at the world. Never waits: whoever holds the lock may be waiting for the interpreter.
+    /// Locks the world. Fails instead of blocking, because the lock's holder may be waiting for the GIL.
     pub fn open(&self) -> PyResult<MutexGuard<'_, Inner>> {
         let inner = self.inner.try_lock().ok_or_else(|| {
             ClusterBusy::new_err(
@@ -124,23 +128,23 @@ impl Engine {
     ) -> PyResult<()> {
         let mut inner = self.open()?;
         let result = inner.enter(py, body);
-        self.gauge.show(&inner.world);
+        self.status.update(&inner.world);
         drop(inner);
         result?;
         self.notify(py)
     }
 
-    /// Runs the world in slices of as many events as take about ten milliseconds, until a slice is the last.
-    /// In between looks for Ctrl-C, and calls `between`.
+    /// Runs the world in slices of about ten milliseconds, until `slice` returns `false`. Between slices,
+    /// checks for Ctrl-C and calls `between`.
     pub fn run(
         &self,
         py: Python<'_>,
         slice: &mut (dyn FnMut(&mut World<Actor>, u64) -> Slice + Send),
         between: &mut dyn FnMut() -> PyResult<()>,
     ) -> PyResult<()> {
-        self.gauge.cancelled.store(false, Ordering::Relaxed);
+        self.status.cancelled.store(false, Ordering::Relaxed);
         let mut inner = self.open()?;
-        let deferred = if inner.calls_out { Deferred::begin(py)? } else { Deferred::not() };
+        let deferred = if inner.calls_out { Deferred::begin(py)? } else { Deferred::disabled() };
         let ran = if self.is_observed() {
             drop(inner);
             self.single_events(py, &deferred, slice, between)
@@ -165,7 +169,7 @@ impl Engine {
             let more = self.enter(py, |world| slice(world, 1))?;
             py.check_signals()?;
             between()?;
-            if !more || deferred.came() || self.gauge.cancelled.load(Ordering::Relaxed) {
+            if !more || deferred.received() || self.status.cancelled.load(Ordering::Relaxed) {
                 return Ok(());
             }
         }
@@ -179,34 +183,37 @@ impl Engine {
         mut slice: impl FnMut(&mut World<Actor>, u64) -> Slice + Send,
         mut between: impl FnMut() -> PyResult<()>,
     ) -> PyResult<()> {
-        let (mut most, mut started) = (256, None);
+        let (mut max_events, mut started) = (256, None);
         loop {
             let more = if inner.calls_out {
-                inner.enter(py, |world| slice(world, most))
+                inner.enter(py, |world| slice(world, max_events))
             } else {
-                py.detach(|| inner.guarded(|world| slice(world, most))).map_err(|stop| stop.raise(py, inner))
+                py.detach(|| inner.guarded(|world| slice(world, max_events)))
+                    .map_err(|stop| stop.raise(py, inner))
             };
-            self.gauge.show(&inner.world);
+            self.status.update(&inner.world);
             let more = more?;
             py.check_signals()?;
             between()?;
-            if !more || deferred.came() || self.gauge.cancelled.load(Ordering::Relaxed) {
+            if !more || deferred.received() || self.status.cancelled.load(Ordering::Relaxed) {
                 return Ok(());
             }
             let now = clock(py)?;
             if let Some(started) = started.replace(now) {
-                let fitting = u128::from(most) * SLICE_NS / u128::from((now - started).max(1));
-                most = u64::try_from(fitting).unwrap_or(u64::MAX).clamp(most / 4 + 1, most.saturating_mul(4));
+                let scaled = u128::from(max_events) * SLICE_NS / u128::from((now - started).max(1));
+                max_events = u64::try_from(scaled)
+                    .unwrap_or(u64::MAX)
+                    .clamp(max_events / 4 + 1, max_events.saturating_mul(4));
             }
         }
     }
 
-    /// Runs the world event by event while `goes_on()` is true; it may look at the world. False: time or
-    /// events ran out first.
+    /// Runs the world one event at a time while `goes_on()` is true. The callback may inspect the world.
+    /// Returns `false` if the deadline was reached or no events were left first.
     pub fn run_while(&self, goes_on: &Bound<'_, PyAny>, deadline: Option<Time>) -> PyResult<bool> {
-        self.gauge.cancelled.store(false, Ordering::Relaxed);
+        self.status.cancelled.store(false, Ordering::Relaxed);
         let py = goes_on.py();
-        let deferred = if self.open()?.calls_out { Deferred::begin(py)? } else { Deferred::not() };
+        let deferred = if self.open()?.calls_out { Deferred::begin(py)? } else { Deferred::disabled() };
         let ran = self.events_while(goes_on, deadline, &deferred);
         deferred.finish(py).and(ran)
     }
@@ -220,8 +227,8 @@ impl Engine {
         let py = goes_on.py();
         while goes_on.call0()?.is_truthy()? {
             py.check_signals()?;
-            let more = self.enter(py, |world| some(world, deadline, 1, |_| true))?;
-            if !more || deferred.came() || self.gauge.cancelled.load(Ordering::Relaxed) {
+            let more = self.enter(py, |world| run_slice(world, deadline, 1, |_| true))?;
+            if !more || deferred.received() || self.status.cancelled.load(Ordering::Relaxed) {
                 return Ok(!goes_on.call0()?.is_truthy()?);
             }
         }
@@ -229,31 +236,31 @@ impl Engine {
     }
 }
 
-/// Lets at most `most` events happen, none after `deadline` (none: until nothing is left), and no more once
-/// `goes_on` is false or a handler has raised an exception.
-pub fn some(
+/// Executes up to `max_events` events, none of them after `deadline`. Stops early if `goes_on` returns
+/// `false` or a handler raises an exception.
+pub fn run_slice(
     world: &mut World<Actor>,
     deadline: Option<Time>,
-    most: u64,
+    max_events: u64,
     goes_on: impl Fn(&World<Actor>) -> bool,
 ) -> Slice {
     let deadline = deadline.unwrap_or(Time::MAX);
-    world.run_while(deadline, most, &mut 0, |world| !fault::waits() && goes_on(world))
+    world.run_while(deadline, max_events, &mut 0, |world| !fault::waits() && goes_on(world))
 }
 
-/// Python's clock, in nanoseconds: it decides when to look for Ctrl-C, and nothing else.
+/// Returns Python's monotonic clock in nanoseconds. It is used only to size the slices.
 fn clock(py: Python<'_>) -> PyResult<u64> {
     py.import(intern!(py, "time"))?.call_method0(intern!(py, "monotonic_ns"))?.extract()
 }
 
-impl Gauge {
-    fn show(&self, world: &World<Actor>) {
+impl SharedStatus {
+    fn update(&self, world: &World<Actor>) {
         self.now.store(world.now(), Ordering::Relaxed);
         self.events.store(world.metrics().events, Ordering::Relaxed);
     }
 }
 
-/// Why the engine came back without a result.
+/// The reason why a call into the simulator failed.
 enum Stop {
     Refused(Error),
     Panicked(String),
@@ -262,7 +269,7 @@ enum Stop {
 impl Stop {
     fn raise(self, py: Python<'_>, inner: &mut Inner) -> PyErr {
         match self {
-            Self::Refused(error) => from_engine(py, &error, &inner.scene.names),
+            Self::Refused(error) => from_engine(py, &error, &inner.env.names),
             Self::Panicked(detail) => {
                 inner.halted = Some(format!("an internal error: {detail}"));
                 InternalError::new_err((detail, inner.world.seed()))
@@ -272,8 +279,8 @@ impl Stop {
 }
 
 impl Inner {
-    /// Does something to the world, with the interpreter at hand. An exception in a handler stops its node
-    /// and comes out here as it is.
+    /// Runs `body` on the world while holding the GIL. If a handler raises an exception, its node is crashed
+    /// and the exception is returned.
     pub fn enter<R>(
         &mut self,
         py: Python<'_>,
@@ -282,30 +289,31 @@ impl Inner {
         let result = self.guarded(body);
         let Some(fault) = fault::take() else { return result.map_err(|stop| stop.raise(py, self)) };
         if let Err(stop @ Stop::Panicked(_)) = result {
-            return Err(stop.raise(py, self)); // the world is torn, whatever else happened
+            return Err(stop.raise(py, self)); // a panic leaves the world inconsistent, so it takes precedence
         }
         if fault.halts {
             self.halted = Some("an exception of its state machine".to_owned());
         }
         if let Some(node) = fault.node {
-            let note = self.where_and_when(node);
-            // What the crash itself might come to is nothing beside the exception.
+            let note = self.location_note(node);
+            // The exception takes precedence over any error from the crash.
             let _ = self.guarded(|world| world.apply(&Fault::crash(node)));
             fault.error.value(py).call_method1(intern!(py, "add_note"), (note,))?;
         }
         Err(fault.error)
     }
 
-    fn where_and_when(&self, node: distlab_sim::NodeId) -> String {
+    fn location_note(&self, node: distlab_sim::NodeId) -> String {
         let (name, now, seed) =
             (self.world.node(node).name(), self.world.now() as f64 / 1e9, self.world.seed());
         format!("in a handler of node '{name}', at t = {now} s (seed {seed}); the node was stopped")
     }
 
-    /// A panic must not reach the interpreter. The world may be torn after one, so it is not used any more.
+    /// Runs `body` and catches panics, which must not reach the interpreter. After a panic the world may be
+    /// inconsistent, and the caller halts it.
     fn guarded<R>(&mut self, body: impl FnOnce(&mut World<Actor>) -> Result<R, Error>) -> Result<R, Stop> {
-        let Self { world, scene, .. } = self;
-        let result = catch_unwind(AssertUnwindSafe(|| in_scene(scene, || body(world))));
-        result.map_err(|panic| Stop::Panicked(words(&*panic)))?.map_err(Stop::Refused)
+        let Self { world, env, .. } = self;
+        let result = catch_unwind(AssertUnwindSafe(|| in_env(env, || body(world))));
+        result.map_err(|panic| Stop::Panicked(panic_message(&*panic)))?.map_err(Stop::Refused)
     }
 }

@@ -1,6 +1,6 @@
-//! The one world class, for every protocol. Its documentation for Python is in `_core.pyi`.
+//! The native `World` class, which serves all protocols. Its Python documentation is in `_core.pyi`.
 mod columns;
-mod cross;
+mod convert;
 mod engine;
 mod interrupt;
 mod save;
@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 pub use columns::history;
 use distlab_check::plans::Ordeal;
 use distlab_protocols::invariants_of;
-use distlab_py_convert::bridge::{self, Parts, from_python, to_python};
+use distlab_py_convert::bridge::{self, Selection, from_python, to_python};
 use distlab_py_convert::duration;
 use distlab_py_convert::errors::{bad_type, bad_value, from_engine};
 use distlab_py_convert::fault;
@@ -30,19 +30,19 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyDict, PyList, PyString};
 
 use super::actor::Actor;
-use super::context::Scene;
+use super::context::HandlerEnv;
 use super::explore;
 use super::plans::{self, Planned, PyOrdeal};
 use super::shown;
 
-/// A deterministic world of nodes.
+/// A deterministic simulation of nodes.
 #[pyclass(frozen, module = "distlab._core", name = "World")]
 pub struct PyWorld(Engine);
 
 type Object<'py> = Bound<'py, PyAny>;
 
 impl PyWorld {
-    /// The world, with what Python needs around it, for as long as nobody else may touch it.
+    /// Locks the world and its Python environment for exclusive access.
     pub fn inner(&self) -> PyResult<MutexGuard<'_, Inner>> {
         self.0.open()
     }
@@ -54,20 +54,20 @@ impl PyWorld {
     #[pyo3(signature = (config = None))]
     fn new(py: Python<'_>, config: Option<&Object<'_>>) -> PyResult<Self> {
         let config: Config = config.map(|it| from_python(it, None, "")).transpose()?.unwrap_or_default();
-        let scene = Scene::new(py)?;
-        config.check().map_err(|error| from_engine(py, &error, &scene.names))?;
+        let env = HandlerEnv::new(py)?;
+        config.check().map_err(|error| from_engine(py, &error, &env.names))?;
         let world = guarded(Some(config.seed), || World::new(config))?;
-        Ok(Self(Engine::new(world, scene, false)))
+        Ok(Self(Engine::new(world, env, false)))
     }
 
     fn spawn(&self, py: Python<'_>, nodes: &Object<'_>) -> PyResult<Vec<u32>> {
         let nodes =
             nodes.cast::<PyDict>().map_err(|_| bad_type("nodes", nodes, "a dict of nodes by name"))?;
         let mut inner = self.0.open()?;
-        let before = inner.scene.names.all().len();
+        let before = inner.env.names.all().len();
         let spawned = inner.spawn(py, nodes);
         if spawned.is_err() {
-            inner.scene.names.truncate(before);
+            inner.env.names.truncate(before);
         }
         spawned
     }
@@ -83,18 +83,18 @@ impl PyWorld {
 
     #[getter]
     fn names<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
-        PyList::new(py, self.0.open()?.scene.names.all())
+        PyList::new(py, self.0.open()?.env.names.all())
     }
 
     fn has_node(&self, name: &Object<'_>) -> PyResult<bool> {
         let inner = self.0.open()?;
         let text = name.cast::<PyString>().ok().and_then(|it| it.to_str().ok());
-        Ok(text.is_some_and(|it| inner.scene.names.contains(it)))
+        Ok(text.is_some_and(|it| inner.env.names.contains(it)))
     }
 
     #[getter]
     fn node_count(&self) -> PyResult<usize> {
-        Ok(self.0.open()?.scene.names.all().len())
+        Ok(self.0.open()?.env.names.all().len())
     }
 
     #[getter]
@@ -110,12 +110,12 @@ impl PyWorld {
 
     fn is_up(&self, node: &Object<'_>) -> PyResult<bool> {
         let inner = self.0.open()?;
-        Ok(inner.world.node(inner.scene.names.find(node)?).is_up())
+        Ok(inner.world.node(inner.env.names.find(node)?).is_up())
     }
 
     fn is_paused(&self, node: &Object<'_>) -> PyResult<bool> {
         let inner = self.0.open()?;
-        Ok(inner.world.node(inner.scene.names.find(node)?).is_paused())
+        Ok(inner.world.node(inner.env.names.find(node)?).is_paused())
     }
 
     #[pyo3(signature = (node, parts = None))]
@@ -125,17 +125,17 @@ impl PyWorld {
         parts: Option<&Object<'py>>,
     ) -> PyResult<(Object<'py>, Object<'py>)> {
         let py = node.py();
-        let parts = parts.map_or(Ok(Parts::Whole), bridge::parts::read);
+        let parts = parts.map_or(Ok(Selection::Whole), bridge::parts::read);
         let wanted = parts.and_then(|it| bridge::parts::split(it, ["state", "disk"]));
         let [state, disk] = wanted.map_err(|error| error.into_pyerr(py, "parts"))?;
         let inner = self.0.open()?;
-        inner.show_node(py, inner.scene.names.find(node)?, (state.as_ref(), disk.as_ref()))
+        inner.show_node(py, inner.env.names.find(node)?, (state.as_ref(), disk.as_ref()))
     }
 
     #[pyo3(signature = (node, state = None, disk = None))]
     fn edit(&self, node: &Object<'_>, state: Option<&Object<'_>>, disk: Option<&Object<'_>>) -> PyResult<()> {
         let inner = self.0.open()?;
-        let id = inner.scene.names.find(node)?;
+        let id = inner.env.names.find(node)?;
         let state = state.map(|it| inner.read_state(id, it)).transpose()?;
         let disk = disk.map(|it| inner.read_disk(id, it)).transpose()?;
         drop(inner);
@@ -154,7 +154,7 @@ impl PyWorld {
     fn status<'py>(&self, node: &Object<'py>) -> PyResult<Bound<'py, PyDict>> {
         let py = node.py();
         let inner = self.0.open()?;
-        let node = inner.world.node(inner.scene.names.find(node)?);
+        let node = inner.world.node(inner.env.names.find(node)?);
         shown::status(py, node.state(), node.spawned(), node.disk())
     }
 
@@ -170,7 +170,7 @@ impl PyWorld {
 
     fn object<'py>(&self, node: &Object<'py>) -> PyResult<Option<Object<'py>>> {
         let inner = self.0.open()?;
-        match inner.world.node(inner.scene.names.find(node)?).state().map(Actor::core) {
+        match inner.world.node(inner.env.names.find(node)?).state().map(Actor::core) {
             None => Ok(None),
             Some(Actor::Theirs(it)) => Ok(Some(it.object(node.py()).clone())),
             Some(_) => Err(bad_value("node", node, "a node written in Python")),
@@ -179,7 +179,7 @@ impl PyWorld {
 
     fn cuts(&self, py: Python<'_>) -> PyResult<Vec<(Py<PyString>, Py<PyString>)>> {
         let inner = self.0.open()?;
-        let name = |id| inner.scene.names.get(id).expect("every node has a name").clone_ref(py);
+        let name = |id| inner.env.names.get(id).expect("every node has a name").clone_ref(py);
         Ok(inner.world.cuts().into_iter().map(|(from, to)| (name(from), name(to))).collect())
     }
 
@@ -189,7 +189,7 @@ impl PyWorld {
 
     fn call(&self, node: &Object<'_>, call: &Object<'_>) -> PyResult<u64> {
         let inner = self.0.open()?;
-        let id = inner.scene.names.find(node)?;
+        let id = inner.env.names.find(node)?;
         let call = inner.read_call(id, call)?;
         drop(inner);
         self.0.enter(node.py(), |world| world.call(id, call)).map(|op| op.0)
@@ -205,7 +205,7 @@ impl PyWorld {
 
     fn inject(&self, src: &Object<'_>, dst: &Object<'_>, message: &Object<'_>) -> PyResult<u64> {
         let inner = self.0.open()?;
-        let (from, to) = (inner.scene.names.find(src)?, inner.scene.names.find(dst)?);
+        let (from, to) = (inner.env.names.find(src)?, inner.env.names.find(dst)?);
         let msg = inner.read_msg(to, message)?;
         drop(inner);
         self.0.enter(src.py(), |world| world.inject(from, to, msg))
@@ -213,17 +213,17 @@ impl PyWorld {
 
     fn foretell(&self, src: &Object<'_>, dst: &Object<'_>, fates: &Object<'_>) -> PyResult<()> {
         let inner = self.0.open()?;
-        let (from, to) = (inner.scene.names.find(src)?, inner.scene.names.find(dst)?);
+        let (from, to) = (inner.env.names.find(src)?, inner.env.names.find(dst)?);
         drop(inner);
         let fates = from_python(fates, None, "fates")?;
-        self.0.enter(src.py(), |world| world.foretell(from, to, fates))
+        self.0.enter(src.py(), |world| world.script_fates(from, to, fates))
     }
 
     fn add_lie(&self, function: Py<PyAny>) -> PyResult<u64> {
         let mut inner = self.0.open()?;
         inner.calls_out = true;
-        inner.scene.lies.push(function);
-        Ok(inner.scene.lies.len() as u64 - 1)
+        inner.env.lies.push(function);
+        Ok(inner.env.lies.len() as u64 - 1)
     }
 
     fn call_out(&self) -> PyResult<()> {
@@ -232,18 +232,18 @@ impl PyWorld {
     }
 
     fn set_service(&self, service: &Object<'_>) -> PyResult<()> {
-        let it: Service = from_python(service, Some(&self.0.open()?.scene.names), "service")?;
+        let it: Service = from_python(service, Some(&self.0.open()?.env.names), "service")?;
         self.0.enter(service.py(), |world| world.set_service(it))
     }
 
     fn add_load(&self, workload: &Object<'_>) -> PyResult<u32> {
-        let load: Workload = from_python(workload, Some(&self.0.open()?.scene.names), "workload")?;
+        let load: Workload = from_python(workload, Some(&self.0.open()?.env.names), "workload")?;
         self.0.enter(workload.py(), |world| world.load(load))
     }
 
     fn workloads<'py>(&self, py: Python<'py>) -> PyResult<Vec<Object<'py>>> {
         let inner = self.0.open()?;
-        inner.world.workloads().map(|it| to_python(py, Some(&inner.scene.names), it)).collect()
+        inner.world.workloads().map(|it| to_python(py, Some(&inner.env.names), it)).collect()
     }
 
     #[getter]
@@ -258,7 +258,7 @@ impl PyWorld {
 
     fn post(&self, src: &Object<'_>, dst: &Object<'_>, message: &Object<'_>) -> PyResult<()> {
         let inner = self.0.open()?;
-        let (from, to) = (inner.scene.names.find(src)?, inner.scene.names.find(dst)?);
+        let (from, to) = (inner.env.names.find(src)?, inner.env.names.find(dst)?);
         let msg = inner.read_msg(to, message)?;
         drop(inner);
         self.0.enter(src.py(), |world| world.post(from, to, msg))
@@ -290,12 +290,14 @@ impl PyWorld {
         progress: Option<&Object<'_>>,
     ) -> PyResult<u64> {
         let before = self.0.events();
-        self.0.run(py, &mut |world, most| engine::some(world, time_ns, most, |_| true), &mut || {
-            match progress {
+        self.0.run(
+            py,
+            &mut |world, max_events| engine::run_slice(world, time_ns, max_events, |_| true),
+            &mut || match progress {
                 Some(progress) => progress.call1((self.0.now(), self.0.events())).map(drop),
                 None => Ok(()),
-            }
-        })?;
+            },
+        )?;
         Ok(self.0.events() - before)
     }
 
@@ -314,7 +316,9 @@ impl PyWorld {
         let open = |world: &World<Actor>| answered(world) == Some(false);
         self.0.run(
             py,
-            &mut |world, most| Ok(engine::some(world, deadline_ns, most, open)? && open(world)),
+            &mut |world, max_events| {
+                Ok(engine::run_slice(world, deadline_ns, max_events, open)? && open(world))
+            },
             &mut || Ok(()),
         )?;
         Ok(answered(&self.0.open()?.world) == Some(true))
@@ -322,32 +326,30 @@ impl PyWorld {
 
     fn plan<'py>(&self, nemesis: &Object<'py>, seed: u64, nodes: Vec<Object<'py>>) -> PyResult<Planned<'py>> {
         let (py, inner) = (nemesis.py(), self.0.open()?);
-        let names = Some(&inner.scene.names);
+        let names = Some(&inner.env.names);
         let nemesis: Nemesis = from_python(nemesis, names, "nemesis")?;
-        let nodes: Vec<NodeId> =
-            nodes.iter().map(|it| inner.scene.names.find(it)).collect::<PyResult<_>>()?;
-        let plan =
-            nemesis.plan(seed, &nodes).map_err(|it| from_engine(py, &it.into(), &inner.scene.names))?;
-        plans::show(py, &inner.scene.names, &plan)
+        let nodes: Vec<NodeId> = nodes.iter().map(|it| inner.env.names.find(it)).collect::<PyResult<_>>()?;
+        let plan = nemesis.plan(seed, &nodes).map_err(|it| from_engine(py, &it.into(), &inner.env.names))?;
+        plans::show(py, &inner.env.names, &plan)
     }
 
     fn apply(&self, fault: &Object<'_>) -> PyResult<()> {
-        let it: Fault = from_python(fault, Some(&self.0.open()?.scene.names), "fault")?;
+        let it: Fault = from_python(fault, Some(&self.0.open()?.env.names), "fault")?;
         self.0.enter(fault.py(), |world| world.apply(&it))
     }
 
     fn schedule(&self, time_ns: Time, fault: &Object<'_>) -> PyResult<u64> {
-        let it: Fault = from_python(fault, Some(&self.0.open()?.scene.names), "fault")?;
+        let it: Fault = from_python(fault, Some(&self.0.open()?.env.names), "fault")?;
         self.0.enter(fault.py(), |world| world.schedule(time_ns, it))
     }
 
     fn schedule_all(&self, py: Python<'_>, plan: Planned<'_>) -> PyResult<()> {
-        let plan = plans::read(&plan, &self.0.open()?.scene.names)?;
+        let plan = plans::read(&plan, &self.0.open()?.env.names)?;
         self.0.enter(py, |world| world.schedule_all(plan))
     }
 
     fn begin_ordeal(&self, plan: Planned<'_>, terms: &Object<'_>) -> PyResult<PyOrdeal> {
-        let (py, plan) = (terms.py(), plans::read(&plan, &self.0.open()?.scene.names)?);
+        let (py, plan) = (terms.py(), plans::read(&plan, &self.0.open()?.env.names)?);
         let terms = from_python(terms, None, "terms")?;
         let ordeal = self.0.enter(py, |world| Ordeal::begin(world, plan, terms))?;
         Ok(PyOrdeal(Mutex::new(ordeal)))
@@ -356,8 +358,8 @@ impl PyWorld {
     #[pyo3(signature = (ordeal, until_ns = None))]
     fn endure(&self, ordeal: &Bound<'_, PyOrdeal>, until_ns: Option<Time>) -> PyResult<()> {
         let (py, ordeal, until) = (ordeal.py(), &ordeal.get().0, until_ns.unwrap_or(Time::MAX));
-        let mut slice = |world: &mut World<Actor>, most: u64| {
-            ordeal.lock().go_on(world, until, most, |_| !fault::waits())
+        let mut slice = |world: &mut World<Actor>, max_events: u64| {
+            ordeal.lock().go_on(world, until, max_events, |_| !fault::waits())
         };
         self.0.run(py, &mut slice, &mut || Ok(()))
     }
@@ -393,11 +395,11 @@ impl PyWorld {
         nodes: Option<BTreeSet<u32>>,
     ) -> PyResult<Vec<Bound<'py, PyDict>>> {
         let inner = self.0.open()?;
-        let concerns = |it: &&Pending<'_, Actor>| {
+        let involves = |it: &&Pending<'_, Actor>| {
             let sender = if let PendingKind::Message(from, _) = it.kind { Some(from) } else { None };
             nodes.as_ref().is_none_or(|of| it.node.into_iter().chain(sender).any(|it| of.contains(&it.0)))
         };
-        inner.world.pending().iter().filter(concerns).map(|it| inner.show_pending(py, it, payload)).collect()
+        inner.world.pending().iter().filter(involves).map(|it| inner.show_pending(py, it, payload)).collect()
     }
 
     fn deliver(&self, py: Python<'_>, id: u64) -> PyResult<()> {
@@ -414,7 +416,7 @@ impl PyWorld {
 
     fn fire(&self, node: &Object<'_>, timer: &Object<'_>) -> PyResult<()> {
         let inner = self.0.open()?;
-        let id = inner.scene.names.find(node)?;
+        let id = inner.env.names.find(node)?;
         let timer = inner.read_timer(id, timer)?;
         drop(inner);
         self.0.enter(node.py(), |world| world.fire(id, &timer))
@@ -422,7 +424,7 @@ impl PyWorld {
 
     fn arm(&self, node: &Object<'_>, timer: &Object<'_>, after: &Object<'_>) -> PyResult<()> {
         let inner = self.0.open()?;
-        let id = inner.scene.names.find(node)?;
+        let id = inner.env.names.find(node)?;
         let timer = inner.read_timer(id, timer)?;
         let span = duration::span(after, "after")?;
         drop(inner);
@@ -431,14 +433,14 @@ impl PyWorld {
 
     fn disarm(&self, node: &Object<'_>, timer: &Object<'_>) -> PyResult<()> {
         let inner = self.0.open()?;
-        let id = inner.scene.names.find(node)?;
+        let id = inner.env.names.find(node)?;
         let timer = inner.read_timer(id, timer)?;
         drop(inner);
         self.0.enter(node.py(), |world| world.disarm(id, &timer))
     }
 
     fn complete_write(&self, node: &Object<'_>) -> PyResult<()> {
-        let id = self.0.open()?.scene.names.find(node)?;
+        let id = self.0.open()?.env.names.find(node)?;
         self.0.enter(node.py(), |world| world.complete_write(id))
     }
 
@@ -460,9 +462,8 @@ impl PyWorld {
 
     fn fingerprint_of(&self, py: Python<'_>, nodes: Vec<Object<'_>>) -> PyResult<u64> {
         let inner = self.0.open()?;
-        let nodes: Vec<NodeId> =
-            nodes.iter().map(|it| inner.scene.names.find(it)).collect::<PyResult<_>>()?;
-        inner.world.fingerprint_of(&nodes).map_err(|error| from_engine(py, &error, &inner.scene.names))
+        let nodes: Vec<NodeId> = nodes.iter().map(|it| inner.env.names.find(it)).collect::<PyResult<_>>()?;
+        inner.world.fingerprint_of(&nodes).map_err(|error| from_engine(py, &error, &inner.env.names))
     }
 
     fn metrics<'py>(&self, py: Python<'py>) -> PyResult<Object<'py>> {
@@ -493,7 +494,7 @@ impl PyWorld {
     #[pyo3(signature = (start = 0))]
     fn history<'py>(&self, py: Python<'py>, start: usize) -> PyResult<Bound<'py, PyDict>> {
         let inner = self.0.open()?;
-        columns::history(py, &inner.scene.names, inner.world.history(), start)
+        columns::history(py, &inner.env.names, inner.world.history(), start)
     }
 
     #[pyo3(signature = (seed = None))]
@@ -506,7 +507,7 @@ impl PyWorld {
         if let Some(seed) = seed {
             world.reseed(seed);
         }
-        Ok(Self(Engine::new(world, inner.scene.copy(py)?, inner.calls_out)))
+        Ok(Self(Engine::new(world, inner.env.copy(py)?, inner.calls_out)))
     }
 
     #[pyo3(signature = (setup, claims, settings, progress = None))]
@@ -544,8 +545,8 @@ impl PyWorld {
         let mut interrupt = None;
         self.0.run(
             py,
-            &mut |world, most| {
-                let chunk = &seeds[done..seeds.len().min(done + most as usize / 64 + 16)];
+            &mut |world, max_events| {
+                let chunk = &seeds[done..seeds.len().min(done + max_events as usize / 64 + 16)];
                 done += chunk.len();
                 match Python::attach(|py| listening(py, |stop| cancellable_trials(world, chunk, &plan, stop)))
                 {
@@ -565,7 +566,7 @@ impl PyWorld {
 
     fn begin_snapshot(&self, initiator: &Object<'_>, algorithm: &Object<'_>) -> PyResult<u64> {
         let algorithm = from_python(algorithm, None, "algorithm")?;
-        let by = self.0.open()?.scene.names.find(initiator)?;
+        let by = self.0.open()?.env.names.find(initiator)?;
         self.0.enter(initiator.py(), |world| snapshot::begin(world, by, algorithm))
     }
 
@@ -580,14 +581,18 @@ impl PyWorld {
     fn restore(&self, initiator: &Object<'_>, number: u64) -> PyResult<Self> {
         let inner = self.0.open()?;
         let world = snapshot::restored(initiator.py(), &inner, initiator, number)?;
-        Ok(Self(Engine::new(world, inner.scene.copy(initiator.py())?, inner.calls_out)))
+        Ok(Self(Engine::new(world, inner.env.copy(initiator.py())?, inner.calls_out)))
     }
 
     #[pyo3(signature = (notes = None))]
     fn save<'py>(&self, py: Python<'py>, notes: Option<Object<'py>>) -> PyResult<Bound<'py, PyBytes>> {
         let notes = notes.map_or_else(|| Ok(Plain::default()), |it| Plain::encode(&it, "notes"))?;
-        if let Some(function) = self.0.open()?.scene.lies.first() {
-            return Err(bad_value("lie", function.bind(py), "no lies that are functions in a saved cluster"));
+        if let Some(function) = self.0.open()?.env.lies.first() {
+            return Err(bad_value(
+                "lie",
+                function.bind(py),
+                "no function as a lie, because a cluster cannot be saved with one",
+            ));
         }
         Ok(PyBytes::new(py, &save::save(&self.0.open()?.world, &notes)?))
     }
@@ -605,10 +610,10 @@ impl PyWorld {
             let (world, notes) = save::load(saved)?;
             Ok((world, notes.decode(py)?))
         })?;
-        let mut scene = Scene::new(py)?;
-        world.nodes().iter().for_each(|node| scene.names.push(py, node.name()));
+        let mut env = HandlerEnv::new(py)?;
+        world.nodes().iter().for_each(|node| env.names.push(py, node.name()));
         let calls_out = world.nodes().iter().any(|node| node.state().unwrap_or(node.spawned()).calls_out());
-        Ok((Self(Engine::new(world, scene, calls_out)), notes))
+        Ok((Self(Engine::new(world, env, calls_out)), notes))
     }
 
     fn __repr__(&self) -> String {

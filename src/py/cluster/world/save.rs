@@ -1,4 +1,4 @@
-//! Saved worlds: data, never code.
+//! Saves and loads worlds. The files contain only data, never code.
 use std::hash::Hasher;
 
 use distlab_data::{Deserialize, Serialize};
@@ -15,10 +15,10 @@ use crate::actor::Actor;
 
 const KIND: &str = "cluster";
 
-/// How files of format 1 begin.
+/// The header of files in format 1.
 const FORMAT_1: &[u8] = b"distlab world\n0.1.0\n";
 
-/// What a file holds: a world, and what its facade keeps beside it.
+/// The contents of a file: the world, and the metadata that the Python `Cluster` keeps with it.
 #[derive(Serialize)]
 struct Cluster<'a> {
     notes: &'a Plain,
@@ -33,15 +33,15 @@ struct Opened {
 
 pub fn save(world: &World<Actor>, notes: &Plain) -> PyResult<Vec<u8>> {
     let bytes = guarded(Some(world.seed()), || saved::save(KIND, &Cluster { notes, world }))?;
-    // What a user's object said while it was taken down says more than that it could not be.
+    // An exception from encoding a user's object is more informative than the serialization error.
     fault::take().map_or(bytes, |fault| Err(fault.error))
 }
 
 pub fn load(bytes: &[u8]) -> PyResult<(World<Actor>, Plain)> {
-    let refused = |error: file::Refused| SaveFileError::new_err(error.to_string());
+    let refused = |error: file::OpenError| SaveFileError::new_err(error.to_string());
     let opened = match bytes.strip_prefix(FORMAT_1) {
         Some(rest) => {
-            let body = format_1(rest).ok_or_else(|| refused(file::Refused::Damaged(KIND.to_owned())))?;
+            let body = format_1(rest).ok_or_else(|| refused(file::OpenError::Damaged(KIND.to_owned())))?;
             guarded(None, || saved::read(KIND, &body))?.map(|world| (world, Plain::default()))
         }
         None => guarded(None, || saved::load_new(KIND, bytes))?.map(|it: Opened| (it.world, it.notes)),
@@ -49,7 +49,7 @@ pub fn load(bytes: &[u8]) -> PyResult<(World<Actor>, Plain)> {
     fault::take().map_or(opened, |fault| Err(fault.error))
 }
 
-/// The body of a file of format 1, with names.
+/// Verifies the checksum of a file in format 1, and transcodes its body to the current format.
 fn format_1(rest: &[u8]) -> Option<Vec<u8>> {
     let (sum, body) = rest.split_first_chunk::<8>()?;
     let mut hasher = Fingerprint::new(body.len() as u64);

@@ -1,12 +1,12 @@
-//! Out of Python: objects as a source of data.
+//! Reads Python objects as a [`Source`] for deserialization.
 use std::borrow::Cow;
 
-use distlab_data::source::{Given, Source, Wanted};
+use distlab_data::source::{Expected, Item, Source};
 use distlab_data::{Error, one_of};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyDict, PyFloat, PyList, PyMapping, PyString, PyTuple};
 
-use super::error::{self, Place};
+use super::error::{self, PathStep};
 use super::names::{self, Names};
 use super::{CONTENT, NODE_ID, PLAIN};
 use crate::content;
@@ -14,27 +14,28 @@ use crate::plain::Plain;
 
 type Object<'py> = Bound<'py, PyAny>;
 
-/// A Python value and what lies inside of it, in the order in which it is asked for.
+/// A cursor over a Python object and its contents.
 pub struct Values<'a, 'py> {
     names: Option<&'a Names>,
-    /// The value that was asked for last.
+    /// The current value, which errors refer to.
     at: Object<'py>,
-    /// A value that stands outside of the containers: the outermost one, and what a variant holds.
+    /// The next value, if it does not come from an open container: the root, or the content of a variant or
+    /// an option.
     first: Option<Object<'py>>,
-    /// What was found out about the next value already.
-    ready: Option<Given<'static>>,
-    /// The containers around it, from the outside in.
+    /// The next item, if it has already been computed.
+    ready: Option<Item<'static>>,
+    /// The stack of open containers, outermost first.
     open: Vec<Open<'py>>,
-    /// What Python raised in between.
+    /// The Python exception that interrupted reading, if any.
     raised: Option<PyErr>,
 }
 
 struct Open<'py> {
     value: Object<'py>,
-    parts: Parts<'py>,
+    cursor: Cursor<'py>,
 }
 
-enum Parts<'py> {
+enum Cursor<'py> {
     Items { items: Object<'py>, next: usize },
     Entries { entries: Vec<(Object<'py>, Object<'py>)>, next: usize, at_key: bool, fields: bool },
     Variant(String),
@@ -46,36 +47,37 @@ impl<'a, 'py> Values<'a, 'py> {
         Self { names, at, first, ready: None, open: Vec::new(), raised: None }
     }
 
-    /// What went wrong, as Python is told. `root` is what the outermost value is called.
+    /// Converts a deserialization error to an exception that names the path to the current value, starting
+    /// with `root`.
     pub fn explain(self, problem: Error, root: &str) -> PyErr {
         if let Some(raised) = self.raised {
             return raised;
         }
-        let places = self.open.iter().filter_map(|it| match &it.parts {
-            Parts::Items { next, .. } => Some(Place::Item(next.saturating_sub(1))),
-            Parts::Variant(name) => Some(Place::Field(name.clone())),
-            Parts::Entries { entries, next, at_key, fields } => {
-                let (key, _) = entries.get(next.saturating_sub(1)).or(entries.last())?; // none of an empty dict
+        let path = self.open.iter().filter_map(|it| match &it.cursor {
+            Cursor::Items { next, .. } => Some(PathStep::Item(next.saturating_sub(1))),
+            Cursor::Variant(name) => Some(PathStep::Field(name.clone())),
+            Cursor::Entries { entries, next, at_key, fields } => {
+                let (key, _) = entries.get(next.saturating_sub(1)).or(entries.last())?; // an empty dict adds no step
                 Some(match (at_key, fields) {
-                    (true, _) => Place::Key(error::shown(key)),
-                    (_, true) => Place::Field(key.to_string()),
-                    (_, false) => Place::Entry(error::shown(key)),
+                    (true, _) => PathStep::Key(error::shown(key)),
+                    (_, true) => PathStep::Field(key.to_string()),
+                    (_, false) => PathStep::Entry(error::shown(key)),
                 })
             }
         });
-        error::Error::from_data(problem, places.collect(), &self.at).into_pyerr(self.at.py(), root)
+        error::Error::from_data(problem, path.collect(), &self.at).into_pyerr(self.at.py(), root)
     }
 
-    /// The next value; errors are about it from now on.
+    /// Moves the cursor to the next value.
     fn advance(&mut self) -> Result<(), Error> {
         self.at = match (self.first.take(), self.open.last_mut()) {
             (Some(first), _) => first,
-            (_, Some(Open { parts: Parts::Items { items, next }, .. })) => {
+            (_, Some(Open { cursor: Cursor::Items { items, next }, .. })) => {
                 *next += 1;
                 let item = items.get_item(*next - 1);
                 item.map_err(|error| raised(&mut self.raised, error))?
             }
-            (_, Some(Open { parts: Parts::Entries { entries, next, at_key, .. }, .. })) => {
+            (_, Some(Open { cursor: Cursor::Entries { entries, next, at_key, .. }, .. })) => {
                 let (key, value) = &entries[next.saturating_sub(1)];
                 if *at_key { key.clone() } else { value.clone() }
             }
@@ -88,27 +90,27 @@ impl<'a, 'py> Values<'a, 'py> {
         raised(&mut self.raised, error)
     }
 
-    /// A whole number, of Python or numpy; a bool is none.
-    fn whole(&self, bits: u32, signed: bool) -> Result<Given<'static>, Error> {
+    /// Reads a Python or numpy integer that fits in the given type. Rejects `bool`.
+    fn whole(&self, bits: u32, signed: bool) -> Result<Item<'static>, Error> {
         let it = &self.at;
         if it.is_instance_of::<PyBool>() || it.is_instance_of::<PyFloat>() {
             return Err(Error::wrong_type("a whole number"));
         }
         let found = if let Ok(small) = it.extract::<i64>() {
-            u64::try_from(small).map_or(Given::Negative(small), Given::Whole)
+            u64::try_from(small).map_or(Item::Negative(small), Item::Whole)
         } else if !it.hasattr("__index__").unwrap_or(false) {
             return Err(Error::wrong_type("a whole number"));
         } else if let Ok(large) = it.extract::<u128>() {
-            u64::try_from(large).map_or(Given::Large(large), Given::Whole)
+            u64::try_from(large).map_or(Item::Large(large), Item::Whole)
         } else if let Ok(low) = it.extract::<i128>() {
-            Given::Low(low)
+            Item::Low(low)
         } else {
             return Err(Error::wrong_value(range(bits, signed)));
         };
         let fits = match found {
-            Given::Whole(it) => bits > 64 || it <= u64::MAX >> (64 - bits + u32::from(signed)),
-            Given::Negative(it) => signed && (bits > 64 || it >= i64::MIN >> (64 - bits)),
-            Given::Large(it) => bits > 64 && (!signed || it <= i128::MAX as u128),
+            Item::Whole(it) => bits > 64 || it <= u64::MAX >> (64 - bits + u32::from(signed)),
+            Item::Negative(it) => signed && (bits > 64 || it >= i64::MIN >> (64 - bits)),
+            Item::Large(it) => bits > 64 && (!signed || it <= i128::MAX as u128),
             _ => signed && bits > 64,
         };
         if fits { Ok(found) } else { Err(Error::wrong_value(range(bits, signed))) }
@@ -116,19 +118,19 @@ impl<'a, 'py> Values<'a, 'py> {
 
     fn text(&self, allowed: &str) -> Result<String, Error> {
         let text = self.at.cast::<PyString>().map_err(|_| Error::wrong_type(allowed))?;
-        let text = text.to_str().map_err(|_| Error::wrong_value("text without halves of surrogate pairs"))?;
+        let text = text.to_str().map_err(|_| Error::wrong_value("text without unpaired surrogates"))?;
         Ok(text.to_owned())
     }
 
-    fn bytes(&self) -> Result<Given<'static>, Error> {
+    fn bytes(&self) -> Result<Item<'static>, Error> {
         let bytes = match self.at.cast::<PyBytes>() {
             Ok(bytes) => bytes.as_bytes().to_vec(),
             Err(_) => self.at.cast::<PyByteArray>().map_err(|_| Error::wrong_type("bytes"))?.to_vec(),
         };
-        Ok(Given::Bytes(Cow::Owned(bytes)))
+        Ok(Item::Bytes(Cow::Owned(bytes)))
     }
 
-    fn items(&mut self) -> Result<Given<'static>, Error> {
+    fn items(&mut self) -> Result<Item<'static>, Error> {
         let it = &self.at;
         let text_or_dict = it.is_instance_of::<PyString>() || it.is_instance_of::<PyDict>();
         let items = if it.is_instance_of::<PyList>() || it.is_instance_of::<PyTuple>() {
@@ -143,8 +145,8 @@ impl<'a, 'py> Values<'a, 'py> {
             return Err(Error::wrong_type("a list"));
         };
         let length = items.len().map_err(|error| raised(&mut self.raised, error))?;
-        self.open.push(Open { value: self.at.clone(), parts: Parts::Items { items, next: 0 } });
-        Ok(Given::List(length))
+        self.open.push(Open { value: self.at.clone(), cursor: Cursor::Items { items, next: 0 } });
+        Ok(Item::List(length))
     }
 
     fn dict(&mut self, allowed: impl FnOnce() -> String) -> Result<Bound<'py, PyDict>, Error> {
@@ -160,12 +162,12 @@ impl<'a, 'py> Values<'a, 'py> {
         }
     }
 
-    /// `fields`: the names that a key must be one of, those of a struct's fields.
+    /// Starts reading a dict. If `fields` is given, every key must be one of these field names.
     fn entries(
         &mut self,
         dict: &Bound<'py, PyDict>,
         fields: Option<&'static [&'static str]>,
-    ) -> Result<Given<'static>, Error> {
+    ) -> Result<Item<'static>, Error> {
         let entries: Vec<_> = dict.iter().collect();
         for (key, _) in fields.iter().flat_map(|_| &entries) {
             let known = key.cast::<PyString>().is_ok_and(|it| {
@@ -177,20 +179,20 @@ impl<'a, 'py> Values<'a, 'py> {
             }
         }
         let count = entries.len();
-        let parts = Parts::Entries { entries, next: 0, at_key: false, fields: fields.is_some() };
-        self.open.push(Open { value: self.at.clone(), parts });
-        Ok(Given::Map(count))
+        let cursor = Cursor::Entries { entries, next: 0, at_key: false, fields: fields.is_some() };
+        self.open.push(Open { value: self.at.clone(), cursor });
+        Ok(Item::Map(count))
     }
 
-    fn variant(&mut self, name: &str, variants: &'static [&'static str]) -> Result<Given<'static>, Error> {
+    fn variant(&mut self, name: &str, variants: &'static [&'static str]) -> Result<Item<'static>, Error> {
         if name == PLAIN {
             let plain = Plain::encode(&self.at, "value").map_err(|error| self.raised(error))?;
-            self.ready = Some(Given::Bytes(Cow::Owned(plain.bytes().to_vec())));
-            return Ok(Given::Variant(Cow::Borrowed(plain.kind()), true));
+            self.ready = Some(Item::Bytes(Cow::Owned(plain.bytes().to_vec())));
+            return Ok(Item::Variant(Cow::Borrowed(plain.kind()), true));
         }
         let allowed = || format!("one of {}, as a string or as a dict {{name: data}}", one_of("", variants));
         if self.at.is_instance_of::<PyString>() {
-            return Ok(Given::Variant(Cow::Owned(self.text("a string")?), false));
+            return Ok(Item::Variant(Cow::Owned(self.text("a string")?), false));
         }
         let dict = self.dict(allowed)?;
         let (1, Some((key, content))) = (dict.len(), dict.iter().next()) else {
@@ -202,19 +204,19 @@ impl<'a, 'py> Values<'a, 'py> {
             self.at = whole;
         }
         self.first = Some(content);
-        Ok(Given::Variant(Cow::Owned(name), true))
+        Ok(Item::Variant(Cow::Owned(name), true))
     }
 
-    fn anything(&mut self) -> Result<Given<'static>, Error> {
+    fn anything(&mut self) -> Result<Item<'static>, Error> {
         let it = self.at.clone();
         Ok(if it.is_none() {
-            Given::Nothing
+            Item::Nothing
         } else if let Ok(it) = it.cast::<PyBool>() {
-            Given::Truth(it.is_true())
+            Item::Truth(it.is_true())
         } else if it.is_instance_of::<PyString>() {
-            Given::Text(Cow::Owned(self.text("text")?))
+            Item::Text(Cow::Owned(self.text("text")?))
         } else if let Ok(it) = it.cast::<PyFloat>() {
-            Given::Float(it.value())
+            Item::Float(it.value())
         } else if it.is_instance_of::<PyBytes>() {
             return self.bytes();
         } else if it.is_instance_of::<PyList>() || it.is_instance_of::<PyTuple>() {
@@ -222,11 +224,11 @@ impl<'a, 'py> Values<'a, 'py> {
         } else if let Ok(dict) = it.cast::<PyDict>() {
             return self.entries(dict, None);
         } else if let Ok(it) = it.extract::<i64>() {
-            u64::try_from(it).map_or(Given::Negative(it), Given::Whole)
+            u64::try_from(it).map_or(Item::Negative(it), Item::Whole)
         } else if let Ok(it) = it.extract::<u64>() {
-            Given::Whole(it)
+            Item::Whole(it)
         } else {
-            Given::Foreign
+            Item::Foreign
         })
     }
 }
@@ -237,7 +239,7 @@ fn raised(slot: &mut Option<PyErr>, error: PyErr) -> Error {
     problem
 }
 
-/// The numbers that there are of a size.
+/// Describes the range of an integer type, for error messages.
 fn range(bits: u32, signed: bool) -> String {
     match (bits, signed) {
         (..=16, true) => {
@@ -254,37 +256,37 @@ impl Source<'static> for Values<'_, '_> {
         true
     }
 
-    fn next(&mut self, wanted: Wanted) -> Result<Given<'static>, Error> {
+    fn next(&mut self, wanted: Expected) -> Result<Item<'static>, Error> {
         if let Some(ready) = self.ready.take() {
             return Ok(ready);
         }
         self.advance()?;
         match wanted {
-            Wanted::Any => self.anything(),
-            Wanted::Truth => {
-                self.at.extract().map(Given::Truth).map_err(|_| Error::wrong_type("True or False"))
+            Expected::Any => self.anything(),
+            Expected::Truth => {
+                self.at.extract().map(Item::Truth).map_err(|_| Error::wrong_type("True or False"))
             }
-            Wanted::Whole { bits, signed } => self.whole(bits, signed),
-            Wanted::Float => match self.at.extract() {
-                Ok(it) if !self.at.is_instance_of::<PyBool>() => Ok(Given::Float(it)),
+            Expected::Whole { bits, signed } => self.whole(bits, signed),
+            Expected::Float => match self.at.extract() {
+                Ok(it) if !self.at.is_instance_of::<PyBool>() => Ok(Item::Float(it)),
                 _ => Err(Error::wrong_type("a number")),
             },
-            Wanted::Text => self.text("a string").map(|it| Given::Text(Cow::Owned(it))),
-            Wanted::Bytes => self.bytes(),
-            Wanted::Nothing if self.at.is_none() => Ok(Given::Nothing),
-            Wanted::Nothing => Err(Error::wrong_type("None")),
-            Wanted::List | Wanted::Tuple(_) => self.items(),
-            Wanted::Map => {
+            Expected::Text => self.text("a string").map(|it| Item::Text(Cow::Owned(it))),
+            Expected::Bytes => self.bytes(),
+            Expected::Nothing if self.at.is_none() => Ok(Item::Nothing),
+            Expected::Nothing => Err(Error::wrong_type("None")),
+            Expected::List | Expected::Tuple(_) => self.items(),
+            Expected::Map => {
                 let dict = self.dict(|| "a dict".into())?;
                 self.entries(&dict, None)
             }
-            // As a key of a dict it could be no dict itself.
-            Wanted::Struct(_) if self.at.is_instance_of::<PyTuple>() => self.items(),
-            Wanted::Struct(fields) => {
+            // A struct may also be a tuple, because a dict cannot be a dict key.
+            Expected::Struct(_) if self.at.is_instance_of::<PyTuple>() => self.items(),
+            Expected::Struct(fields) => {
                 let dict = self.dict(|| format!("a dict with {}", one_of("the fields ", fields)))?;
                 self.entries(&dict, Some(fields))
             }
-            Wanted::Enum(name, variants) => self.variant(name, variants),
+            Expected::Enum(name, variants) => self.variant(name, variants),
         }
     }
 
@@ -300,22 +302,22 @@ impl Source<'static> for Values<'_, '_> {
     fn wrapped(&mut self, name: &'static str) -> Result<(), Error> {
         if let (Some(names), NODE_ID) = (self.names, name) {
             self.advance()?;
-            if !names::can_be(&self.at) {
+            if !names::is_name_or_index(&self.at) {
                 return Err(Error::wrong_type(names::ALLOWED));
             }
             let id = names.find(&self.at).map_err(|error| self.raised(error))?;
-            self.ready = Some(Given::Whole(id.0.into()));
+            self.ready = Some(Item::Whole(id.0.into()));
         }
         if name == CONTENT {
             self.advance()?;
-            let number = content::put_aside(&self.at).map_err(|error| self.raised(error))?;
-            self.ready = Some(Given::Whole(number));
+            let number = content::store(&self.at).map_err(|error| self.raised(error))?;
+            self.ready = Some(Item::Whole(number));
         }
         Ok(())
     }
 
     fn key(&mut self) -> Result<(), Error> {
-        if let Some(Open { parts: Parts::Entries { next, at_key, .. }, .. }) = self.open.last_mut() {
+        if let Some(Open { cursor: Cursor::Entries { next, at_key, .. }, .. }) = self.open.last_mut() {
             *next += 1;
             *at_key = true;
         }
@@ -323,7 +325,7 @@ impl Source<'static> for Values<'_, '_> {
     }
 
     fn value(&mut self) {
-        if let Some(Open { parts: Parts::Entries { at_key, .. }, .. }) = self.open.last_mut() {
+        if let Some(Open { cursor: Cursor::Entries { at_key, .. }, .. }) = self.open.last_mut() {
             *at_key = false;
         }
     }
@@ -336,10 +338,10 @@ impl Source<'static> for Values<'_, '_> {
 
     fn enter(&mut self, name: &str, holds: bool) -> Result<(), Error> {
         if !holds {
-            return Err(Error::wrong_type(format_args!("{{'{name}': ...}}, with what belongs to it")));
+            return Err(Error::wrong_type(format_args!("{{'{name}': ...}}, with the variant's data")));
         }
-        let parts = Parts::Variant(name.to_owned());
-        self.open.push(Open { value: self.at.clone(), parts });
+        let cursor = Cursor::Variant(name.to_owned());
+        self.open.push(Open { value: self.at.clone(), cursor });
         Ok(())
     }
 

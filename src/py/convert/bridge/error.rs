@@ -1,4 +1,4 @@
-//! What can be wrong with a value at the border, and where inside it.
+//! Conversion errors, with the path to the invalid part of a value.
 use std::fmt::Display;
 
 use distlab_data::Problem;
@@ -6,15 +6,15 @@ use pyo3::prelude::*;
 
 use crate::errors::class::{ParameterError, ParameterTypeError};
 
-/// Boxed, so that results stay small where nothing is wrong.
+/// An error while converting a value. It is boxed to keep `Result`s small.
 #[derive(Debug)]
 pub struct Error(Box<Inner>);
 
 #[derive(Debug)]
 struct Inner {
-    /// From the inside out.
+    /// The path to the invalid value, innermost step first.
     path: Vec<String>,
-    /// What was there instead.
+    /// The invalid value.
     value: Option<Py<PyAny>>,
     cause: Cause,
 }
@@ -26,17 +26,17 @@ enum Cause {
     Raised(PyErr),
 }
 
-/// One step into a value.
-pub(super) enum Place {
+/// One step of a path into a value.
+pub(super) enum PathStep {
     Field(String),
     Item(usize),
-    /// What a dict has for a key.
+    /// The value of the given dict key.
     Entry(String),
     Key(String),
 }
 
 impl Error {
-    /// An error of its own words.
+    /// Creates an error with a custom message.
     pub fn new(problem: impl Display) -> Self {
         Cause::Data(Problem::Words(problem.to_string())).into()
     }
@@ -45,41 +45,41 @@ impl Error {
         Self::from(Cause::Data(Problem::Type(allowed.to_string()))).about(value)
     }
 
-    /// `places` lead from the outside to `value`.
+    /// Creates an error for `value`, which is at `path` (outermost step first).
     pub(super) fn from_data(
         problem: distlab_data::Error,
-        places: Vec<Place>,
+        path: Vec<PathStep>,
         value: &Bound<'_, PyAny>,
     ) -> Self {
-        let place = |it| match it {
-            Place::Field(name) => name,
-            Place::Item(place) => format!("[{place}]"),
-            Place::Entry(key) => format!("[{key}]"),
-            Place::Key(key) => format!("[key {key}]"),
+        let step = |it| match it {
+            PathStep::Field(name) => name,
+            PathStep::Item(step) => format!("[{step}]"),
+            PathStep::Entry(key) => format!("[{key}]"),
+            PathStep::Key(key) => format!("[key {key}]"),
         };
         let mut error = Self::from(Cause::Data(problem.into_problem())).about(value);
-        error.0.path = places.into_iter().rev().map(place).collect();
+        error.0.path = path.into_iter().rev().map(step).collect();
         error
     }
 
-    /// Says which value was wrong, unless that is known more closely.
+    /// Records the invalid value, unless a more specific one is already recorded.
     pub fn about(mut self, value: &Bound<'_, PyAny>) -> Self {
         self.0.value.get_or_insert_with(|| value.clone().unbind());
         self
     }
 
-    /// Adds where inside a value it was.
-    pub fn within(mut self, place: impl Into<String>) -> Self {
-        self.0.path.push(place.into());
+    /// Prepends a step to the path.
+    pub fn within(mut self, step: impl Into<String>) -> Self {
+        self.0.path.push(step.into());
         self
     }
 
     pub fn into_pyerr(self, py: Python<'_>, root: &str) -> PyErr {
         let Inner { path, value, cause } = *self.0;
         let mut parameter = root.to_owned();
-        for place in path.iter().rev() {
-            let dot = if parameter.is_empty() || place.starts_with('[') { "" } else { "." };
-            parameter = format!("{parameter}{dot}{place}");
+        for step in path.iter().rev() {
+            let dot = if parameter.is_empty() || step.starts_with('[') { "" } else { "." };
+            parameter = format!("{parameter}{dot}{step}");
         }
         let value = value.unwrap_or_else(|| py.None());
         match cause {
@@ -107,7 +107,7 @@ impl From<distlab_data::Error> for Error {
     }
 }
 
-/// A key in an error message.
+/// Formats a dict key for an error message.
 pub(super) fn shown(key: &Bound<'_, PyAny>) -> String {
     key.repr().map_or_else(|_| key.get_type().to_string(), |it| it.to_string_lossy().into_owned())
 }

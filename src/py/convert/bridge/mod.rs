@@ -1,10 +1,11 @@
-//! Anything that can be serialized, as Python values and back.
+//! Converts any serializable Rust value to and from Python objects.
 //!
-//! The form is the one people write by hand: a struct is a dict, a variant without data its name, one with
-//! data `{"variant": data}`, nothing is None. A node's id is its name. What a user's own node sent, stored
-//! or answered ([`Plain`](super::plain::Plain)) is the value itself. A content is bytes, or a `Content`.
+//! The Python form is easy to write by hand. A struct is a dict, a unit variant is its name, a variant with
+//! data is `{"variant": data}`, and the unit value is `None`. A node id is the node's name. A value of a
+//! Python node ([`Plain`](super::plain::Plain)) is the original value, and a file content is `bytes` or a
+//! `Content`.
 //!
-//! Types are read and written by `distlab_data` alone, as for files; what stands here knows no type.
+//! All type-specific work is done by `distlab_data`, as for files, so this module is compiled only once.
 mod de;
 mod error;
 mod names;
@@ -12,8 +13,8 @@ pub mod parts;
 mod ser;
 
 use distlab_components::content::NAME as CONTENT;
-pub use distlab_data::Parts;
-use distlab_data::aside;
+pub use distlab_data::Selection;
+use distlab_data::side_table;
 pub use error::Error;
 pub use names::Names;
 use pyo3::prelude::*;
@@ -22,24 +23,24 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::plain::PLAIN;
 
-/// The type of a node's id.
+/// The serde name of the node id type.
 const NODE_ID: &str = "NodeId";
 
-/// `value` as a Python value.
+/// Converts `value` to a Python object.
 pub fn to_python<'py, T: Serialize + ?Sized>(
     py: Python<'py>,
     names: Option<&Names>,
     value: &T,
 ) -> PyResult<Bound<'py, PyAny>> {
-    parts_to_python(py, names, &Parts::Whole, value).map_err(|error| error.into_pyerr(py, ""))
+    parts_to_python(py, names, &Selection::Whole, value).map_err(|error| error.into_pyerr(py, ""))
 }
 
-/// A `T` from a Python value. Errors call it `root`, and name the path to what is wrong.
+/// Converts a Python object to a `T`. Errors name the path to the invalid part, starting with `root`.
 pub fn from_python<T: DeserializeOwned>(
     value: &Bound<'_, PyAny>,
     names: Option<&Names>,
     root: &str,
 ) -> PyResult<T> {
     let mut values = de::Values::new(value, names);
-    aside::with(|| distlab_data::take(&mut values)).map_err(|error| values.explain(error, root))
+    side_table::with(|| distlab_data::read_from(&mut values)).map_err(|error| values.explain(error, root))
 }

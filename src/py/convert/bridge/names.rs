@@ -1,4 +1,4 @@
-//! What the nodes of a world are called.
+//! Maps between node ids and node names.
 use std::collections::BTreeMap;
 
 use distlab_sim::NodeId;
@@ -7,16 +7,16 @@ use pyo3::types::{PyBool, PyInt, PyString};
 
 use crate::errors::class::{ParameterTypeError, UnknownNode};
 
-/// What stands for a node.
+/// Describes the values that identify a node, for error messages.
 pub const ALLOWED: &str = "the name of a node, or its index";
 
-/// Whether a value can stand for a node: text, or a whole number of Python or numpy.
-pub fn can_be(node: &Bound<'_, PyAny>) -> bool {
-    let is_whole = || node.is_instance_of::<PyInt>() || node.extract::<u32>().is_ok();
-    node.is_instance_of::<PyString>() || (!node.is_instance_of::<PyBool>() && is_whole())
+/// Returns `true` if `node` is a string, or a Python or numpy integer.
+pub fn is_name_or_index(node: &Bound<'_, PyAny>) -> bool {
+    let is_integer = || node.is_instance_of::<PyInt>() || node.extract::<u32>().is_ok();
+    node.is_instance_of::<PyString>() || (!node.is_instance_of::<PyBool>() && is_integer())
 }
 
-/// The names of a world's nodes, in the order of their ids.
+/// The names of a world's nodes, indexed by id.
 #[derive(Default)]
 pub struct Names {
     python: Vec<Py<PyString>>,
@@ -24,45 +24,45 @@ pub struct Names {
 }
 
 impl Names {
-    /// Gives the next id to `name`.
+    /// Assigns the next id to `name`.
     pub fn push(&mut self, py: Python<'_>, name: &str) {
         self.ids.insert(name.into(), NodeId(self.python.len() as u32));
         self.python.push(PyString::intern(py, name).unbind());
     }
 
-    /// Forgets all but the first `len` names.
+    /// Keeps only the first `len` names.
     pub fn truncate(&mut self, len: usize) {
         self.python.truncate(len);
         self.ids.retain(|_, id| id.index() < len);
     }
 
-    /// Whether there is a node of that name.
+    /// Returns `true` if a node has this name.
     pub fn contains(&self, name: &str) -> bool {
         self.ids.contains_key(name)
     }
 
-    /// The same names again.
+    /// Returns a copy of the table.
     pub fn copy(&self, py: Python<'_>) -> Self {
         Self { python: self.python.iter().map(|it| it.clone_ref(py)).collect(), ids: self.ids.clone() }
     }
 
-    /// All names.
+    /// Returns all names, indexed by id.
     pub fn all(&self) -> &[Py<PyString>] {
         &self.python
     }
 
-    /// The name of a node.
+    /// Returns the name of the node `id`.
     pub fn get(&self, id: NodeId) -> Option<&Py<PyString>> {
         self.python.get(id.index())
     }
 
-    /// The node of a name, or of an index.
+    /// Returns the id of a node that is given by its name or index.
     pub fn find(&self, node: &Bound<'_, PyAny>) -> PyResult<NodeId> {
         if let Ok(name) = node.cast::<PyString>() {
             let known = name.to_str().ok().and_then(|it| self.ids.get(it));
             return known.copied().ok_or_else(|| self.unknown(node));
         }
-        if !can_be(node) {
+        if !is_name_or_index(node) {
             return Err(ParameterTypeError::new_err(("node", node.clone().unbind(), ALLOWED)));
         }
         let id = node.extract::<u32>().ok().filter(|it| (*it as usize) < self.python.len());

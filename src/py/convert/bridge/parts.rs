@@ -1,5 +1,5 @@
-//! Which parts of a value are wanted, as Python says it.
-use distlab_data::{Parts, one_of};
+//! Parses selections of parts of a value from Python, and applies them to Python objects.
+use distlab_data::{Selection, one_of};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyDict, PyInt, PyList, PySlice, PyString, PyTuple};
 
@@ -7,8 +7,8 @@ use super::error::Error;
 
 type Object<'py> = Bound<'py, PyAny>;
 
-/// `True`, a dict of fields, or a slice.
-pub fn read(value: &Object<'_>) -> Result<Parts, Error> {
+/// Parses a selection: `True` for the whole value, a dict of fields, or a slice.
+pub fn read(value: &Object<'_>) -> Result<Selection, Error> {
     if let Ok(fields) = value.cast::<PyDict>() {
         let field = |(name, wanted): (Object<'_>, Object<'_>)| {
             let name = name.cast::<PyString>().map_err(|_| Error::wrong_type(&name, "a name"))?;
@@ -16,11 +16,11 @@ pub fn read(value: &Object<'_>) -> Result<Parts, Error> {
             let wanted = read(&wanted).map_err(|it| it.within(name.clone()))?;
             Ok((name, wanted))
         };
-        return fields.iter().map(field).collect::<Result<_, _>>().map(Parts::Fields);
+        return fields.iter().map(field).collect::<Result<_, _>>().map(Selection::Fields);
     }
     let allowed = "True, a mapping of fields, or a slice with whole numbers and without a step";
     if value.is_instance_of::<PySlice>() {
-        let place = |name| -> Result<Option<isize>, Error> {
+        let index = |name| -> Result<Option<isize>, Error> {
             let it = value.getattr(name)?;
             if it.is_none() {
                 return Ok(None);
@@ -32,26 +32,29 @@ pub fn read(value: &Object<'_>) -> Result<Parts, Error> {
                 .map(Some)
                 .ok_or_else(|| Error::wrong_type(value, allowed))
         };
-        if matches!(place("step")?, None | Some(1)) {
-            return Ok(Parts::Items { from: place("start")?.unwrap_or(0), to: place("stop")? });
+        if matches!(index("step")?, None | Some(1)) {
+            return Ok(Selection::Items { from: index("start")?.unwrap_or(0), to: index("stop")? });
         }
     } else if value.cast::<PyBool>().is_ok_and(|it| it.is_true()) {
-        return Ok(Parts::Whole);
+        return Ok(Selection::Whole);
     }
     Err(Error::wrong_type(value, allowed))
 }
 
-/// What is wanted of each of some fields, which are all that there are.
-pub fn split<const N: usize>(parts: Parts, names: [&'static str; N]) -> Result<[Option<Parts>; N], Error> {
-    let Parts::Fields(mut fields) = parts else {
+/// Splits a selection into one for each of the fields `names`. Fails if it selects any other field.
+pub fn split<const N: usize>(
+    parts: Selection,
+    names: [&'static str; N],
+) -> Result<[Option<Selection>; N], Error> {
+    let Selection::Fields(mut fields) = parts else {
         return match parts {
-            Parts::Whole => Ok(names.map(|_| Some(Parts::Whole))),
-            _ => Err(no_list()),
+            Selection::Whole => Ok(names.map(|_| Some(Selection::Whole))),
+            _ => Err(not_a_list()),
         };
     };
     let split = names.map(|name| {
-        let place = fields.iter().position(|(it, _)| it == name)?;
-        Some(fields.swap_remove(place).1)
+        let index = fields.iter().position(|(it, _)| it == name)?;
+        Some(fields.swap_remove(index).1)
     });
     match fields.first() {
         None => Ok(split),
@@ -59,8 +62,8 @@ pub fn split<const N: usize>(parts: Parts, names: [&'static str; N]) -> Result<[
     }
 }
 
-/// Parts of a value that is Python's own.
-pub fn pick<'py>(parts: &Parts, value: &Object<'py>) -> Result<Object<'py>, Error> {
+/// Returns the selected parts of a Python object.
+pub fn pick<'py>(parts: &Selection, value: &Object<'py>) -> Result<Object<'py>, Error> {
     let py = value.py();
     if parts.is_whole() {
         return Ok(value.clone());
@@ -68,8 +71,8 @@ pub fn pick<'py>(parts: &Parts, value: &Object<'py>) -> Result<Object<'py>, Erro
     if let Ok(dict) = value.cast::<PyDict>() {
         let picked = PyDict::new(py);
         for (key, it) in dict.iter() {
-            if matches!(parts, Parts::Items { .. }) {
-                return Err(no_list());
+            if matches!(parts, Selection::Items { .. }) {
+                return Err(not_a_list());
             }
             let name = key.cast::<PyString>().ok().map(|it| it.to_string_lossy().into_owned());
             if let Some(wanted) = name.and_then(|name| parts.of(&name)) {
@@ -94,6 +97,6 @@ pub(super) fn unknown_field(name: &str, fields: &[&str]) -> Error {
     Error::new(format_args!("no '{name}' here: {}", one_of("only the fields ", fields)))
 }
 
-pub(super) fn no_list() -> Error {
-    Error::new("a slice of what is no list")
+pub(super) fn not_a_list() -> Error {
+    Error::new("only a list can be sliced")
 }

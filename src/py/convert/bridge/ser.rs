@@ -1,7 +1,7 @@
-//! Into Python: what was taken down, as objects.
+//! Builds Python objects from the tokens of a serialized value.
 use std::cell::Cell;
 
-use distlab_data::{Desk, Known, Parts, Token, Tokens, aside};
+use distlab_data::{NameTable, Scratch, Selection, Token, Tokens, side_table};
 use distlab_sim::NodeId;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyFloat, PyList, PyString, PyTuple};
@@ -9,52 +9,52 @@ use serde::Serialize;
 
 use super::error::{self, Error};
 use super::names::Names;
-use super::parts::{self, no_list, unknown_field};
+use super::parts::{self, not_a_list, unknown_field};
 use super::{CONTENT, NODE_ID, PLAIN};
 use crate::content;
 use crate::plain::Plain;
 
 type Object<'py> = Bound<'py, PyAny>;
 
-/// The types whose values are marked.
+/// The types that get a special Python form. Their index is the number in `Token::Marked`.
 const MARKS: &[&str] = &[NODE_ID, PLAIN, CONTENT];
 
-/// What is kept from one value to the next.
+/// The per-thread state that is reused between conversions.
 #[derive(Default)]
-struct Bench {
-    desk: Desk,
+struct Cache {
+    scratch: Scratch,
     strings: Strings,
 }
 
-/// Names as Python has them, by their numbers.
+/// The interned Python strings of variant and field names, indexed like the name table.
 #[derive(Default)]
 struct Strings {
     variants: Vec<Py<PyString>>,
     fields: Vec<Vec<Py<PyString>>>,
 }
 
-thread_local! { static BENCH: Cell<Option<Box<Bench>>> = const { Cell::new(None) } }
+thread_local! { static CACHE: Cell<Option<Box<Cache>>> = const { Cell::new(None) } }
 
-/// `parts` of a value.
+/// Converts the selected `parts` of `value` to a Python object.
 pub fn show<'py, T: Serialize + ?Sized>(
     py: Python<'py>,
     names: Option<&Names>,
-    parts: &Parts,
+    parts: &Selection,
     value: &T,
 ) -> Result<Object<'py>, Error> {
-    // Code of the user that runs in between may come here as well, and finds none.
-    let mut bench = BENCH.take().unwrap_or_default();
-    let shown = aside::with(|| {
-        let tokens = bench.desk.show(value, parts, MARKS)?;
-        bench.strings.learn(py, tokens.names);
-        Shower { py, names, strings: &bench.strings, tokens }.value(parts)
+    // Take the cache out of its slot, because user code may re-enter this function.
+    let mut cache = CACHE.take().unwrap_or_default();
+    let shown = side_table::with(|| {
+        let tokens = cache.scratch.show(value, parts, MARKS)?;
+        cache.strings.intern_new(py, tokens.names);
+        Builder { py, names, strings: &cache.strings, tokens }.value(parts)
     });
-    BENCH.set(Some(bench));
+    CACHE.set(Some(cache));
     shown
 }
 
 impl Strings {
-    fn learn(&mut self, py: Python<'_>, known: &Known<'_>) {
+    fn intern_new(&mut self, py: Python<'_>, known: &NameTable<'_>) {
         let intern = |name: &&str| PyString::intern(py, name).unbind();
         self.variants.extend(known.names[self.variants.len()..].iter().map(intern));
         let new = &known.shapes[self.fields.len()..];
@@ -62,15 +62,15 @@ impl Strings {
     }
 }
 
-struct Shower<'a, 'py> {
+struct Builder<'a, 'py> {
     py: Python<'py>,
     names: Option<&'a Names>,
     strings: &'a Strings,
     tokens: Tokens<'a, 'a>,
 }
 
-impl<'py> Shower<'_, 'py> {
-    fn value(&mut self, parts: &Parts) -> Result<Object<'py>, Error> {
+impl<'py> Builder<'_, 'py> {
+    fn value(&mut self, parts: &Selection) -> Result<Object<'py>, Error> {
         let py = self.py;
         Ok(match self.tokens.token()? {
             Token::Whole(it) => it.into_pyobject(py).map_err(PyErr::from)?.into_any(),
@@ -95,36 +95,42 @@ impl<'py> Shower<'_, 'py> {
                 name.map_or(id, |it| it.bind(py).clone().into_any())
             }
             Token::Marked(2) => {
-                let Token::Whole(number) = self.tokens.token()? else { return Err(Error::new("no number")) };
-                content::taken(py, number)?.ok_or_else(|| Error::new("no such content"))?
+                let Token::Whole(number) = self.tokens.token()? else {
+                    return Err(Error::new("expected the index of a content"));
+                };
+                content::fetch(py, number)?.ok_or_else(|| Error::new("no such content"))?
             }
             Token::Marked(_) => {
-                let Token::Bytes(bytes) = self.tokens.token()? else { return Err(Error::new("no encoding")) };
+                let Token::Bytes(bytes) = self.tokens.token()? else {
+                    return Err(Error::new("expected an encoded Python value"));
+                };
                 parts::pick(parts, &Plain::decode_bytes(bytes, py)?)?
             }
             Token::Shared(_) => self.value(parts)?,
-            Token::Absent | Token::Again(_) => return Err(Error::new("nothing is there to show")),
+            Token::Absent | Token::Again(_) => {
+                return Err(Error::new("unexpected placeholder or back-reference"));
+            }
         })
     }
 
-    /// Whether the next value is wanted.
+    /// Returns `true` if the next value is selected, and consumes its placeholder otherwise.
     fn is_wanted(&mut self) -> Result<bool, Error> {
         Ok(!self.tokens.pass_absent()?)
     }
 
-    fn items(&mut self, length: usize, parts: &Parts) -> Result<Vec<Object<'py>>, Error> {
-        // Of a slice, only the items in it were taken down.
-        let parts = if matches!(parts, Parts::Items { .. }) { &Parts::Whole } else { parts };
-        let item = |place| self.value(parts).map_err(|it| it.within(format!("[{place}]")));
+    fn items(&mut self, length: usize, parts: &Selection) -> Result<Vec<Object<'py>>, Error> {
+        // Only the items inside a slice were serialized.
+        let parts = if matches!(parts, Selection::Items { .. }) { &Selection::Whole } else { parts };
+        let item = |index| self.value(parts).map_err(|it| it.within(format!("[{index}]")));
         (0..length).map(item).collect()
     }
 
-    fn fields(&mut self, number: usize, fields: &[&str], parts: &Parts) -> Result<Object<'py>, Error> {
+    fn fields(&mut self, number: usize, fields: &[&str], parts: &Selection) -> Result<Object<'py>, Error> {
         match parts {
-            Parts::Whole => {}
-            Parts::Items { .. } => return Err(no_list()),
-            // What is wanted of something with fields of fixed names must be there.
-            Parts::Fields(wanted) => {
+            Selection::Whole => {}
+            Selection::Items { .. } => return Err(not_a_list()),
+            // Selecting a field that the struct does not have is an error.
+            Selection::Fields(wanted) => {
                 if let Some((name, _)) = wanted.iter().find(|(name, _)| !fields.contains(&name.as_str())) {
                     return Err(unknown_field(name, fields));
                 }
@@ -134,7 +140,7 @@ impl<'py> Shower<'_, 'py> {
         let strings = self.strings;
         for (name, field) in strings.fields[number].iter().zip(fields) {
             if self.is_wanted()? {
-                let inside = parts.of(field).unwrap_or(&Parts::Whole);
+                let inside = parts.of(field).unwrap_or(&Selection::Whole);
                 let value = self.value(inside).map_err(|it| it.within(*field))?;
                 dict.set_item(name, value)?;
             }
@@ -142,17 +148,17 @@ impl<'py> Shower<'_, 'py> {
         Ok(dict.into_any())
     }
 
-    fn map(&mut self, length: usize, parts: &Parts) -> Result<Object<'py>, Error> {
-        if matches!(parts, Parts::Items { .. }) && length > 0 {
-            return Err(no_list());
+    fn map(&mut self, length: usize, parts: &Selection) -> Result<Object<'py>, Error> {
+        if matches!(parts, Selection::Items { .. }) && length > 0 {
+            return Err(not_a_list());
         }
         let dict = PyDict::new(self.py);
         for _ in 0..length {
-            let key = hashable(self.value(&Parts::Whole)?)?;
+            let key = hashable(self.value(&Selection::Whole)?)?;
             if self.is_wanted()? {
                 let inside = match key.cast::<PyString>() {
-                    Ok(name) => parts.of(&name.to_string_lossy()).unwrap_or(&Parts::Whole),
-                    Err(_) => &Parts::Whole,
+                    Ok(name) => parts.of(&name.to_string_lossy()).unwrap_or(&Selection::Whole),
+                    Err(_) => &Selection::Whole,
                 };
                 let value =
                     self.value(inside).map_err(|it| it.within(format!("[{}]", error::shown(&key))))?;
@@ -162,15 +168,15 @@ impl<'py> Shower<'_, 'py> {
         Ok(dict.into_any())
     }
 
-    /// `{"variant": content}`
-    fn variant(&mut self, number: usize, parts: &Parts) -> Result<Object<'py>, Error> {
-        if matches!(parts, Parts::Items { .. }) {
-            return Err(no_list());
+    /// Builds `{"variant": content}`.
+    fn variant(&mut self, number: usize, parts: &Selection) -> Result<Object<'py>, Error> {
+        if matches!(parts, Selection::Items { .. }) {
+            return Err(not_a_list());
         }
         let dict = PyDict::new(self.py);
         if self.is_wanted()? {
             let name = self.tokens.names.names[number];
-            let inside = parts.of(name).unwrap_or(&Parts::Whole);
+            let inside = parts.of(name).unwrap_or(&Selection::Whole);
             let content = self.value(inside).map_err(|it| it.within(name))?;
             dict.set_item(&self.strings.variants[number], content)?;
         }
@@ -178,7 +184,8 @@ impl<'py> Shower<'_, 'py> {
     }
 }
 
-/// What can be a key of a dict: instead of a list a tuple, and of a struct the tuple of its fields.
+/// Converts a value to a valid dict key: a list becomes a tuple, and a struct becomes the tuple of its
+/// fields.
 fn hashable<'py>(key: Object<'py>) -> Result<Object<'py>, Error> {
     let py = key.py();
     let parts: Vec<_> = match (key.cast::<PyList>(), key.cast::<PyTuple>(), key.cast::<PyDict>()) {

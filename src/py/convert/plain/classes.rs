@@ -1,7 +1,8 @@
-//! The classes of users' values: how an instance is taken down, and how its class is found again by name.
+//! The registry of user classes: how their instances are encoded, and how a class is found again by name.
 //!
-//! A file names a class, and nothing more. The class itself comes from here: a process knows the classes
-//! whose instances it has taken down before, and those it was given when loading.
+//! A file stores only the name of a class, never its code. A process can resolve the classes whose instances
+//! it has encoded before, those passed to it when loading, and data classes in modules that are already
+//! imported.
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,64 +14,64 @@ use pyo3::types::{PyString, PyTuple, PyType};
 
 use crate::errors::class::ParameterTypeError;
 
-/// What instances of a class are made of.
+/// The way in which instances of a class are encoded.
 pub enum Shape {
-    /// The fields of a dataclass.
+    /// A dataclass, with the names of its fields.
     Dataclass(Vec<Py<PyString>>),
-    /// The items of a named tuple.
+    /// A named tuple, encoded as its items.
     NamedTuple,
-    /// The members of an enumeration.
+    /// An enumeration, encoded as the name or value of a member.
     Enum,
-    /// Whatever attributes an instance has: a user's node.
+    /// A user's node, encoded as all of its attributes.
     Node,
 }
 
-/// A class whose instances are data.
+/// A registered user class.
 pub struct Class {
-    /// `module:qualname`.
+    /// The name under which the class is saved: `module:qualname`.
     pub key: String,
-    /// The class itself.
+    /// The Python class.
     pub object: Py<PyType>,
-    /// What its instances are made of.
+    /// The way in which its instances are encoded.
     pub shape: Shape,
 }
 
 struct Registry {
     by_address: BTreeMap<usize, Arc<Class>>,
     by_key: BTreeMap<String, Arc<Class>>,
-    /// Those that were given for the file that was opened last.
+    /// The classes that were last passed to [`give`].
     given: Vec<Arc<Class>>,
 }
 
-/// No Python code runs while it is locked. Classes stay for good, so an address is never another class's.
+/// No Python code runs while this is locked. Classes are never dropped, so their addresses are never reused.
 static REGISTRY: Mutex<Registry> =
     Mutex::new(Registry { by_address: BTreeMap::new(), by_key: BTreeMap::new(), given: Vec::new() });
 
 thread_local! {
-    /// Whether a file is being opened for which classes were given: they come before all that are known otherwise.
+    /// Whether a file is being loaded with explicitly given classes, which take precedence over all others.
     static OPENING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The class of a value, if instances of it are data.
+/// Registers and returns `class` if its instances are valid values: a dataclass, named tuple or enumeration.
 pub fn of(class: &Bound<'_, PyType>) -> PyResult<Option<Arc<Class>>> {
     let known = REGISTRY.lock().by_address.get(&(class.as_ptr() as usize)).cloned();
     if let Some(known) = known {
         return Ok((!matches!(known.shape, Shape::Node)).then_some(known));
     }
-    shape_of(class)?.map(|shape| enter(class, shape)).transpose()
+    shape_of(class)?.map(|shape| register(class, shape)).transpose()
 }
 
-/// Makes a class known: a node's, or one that a file to be loaded names.
+/// Registers any class, such as that of a node or one that a saved file refers to.
 pub fn remember(class: &Bound<'_, PyType>) -> PyResult<Arc<Class>> {
     let known = REGISTRY.lock().by_address.get(&(class.as_ptr() as usize)).cloned();
     match known {
         Some(known) => Ok(known),
-        None => enter(class, shape_of(class)?.unwrap_or(Shape::Node)),
+        None => register(class, shape_of(class)?.unwrap_or(Shape::Node)),
     }
 }
 
-/// Opens a file for which these classes are given. Each is found by its own name alone if it has moved to another module
-/// since, as from a notebook.
+/// Runs `open`, which loads a file, with `classes` taking precedence. A given class also matches by its
+/// qualified name alone, in case it has moved to another module (for example, out of a notebook).
 pub fn give<R>(classes: &[Bound<'_, PyAny>], open: impl FnOnce() -> PyResult<R>) -> PyResult<R> {
     struct Opening;
     impl Drop for Opening {
@@ -93,23 +94,23 @@ pub fn give<R>(classes: &[Bound<'_, PyAny>], open: impl FnOnce() -> PyResult<R>)
     open()
 }
 
-/// The class that is given under a name for the file that is being opened.
+/// Returns the class that was given for `key`, while a file is being loaded.
 pub fn given(key: &str) -> Option<Arc<Class>> {
-    OPENING.get().then(|| among(&REGISTRY.lock().given, key))?
+    OPENING.get().then(|| find_by_name(&REGISTRY.lock().given, key))?
 }
 
-/// Returns the class last seen under each name.
+/// Returns the most recently registered class of each name.
 pub fn known() -> Vec<Arc<Class>> {
     REGISTRY.lock().by_key.values().cloned().collect()
 }
 
-/// The class last seen under a name.
+/// Resolves a class name, trying the given classes, the registered classes, and then imported modules.
 pub fn named(key: &str) -> Option<Arc<Class>> {
     let known = given(key).or_else(|| REGISTRY.lock().by_key.get(key).cloned());
-    known.or_else(|| among(&REGISTRY.lock().given, key)).or_else(|| imported(key))
+    known.or_else(|| find_by_name(&REGISTRY.lock().given, key)).or_else(|| imported(key))
 }
 
-/// The class of this name in a module that somebody has imported, if instances of it are data.
+/// Looks up a dataclass, named tuple or enumeration in a module that is already imported.
 fn imported(key: &str) -> Option<Arc<Class>> {
     let (module, names) = key.split_once(':')?;
     Python::attach(|py| {
@@ -121,15 +122,16 @@ fn imported(key: &str) -> Option<Arc<Class>> {
             .get_item(module)
             .ok()?;
         for name in names.split('.') {
-            found = found.getattr(intern!(py, "__dict__")).ok()?.get_item(name).ok()?; // runs no code of a module
+            found = found.getattr(intern!(py, "__dict__")).ok()?.get_item(name).ok()?; // bypasses a module's `__getattr__`
         }
         of(found.cast::<PyType>().ok()?).ok()?
     })
 }
 
-/// The class of a name; if there is none, the only one that is called so in another module.
-fn among(classes: &[Arc<Class>], key: &str) -> Option<Arc<Class>> {
-    let mut namesakes = classes.iter().filter(|it| own_name(&it.key) == own_name(key));
+/// Returns the class named `key` or, failing that, the only class with the same qualified name in another
+/// module.
+fn find_by_name(classes: &[Arc<Class>], key: &str) -> Option<Arc<Class>> {
+    let mut namesakes = classes.iter().filter(|it| qualname(&it.key) == qualname(key));
     let found = classes.iter().find(|it| it.key == key).or_else(|| {
         let first = namesakes.next()?;
         namesakes.all(|it| Arc::ptr_eq(it, first)).then_some(first)
@@ -137,12 +139,12 @@ fn among(classes: &[Arc<Class>], key: &str) -> Option<Arc<Class>> {
     found.cloned()
 }
 
-/// A key without its module.
-fn own_name(key: &str) -> &str {
+/// Returns `key` without its module.
+fn qualname(key: &str) -> &str {
     key.split_once(':').map_or(key, |it| it.1)
 }
 
-fn enter(class: &Bound<'_, PyType>, shape: Shape) -> PyResult<Arc<Class>> {
+fn register(class: &Bound<'_, PyType>, shape: Shape) -> PyResult<Arc<Class>> {
     // The key is saved and is part of fingerprints, so a class of the package keeps it when it moves to another module.
     let moved = class.py().import("distlab._moved")?;
     let module: String = moved.call_method1("stored_module", (class.module()?,))?.extract()?;
@@ -159,7 +161,7 @@ fn enter(class: &Bound<'_, PyType>, shape: Shape) -> PyResult<Arc<Class>> {
 fn shape_of(class: &Bound<'_, PyType>) -> PyResult<Option<Shape>> {
     let py = class.py();
     if let Some(fields) = class.getattr_opt(intern!(py, "__dataclass_fields__"))? {
-        // Node classes may be dataclasses too: what they hold beside the fields counts as well.
+        // A node class may also be a dataclass, but all of its attributes are state, and not only its fields.
         let node = py.import(intern!(py, "distlab.cluster.node"))?.getattr(intern!(py, "Node"))?;
         return if class.is_subclass(&node)? { Ok(None) } else { dataclass(&fields).map(Some) };
     }

@@ -1,8 +1,9 @@
-//! A Python value at rest: how what users' own nodes say, store and answer becomes plain data.
+//! The canonical encoding of Python values, which turns the messages, state and responses of Python nodes
+//! into plain data.
 //!
-//! The encoding is compact and has one form for each value, so that comparing and hashing bytes compares
-//! and hashes values. "The same value" is narrower than Python's `==`: types count (`1`, `1.0` and `True`
-//! differ) and so does the order of a dict, because code can tell them apart.
+//! The encoding is compact and has exactly one form for each value, so comparing or hashing the bytes
+//! compares or hashes the values. Equality is stricter than Python's `==`: types matter (`1`, `1.0` and
+//! `True` differ), and so does the order of a dict, because code can observe both.
 mod classes;
 pub mod order;
 mod read;
@@ -22,91 +23,94 @@ pub use write::encode_object;
 /// The name under which the bridge to Python recognizes a [`Plain`].
 pub const PLAIN: &str = "distlab::Plain";
 
-/// How deep values may be nested: far beyond any message, and far from the end of the stack.
+/// The maximum nesting depth. It is far above that of any real message, and low enough to prevent a stack
+/// overflow.
 const MAX_DEPTH: u32 = 100;
 
-/// How long the encoding of one value may be.
+/// The maximum length of one encoded value, in bytes.
 const MAX_BYTES: usize = 64 << 20;
 
-/// A Python value at rest. None is the empty encoding.
+/// An encoded Python value. `None` is the empty encoding.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Plain(Arc<[u8]>);
 
 impl Plain {
-    /// Takes down a value; `root` is what an error calls it.
+    /// Encodes a value. `root` is the name used for it in errors.
     pub fn encode(value: &Bound<'_, PyAny>, root: &str) -> PyResult<Self> {
         write::encode(value, root)
     }
 
-    /// Builds the value anew: no two decodings share an object.
+    /// Decodes the value. Each call builds new objects, so results share no mutable state.
     pub fn decode<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         Self::decode_bytes(&self.0, py)
     }
 
-    /// As [`decode`](Self::decode), from the bare encoding.
+    /// Like [`decode`](Self::decode), for the raw bytes of an encoding.
     pub fn decode_bytes<'py>(bytes: &[u8], py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         read::decode(bytes, py)
     }
 
-    /// Sets the attributes of `object` to what [`encode_object`] took down of another one of its class.
+    /// Sets the attributes of `object` from the output of [`encode_object`] for an object of the same class.
     pub fn decode_into(&self, object: &Bound<'_, PyAny>) -> PyResult<()> {
         read::decode_into(&self.0, object)
     }
 
-    /// The class of the object it is an encoding of, as `module:qualname`.
+    /// Returns the class of the encoded object as `module:qualname`, if it is an instance of a user's class.
     pub fn class(&self) -> Option<&str> {
         read::class(&self.0)
     }
 
-    /// The name of its kind: of a message `("ping", 3)` or `{"ping": 3}` or `Ping(3)`, what is `ping` there.
+    /// Returns the kind of a message for traces: `ping` for `("ping", 3)` or `{"ping": 3}`, and `Ping` for
+    /// `Ping(3)`.
     pub fn kind(&self) -> &'static str {
         read::kind(&self.0)
     }
 
-    /// What a history can say about it; a float or a dict only as text.
+    /// Converts the value for a history. Types that [`Value`] lacks, such as floats and dicts, become text.
     pub fn value(&self) -> Value {
         read::value(&self.0)
     }
 
-    /// Whether it is a string.
+    /// Returns `true` if the value is a string.
     pub fn is_text(&self) -> bool {
         self.0.first() == Some(&read::tag::TEXT)
     }
 
-    /// The items, if it is a list or a tuple.
+    /// Returns the items if the value is a list or a tuple.
     pub fn items(&self) -> Option<Vec<Plain>> {
         read::items(&self.0)
     }
 
-    /// A string.
+    /// Encodes a string.
     pub fn text(it: &str) -> Self {
         write::text(it)
     }
 
-    /// A tuple of such values.
+    /// Encodes a tuple of `items`.
     pub fn tuple(items: &[Value]) -> Self {
         write::tuple(items)
     }
 
-    /// What it weighs as a message, where it describes contents. None: as much as is written.
+    /// Returns the size of the message on the network if it contains generated contents, which are larger
+    /// than their encoding. Otherwise returns `None`, which means the serialized size.
     pub fn weight(&self) -> Option<u64> {
-        let described = if self.0.contains(&read::tag::CONTENT) { read::described(&self.0) } else { 0 };
-        (described > 0).then(|| described.saturating_add(self.0.len() as u64))
+        let generated = if self.0.contains(&read::tag::CONTENT) { read::generated_bytes(&self.0) } else { 0 };
+        (generated > 0).then(|| generated.saturating_add(self.0.len() as u64))
     }
 
-    /// The encoding.
+    /// Returns the bytes of the encoding.
     pub fn bytes(&self) -> &[u8] {
         &self.0
     }
 
-    /// From an encoding, which is checked.
+    /// Validates `bytes` as an encoding, and wraps them.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Damaged> {
         read::check(bytes)?;
         Ok(Self(bytes.into()))
     }
 }
 
-/// As Python would show it.
+/// Formats the value like Python's `repr`.
 impl fmt::Debug for Plain {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         read::show(&self.0, f)
@@ -121,7 +125,8 @@ impl Serialize for Bytes<'_> {
     }
 }
 
-/// For readers (traces, Python) a variant named for the kind of the value; in files just the encoding.
+/// Serializes as a variant named after the value's kind in human-readable formats (traces, Python), and as
+/// raw bytes in files.
 impl Serialize for Plain {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
@@ -142,7 +147,7 @@ impl<'de> Deserialize<'de> for Plain {
     }
 }
 
-/// Any of the two forms in which a [`Plain`] is serialized.
+/// Deserializes either of the two serialized forms of a [`Plain`].
 #[derive(Clone, Copy)]
 struct Encoded;
 

@@ -1,7 +1,7 @@
-//! Sets in an order of their own, in place of those whose order is another one in each process.
+//! Replaces Python's sets, whose iteration order differs between processes, with sorted sets.
 //!
-//! The classes are Python's (`_usercode/sorted_sets.py`). Whatever is decoded has them. What handlers leave behind is looked
-//! through after each of them, where plain sets may be new.
+//! The sorted classes are defined in `_usercode/sorted_sets.py`. Decoding always produces them. A handler may
+//! create plain sets, so the node's state is scanned for them after each handler call.
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
@@ -15,18 +15,18 @@ use pyo3::types::{
 use super::Plain;
 use super::classes::{self, Shape};
 
-/// Collections longer than this are judged by some of their items, as those of one collection are alike: if none of
-/// these has a set in it, the others are not looked at.
-const SAMPLED: usize = 64;
+/// Collections longer than this are assumed to be homogeneous: if a sample of their items contains no set,
+/// the rest is not scanned.
+const SAMPLING_THRESHOLD: usize = 64;
 
-/// How many items of a long collection are looked at first.
+/// The number of items that are sampled from each end of a long list. Twice as many are sampled from a dict.
 const SAMPLE: usize = 4;
 
-/// How deep to look, and at how many collections, after a handler: a state may be a tree of any size, and is looked
-/// through each time.
+/// The limits of the scan after each handler call. They bound its cost, because the state may be arbitrarily
+/// large.
 const SHALLOW: Bounds = Bounds { depth: 16, collections: 1_000 };
 
-/// The same when a node is copied, which takes longer anyhow.
+/// The limits of the scan when a node is copied, which visits the whole state anyway.
 const DEEP: Bounds = Bounds { depth: 200, collections: usize::MAX };
 
 #[derive(Clone, Copy)]
@@ -35,46 +35,46 @@ struct Bounds {
     collections: usize,
 }
 
-/// By address, classes whose instances show nothing of what is in them. Kept for good, so that an address is never
-/// another class's.
+/// The classes whose instances have no inspectable contents, by address. They are never dropped, so their
+/// addresses are never reused.
 static OPAQUE: Mutex<BTreeMap<usize, Py<PyType>>> = Mutex::new(BTreeMap::new());
 
 fn is_opaque(class: &Bound<'_, PyType>) -> bool {
     OPAQUE.lock().contains_key(&(class.as_ptr() as usize))
 }
 
-struct Kinds {
+struct SetClasses {
     set: Py<PyType>,
     frozen: Py<PyType>,
 }
 
-static KINDS: PyOnceLock<Kinds> = PyOnceLock::new();
+static SET_CLASSES: PyOnceLock<SetClasses> = PyOnceLock::new();
 
-fn kinds(py: Python<'_>) -> PyResult<&Kinds> {
-    KINDS.get_or_try_init(py, || {
+fn set_classes(py: Python<'_>) -> PyResult<&SetClasses> {
+    SET_CLASSES.get_or_try_init(py, || {
         let module = py.import("distlab._usercode.sorted_sets")?;
         let get = |name: &str| Ok::<_, PyErr>(module.getattr(name)?.cast_into::<PyType>()?.unbind());
-        Ok(Kinds { set: get("SortedSet")?, frozen: get("SortedFrozenSet")? })
+        Ok(SetClasses { set: get("SortedSet")?, frozen: get("SortedFrozenSet")? })
     })
 }
 
-/// A set with an order of its own.
+/// Creates a `SortedSet`.
 pub fn set<'py>(py: Python<'py>, elements: Vec<Bound<'py, PyAny>>) -> PyResult<Bound<'py, PyAny>> {
-    kinds(py)?.set.bind(py).call1((PyList::new(py, elements)?,))
+    set_classes(py)?.set.bind(py).call1((PyList::new(py, elements)?,))
 }
 
-/// A frozenset with an order of its own.
+/// Creates a `SortedFrozenSet`.
 pub fn frozen_set<'py>(py: Python<'py>, elements: Vec<Bound<'py, PyAny>>) -> PyResult<Bound<'py, PyAny>> {
-    kinds(py)?.frozen.bind(py).call1((PyList::new(py, elements)?,))
+    set_classes(py)?.frozen.bind(py).call1((PyList::new(py, elements)?,))
 }
 
-/// Whether it is one of either kind.
+/// Returns `true` if `it` is a `SortedSet` or a `SortedFrozenSet`.
 pub fn is_sorted(it: &Bound<'_, PyAny>) -> PyResult<bool> {
-    let (class, kinds) = (it.get_type(), kinds(it.py())?);
-    Ok(class.is(&kinds.set) || class.is(&kinds.frozen))
+    let (class, set_classes) = (it.get_type(), set_classes(it.py())?);
+    Ok(class.is(&set_classes.set) || class.is(&set_classes.frozen))
 }
 
-/// Values in the order of their encodings.
+/// Sorts values by their encodings.
 pub fn in_order(values: Vec<Bound<'_, PyAny>>) -> PyResult<Vec<Bound<'_, PyAny>>> {
     let encoded = values.into_iter().map(|it| Ok((Plain::encode(&it, "element")?, it)));
     let mut encoded = encoded.collect::<PyResult<Vec<_>>>()?;
@@ -82,13 +82,13 @@ pub fn in_order(values: Vec<Bound<'_, PyAny>>) -> PyResult<Vec<Bound<'_, PyAny>>
     Ok(encoded.into_iter().map(|(_, it)| it).collect())
 }
 
-/// The value itself, or, if it is or has plain sets, one that has sorted ones instead.
-pub fn settled<'py>(value: Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
-    let mut settling = Settling::new(&value, true)?;
-    Ok(settling.value(&value)?.instead.unwrap_or(value))
+/// Returns `value` with all plain sets in it replaced with sorted ones.
+pub fn with_sorted_sets<'py>(value: Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+    let mut scanner = Scanner::new(&value, true)?;
+    Ok(scanner.value(&value)?.replacement.unwrap_or(value))
 }
 
-/// The attributes of an object, if it has any that are its own.
+/// Returns the `__dict__` of an object, if it has one.
 pub fn attributes<'py>(object: &Bound<'py, PyAny>) -> PyResult<Option<Bound<'py, PyDict>>> {
     let found = object.getattr_opt(intern!(object.py(), "__dict__"))?;
     Ok(found.and_then(|it| it.cast_into::<PyDict>().ok()))
@@ -113,29 +113,29 @@ pub fn all_attributes<'py>(object: &Bound<'py, PyAny>) -> PyResult<Bound<'py, Py
     }
 }
 
-/// Sets attributes of an object, also in its slots, and also if it is frozen.
+/// Sets attributes of an object, including slots. Works on frozen dataclasses too.
 pub fn set_attributes(object: &Bound<'_, PyAny>, values: &Bound<'_, PyDict>) -> PyResult<()> {
     let set = object.py().get_type::<PyAny>().getattr(intern!(object.py(), "__setattr__"))?;
     values.iter().try_for_each(|(name, value)| set.call1((object, name, value)).map(drop))
 }
 
-/// As [`settle`], for the values in the slots of an object.
-pub fn settle_slots(object: &Bound<'_, PyAny>, thorough: bool) -> PyResult<()> {
+/// Like [`sort_sets`], for the values in the slots of an object.
+pub fn sort_sets_in_slots(object: &Bound<'_, PyAny>, thorough: bool) -> PyResult<()> {
     let Some(slots) = slots(object)? else { return Ok(()) };
-    settle(&slots, thorough)?;
+    sort_sets(&slots, thorough)?;
     set_attributes(object, &slots)
 }
 
-/// Gives attributes sorted sets for plain ones, wherever they have some; `thorough`: also where nobody would expect
-/// them, among thousands of other things.
-pub fn settle(attributes: &Bound<'_, PyDict>, thorough: bool) -> PyResult<()> {
+/// Replaces the plain sets in `attributes` with sorted ones. If `thorough` is set, long collections are
+/// scanned completely and not sampled.
+pub fn sort_sets(attributes: &Bound<'_, PyDict>, thorough: bool) -> PyResult<()> {
     if attributes.iter().all(|(_, it)| is_simple(&it)) {
         return Ok(());
     }
-    Settling::new(attributes.as_any(), thorough)?.dict(attributes).map(drop)
+    Scanner::new(attributes.as_any(), thorough)?.dict(attributes).map(drop)
 }
 
-/// Whether a value is of a kind that nothing can be in.
+/// Returns `true` for scalars, which cannot contain sets.
 fn is_simple(it: &Bound<'_, PyAny>) -> bool {
     it.is_exact_instance_of::<PyInt>()
         || it.is_exact_instance_of::<PyString>()
@@ -145,27 +145,28 @@ fn is_simple(it: &Bound<'_, PyAny>) -> bool {
         || it.is_exact_instance_of::<PyBytes>()
 }
 
-/// What was found in place of a value.
+/// The result of scanning a value.
 #[derive(Clone, Default)]
 struct Found<'py> {
-    /// What it has to be replaced by.
-    instead: Option<Bound<'py, PyAny>>,
-    /// Whether there are sets in it, of whatever kind.
+    /// The replacement for the value, if it needs one.
+    replacement: Option<Bound<'py, PyAny>>,
+    /// Whether the value contains any sets, plain or sorted.
     sets: bool,
 }
 
-struct Settling<'py> {
-    kinds: &'py Kinds,
+struct Scanner<'py> {
+    set_classes: &'py SetClasses,
     thorough: bool,
     left: Bounds,
-    /// By address, what was looked at already, and what was found; kept alive, so that an address stays its own.
+    /// The objects scanned so far and their results, by address. They are kept alive so that their addresses
+    /// are not reused.
     seen: BTreeMap<usize, (Bound<'py, PyAny>, Found<'py>)>,
 }
 
-impl<'py> Settling<'py> {
+impl<'py> Scanner<'py> {
     fn new(object: &Bound<'py, PyAny>, thorough: bool) -> PyResult<Self> {
         let left = if thorough { DEEP } else { SHALLOW };
-        Ok(Self { kinds: kinds(object.py())?, thorough, left, seen: BTreeMap::new() })
+        Ok(Self { set_classes: set_classes(object.py())?, thorough, left, seen: BTreeMap::new() })
     }
 
     fn value(&mut self, it: &Bound<'py, PyAny>) -> PyResult<Found<'py>> {
@@ -173,8 +174,8 @@ impl<'py> Settling<'py> {
             return Ok(Found::default());
         }
         let class = it.get_type();
-        if class.is(&self.kinds.set) || class.is(&self.kinds.frozen) {
-            return Ok(Found { instead: None, sets: true });
+        if class.is(&self.set_classes.set) || class.is(&self.set_classes.frozen) {
+            return Ok(Found { replacement: None, sets: true });
         }
         if self.left.depth == 0 || self.left.collections == 0 {
             return Ok(Found::default());
@@ -188,7 +189,7 @@ impl<'py> Settling<'py> {
         found
     }
 
-    /// What may be in several places, or in itself.
+    /// Scans an object at most once, because it may be shared or contain itself.
     fn once(&mut self, it: &Bound<'py, PyAny>) -> PyResult<Found<'py>> {
         let address = it.as_ptr() as usize;
         if let Some((_, found)) = self.seen.get(&address) {
@@ -204,11 +205,11 @@ impl<'py> Settling<'py> {
         let py = it.py();
         if let Ok(plain) = it.cast_exact::<PySet>() {
             let elements = plain.iter().map(|it| self.new_value(it)).collect::<PyResult<Vec<_>>>()?;
-            return Ok(Found { instead: Some(set(py, elements)?), sets: true });
+            return Ok(Found { replacement: Some(set(py, elements)?), sets: true });
         }
         if let Ok(plain) = it.cast_exact::<PyFrozenSet>() {
             let elements = plain.iter().map(|it| self.new_value(it)).collect::<PyResult<Vec<_>>>()?;
-            return Ok(Found { instead: Some(frozen_set(py, elements)?), sets: true });
+            return Ok(Found { replacement: Some(frozen_set(py, elements)?), sets: true });
         }
         let sets = if let Ok(dict) = it.cast::<PyDict>() {
             self.dict(dict)?
@@ -225,11 +226,11 @@ impl<'py> Settling<'py> {
                 None => self.slots(it)?,
             }
         };
-        Ok(Found { instead: None, sets })
+        Ok(Found { replacement: None, sets })
     }
 
     fn new_value(&mut self, it: Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
-        Ok(self.value(&it)?.instead.unwrap_or(it))
+        Ok(self.value(&it)?.replacement.unwrap_or(it))
     }
 
     fn tuple(&mut self, tuple: &Bound<'py, PyTuple>) -> PyResult<Found<'py>> {
@@ -237,27 +238,27 @@ impl<'py> Settling<'py> {
         for item in tuple.iter() {
             let found = self.value(&item)?;
             sets |= found.sets;
-            changed |= found.instead.is_some();
-            items.push(found.instead.unwrap_or(item));
+            changed |= found.replacement.is_some();
+            items.push(found.replacement.unwrap_or(item));
         }
         if !changed {
-            return Ok(Found { instead: None, sets });
+            return Ok(Found { replacement: None, sets });
         }
         let py = tuple.py();
-        let instead = match tuple.is_exact_instance_of::<PyTuple>() {
+        let replacement = match tuple.is_exact_instance_of::<PyTuple>() {
             true => PyTuple::new(py, items)?.into_any(),
-            // Of a named tuple; no code of its class runs.
+            // Rebuild a named tuple without running code of its class.
             false => {
                 let new = py.get_type::<PyTuple>().getattr(intern!(py, "__new__"))?;
                 new.call1((tuple.get_type(), PyTuple::new(py, items)?))?
             }
         };
-        Ok(Found { instead: Some(instead), sets })
+        Ok(Found { replacement: Some(replacement), sets })
     }
 
     fn list(&mut self, list: &Bound<'py, PyList>) -> PyResult<bool> {
         let (len, mut sets) = (list.len(), false);
-        if len > SAMPLED && !self.thorough {
+        if len > SAMPLING_THRESHOLD && !self.thorough {
             for at in (0..SAMPLE).chain(len - SAMPLE..len) {
                 sets |= self.value(&list.get_item(at)?)?.sets;
             }
@@ -268,8 +269,8 @@ impl<'py> Settling<'py> {
         for at in 0..len {
             let found = self.value(&list.get_item(at)?)?;
             sets |= found.sets;
-            if let Some(instead) = found.instead {
-                list.set_item(at, instead)?;
+            if let Some(replacement) = found.replacement {
+                list.set_item(at, replacement)?;
             }
         }
         Ok(sets)
@@ -277,7 +278,7 @@ impl<'py> Settling<'py> {
 
     fn dict(&mut self, dict: &Bound<'py, PyDict>) -> PyResult<bool> {
         let mut sets = false;
-        if dict.len() > SAMPLED && !self.thorough {
+        if dict.len() > SAMPLING_THRESHOLD && !self.thorough {
             for (_, value) in dict.iter().take(2 * SAMPLE) {
                 sets |= self.value(&value)?.sets;
             }
@@ -289,21 +290,21 @@ impl<'py> Settling<'py> {
         for (key, value) in dict.iter() {
             let found = self.value(&value)?;
             sets |= found.sets;
-            new_keys |= self.thorough && self.value(&key)?.instead.is_some();
-            if let Some(instead) = found.instead {
-                changes.push((key, instead));
+            new_keys |= self.thorough && self.value(&key)?.replacement.is_some();
+            if let Some(replacement) = found.replacement {
+                changes.push((key, replacement));
             }
         }
         if new_keys && dict.is_exact_instance_of::<PyDict>() {
             return self.keys(dict).map(|()| true);
         }
-        for (key, instead) in changes {
-            dict.set_item(key, instead)?;
+        for (key, replacement) in changes {
+            dict.set_item(key, replacement)?;
         }
         Ok(sets)
     }
 
-    /// Puts everything into a dict anew, in the same order: a key that is there would stay what it is.
+    /// Rebuilds a dict in the same order, because assigning to an equal key would keep the old key object.
     fn keys(&mut self, dict: &Bound<'py, PyDict>) -> PyResult<()> {
         let items: Vec<_> = dict.iter().collect();
         dict.clear();
@@ -312,7 +313,7 @@ impl<'py> Settling<'py> {
             .try_for_each(|(key, value)| dict.set_item(self.new_value(key)?, self.new_value(value)?))
     }
 
-    /// The fields of a dataclass that has no `__dict__`.
+    /// Scans the fields of a dataclass that has no `__dict__`.
     fn slots(&mut self, it: &Bound<'py, PyAny>) -> PyResult<bool> {
         let (py, mut sets) = (it.py(), false);
         let class = classes::of(&it.get_type())?;
@@ -324,9 +325,9 @@ impl<'py> Settling<'py> {
             let Some(value) = it.getattr_opt(name.bind(py))? else { continue };
             let found = self.value(&value)?;
             sets |= found.sets;
-            if let Some(instead) = found.instead {
+            if let Some(replacement) = found.replacement {
                 let object = py.get_type::<PyAny>();
-                object.call_method1(intern!(py, "__setattr__"), (it, name.bind(py), instead))?;
+                object.call_method1(intern!(py, "__setattr__"), (it, name.bind(py), replacement))?;
             }
         }
         Ok(sets)

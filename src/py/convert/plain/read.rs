@@ -1,4 +1,4 @@
-//! Reading encodings: as Python values, as text, as values of a history.
+//! Decodes [`Plain`] values to Python objects, to text, and to history values.
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -39,7 +39,7 @@ pub mod tag {
     pub const CONTENT: u8 = 16;
 }
 
-/// Bytes that are no encoding of anything.
+/// The error for bytes that are not a valid encoding.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("a stored Python value is damaged")]
 pub struct Damaged;
@@ -50,34 +50,34 @@ impl From<Damaged> for PyErr {
     }
 }
 
-/// The beginning of a value; what it contains follows.
+/// A decoded scalar, or the header of a container.
 enum Token<'a> {
     None,
     Bool(bool),
     Int(i64),
-    /// Little-endian, two's complement.
+    /// A large integer in little-endian two's complement.
     Big(&'a [u8]),
     Float(f64),
     Text(&'a str),
     Bytes(&'a [u8]),
     List(usize),
     Tuple(usize),
-    /// As many keys and values, in turn.
+    /// A dict with this many entries. Keys and values alternate.
     Dict(usize),
     Set(usize),
     FrozenSet(usize),
-    /// A class, and as many names and values, in turn.
+    /// An instance: its class and its number of attributes. Names and values alternate.
     Object(&'a str, usize),
-    /// A class; a tuple follows.
+    /// A named tuple: its class. The tuple of its items follows.
     Record(&'a str),
-    /// A class; the name or the value of one of its members follows.
+    /// An enumeration member: its class. The member's name or value follows.
     Member(&'a str),
-    /// How many bytes a content has, and its encoding.
+    /// A content: its length in bytes, and its encoding.
     Content(u64, &'a [u8]),
 }
 
 impl Token<'_> {
-    /// How many values follow that belong to it.
+    /// Returns the number of nested values that follow this token.
     fn parts(&self) -> usize {
         match *self {
             Self::List(n) | Self::Tuple(n) | Self::Set(n) | Self::FrozenSet(n) => n,
@@ -144,7 +144,7 @@ impl<'a> Reader<'a> {
         Err(Damaged)
     }
 
-    /// A number of things of which each takes a byte at least.
+    /// Reads a count. Every item takes at least one byte, so a count beyond the remaining input is an error.
     fn count(&mut self) -> Result<usize, Damaged> {
         usize::try_from(self.varint()?).ok().filter(|it| *it <= self.rest.len()).ok_or(Damaged)
     }
@@ -167,7 +167,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The next value, not looked at.
+    /// Skips the next value, including all of its content.
     fn skip(&mut self) -> Result<(), Damaged> {
         let parts = self.token()?.parts();
         self.descend()?;
@@ -179,7 +179,7 @@ impl<'a> Reader<'a> {
     }
 
     fn descend(&mut self) -> Result<(), Damaged> {
-        // An instance takes two levels of reading for one of writing.
+        // One level of encoding may take two levels of decoding, as for a named tuple.
         self.depth += 1;
         if self.depth <= 2 * MAX_DEPTH + 2 { Ok(()) } else { Err(Damaged) }
     }
@@ -210,8 +210,8 @@ pub(super) fn class(bytes: &[u8]) -> Option<&str> {
     }
 }
 
-/// How many bytes there are in contents that are not in the encoding.
-pub(super) fn described(bytes: &[u8]) -> u64 {
+/// Returns the number of bytes that the value's contents represent beyond their encodings.
+pub(super) fn generated_bytes(bytes: &[u8]) -> u64 {
     let (mut reader, mut more) = (Reader::new(bytes), 0);
     while let (false, Ok(token)) = (reader.rest.is_empty(), reader.token()) {
         if let Token::Content(length, encoded) = token {
@@ -233,19 +233,19 @@ pub(super) fn items(bytes: &[u8]) -> Option<Vec<Plain>> {
     (0..n).map(item).collect()
 }
 
-/// `object.__new__` and the like, which run no code of the class.
-struct Makers {
+/// `object.__new__` and similar functions, which build instances without running code of their class.
+struct Constructors {
     new_object: Py<PyAny>,
     new_tuple: Py<PyAny>,
     set_attribute: Py<PyAny>,
 }
 
-static MAKERS: PyOnceLock<Makers> = PyOnceLock::new();
+static CONSTRUCTORS: PyOnceLock<Constructors> = PyOnceLock::new();
 
-fn makers(py: Python<'_>) -> PyResult<&Makers> {
-    MAKERS.get_or_try_init(py, || {
+fn constructors(py: Python<'_>) -> PyResult<&Constructors> {
+    CONSTRUCTORS.get_or_try_init(py, || {
         let get = |code| py.eval(code, None, None).map(Bound::unbind);
-        Ok(Makers {
+        Ok(Constructors {
             new_object: get(c_str!("object.__new__"))?,
             new_tuple: get(c_str!("tuple.__new__"))?,
             set_attribute: get(c_str!("object.__setattr__"))?,
@@ -253,9 +253,9 @@ fn makers(py: Python<'_>) -> PyResult<&Makers> {
     })
 }
 
-/// An instance without attributes; no code of its class runs.
+/// Creates an instance without attributes, and without running code of its class.
 pub fn new_object<'py>(py: Python<'py>, class: &Class) -> PyResult<Bound<'py, PyAny>> {
-    makers(py)?.new_object.bind(py).call1((&class.object,))
+    constructors(py)?.new_object.bind(py).call1((&class.object,))
 }
 
 fn known(key: &str) -> PyResult<Arc<Class>> {
@@ -307,7 +307,7 @@ impl Reader<'_> {
             }
             Token::Record(key) => {
                 let items = self.value(py)?;
-                makers(py)?.new_tuple.bind(py).call1((&known(key)?.object, items))?
+                constructors(py)?.new_tuple.bind(py).call1((&known(key)?.object, items))?
             }
             Token::Member(key) => {
                 let class = known(key)?;
@@ -328,7 +328,7 @@ impl Reader<'_> {
 
     fn fields(&mut self, object: &Bound<'_, PyAny>, n: usize) -> PyResult<()> {
         let py = object.py();
-        let set_attribute = makers(py)?.set_attribute.bind(py);
+        let set_attribute = constructors(py)?.set_attribute.bind(py);
         for _ in 0..n {
             let name = PyString::intern(py, self.name()?);
             set_attribute.call1((object, name, self.value(py)?))?;
@@ -349,7 +349,8 @@ pub(super) fn show(bytes: &[u8], f: &mut fmt::Formatter<'_>) -> fmt::Result {
 }
 
 impl Reader<'_> {
-    /// Damage and trouble with the output are different things, hence two results.
+    /// Formats the next value. The outer result reports a corrupt encoding, and the inner one a formatting
+    /// error.
     fn show(&mut self, f: &mut fmt::Formatter<'_>) -> Result<fmt::Result, Damaged> {
         let token = self.token()?;
         self.descend()?;
@@ -361,7 +362,7 @@ impl Reader<'_> {
             Token::Float(it) => write!(f, "{it:?}"),
             Token::Text(it) => write!(f, "{it:?}"),
             Token::Bytes(it) => write!(f, "b\"{}\"", it.escape_ascii()),
-            Token::Content(_, it) => f.write_str(&content::described(&content::decode(it).ok_or(Damaged)?)),
+            Token::Content(_, it) => f.write_str(&content::repr(&content::decode(it).ok_or(Damaged)?)),
             Token::List(n) => self.show_items(f, "[", n, "]")?,
             Token::Tuple(n) => self.show_items(f, "(", n, if n == 1 { ",)" } else { ")" })?,
             Token::Set(n) => self.show_items(f, "{", n, "}")?,
@@ -415,13 +416,14 @@ impl Reader<'_> {
     }
 }
 
-/// Of `module:Outer.Inner`, `Inner`.
+/// Returns `Inner` for `module:Outer.Inner`.
 fn short(class: &str) -> &str {
     class.rsplit([':', '.']).next().unwrap_or(class)
 }
 
-/// Labels live as long as the process; a program that makes them up without end gets only this many.
-const MOST_KINDS: usize = 4096;
+/// The maximum number of distinct kinds. Their names are leaked, so a program that generates endless kinds
+/// must be capped.
+const MAX_KINDS: usize = 4096;
 
 static KINDS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
 
@@ -431,7 +433,7 @@ pub(super) fn kind(bytes: &[u8]) -> &'static str {
     if let Some(known) = kinds.get(&*name) {
         return known;
     }
-    if kinds.len() >= MOST_KINDS {
+    if kinds.len() >= MAX_KINDS {
         return "message";
     }
     let label: &'static str = Box::leak(name.into_owned().into_boxed_str());
@@ -471,7 +473,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// What stands under `kind`, `type` or `op`, else the only key.
+    /// Returns the kind of a dict: the value of its key `kind`, `type` or `op`, or else its only key.
     fn kind_of_dict(&mut self, n: usize) -> Result<&'a str, Damaged> {
         let mut only = None;
         for _ in 0..n {
@@ -503,7 +505,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Text that is fit to be a label.
+/// Returns `it` if it is suitable as a label.
 fn word(it: &str) -> Option<&str> {
     let fit = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.');
     (!it.is_empty() && it.len() <= 40 && it.chars().all(fit)).then_some(it)

@@ -1,4 +1,4 @@
-//! Taking values down.
+//! Encodes Python values as [`Plain`].
 use std::cell::Cell;
 
 use distlab_components::content::Content;
@@ -16,40 +16,40 @@ use crate::errors::class::SerializationError;
 const ALLOWED: &str = "None, bool, int, float, str, bytes, distlab.Content, list, tuple, dict, set or frozenset, or a \
      dataclass, named tuple or Enum member, of such values";
 
-/// Why a value cannot be taken down, and where inside it that was found.
-struct Refusal {
-    /// From the inside out.
+/// The reason why a value cannot be encoded, and the path to the offending part.
+struct EncodeError {
+    /// The path, innermost step first.
     path: Vec<String>,
     cause: Cause,
 }
 
 enum Cause {
-    /// No such type can be taken down.
+    /// The value's type is not supported.
     Type(Py<PyAny>),
-    /// The type can, this value cannot.
+    /// The type is supported, but this value is not.
     Value(Py<PyAny>, String),
     /// Reading the value raised an exception.
     Raised(PyErr),
 }
 
-impl From<Cause> for Box<Refusal> {
+impl From<Cause> for Box<EncodeError> {
     fn from(cause: Cause) -> Self {
-        Box::new(Refusal { path: Vec::new(), cause })
+        Box::new(EncodeError { path: Vec::new(), cause })
     }
 }
-impl From<PyErr> for Box<Refusal> {
+impl From<PyErr> for Box<EncodeError> {
     fn from(error: PyErr) -> Self {
         Cause::Raised(error).into()
     }
 }
 
-type Done = Result<(), Box<Refusal>>;
+type EncodeResult = Result<(), Box<EncodeError>>;
 
-/// Adds where inside a value something was refused.
-fn at(done: Done, place: impl FnOnce() -> String) -> Done {
-    done.map_err(|mut refusal| {
-        refusal.path.push(place());
-        refusal
+/// Prepends a step to the path of an error.
+fn at(outcome: EncodeResult, step: impl FnOnce() -> String) -> EncodeResult {
+    outcome.map_err(|mut failure| {
+        failure.path.push(step());
+        failure
     })
 }
 
@@ -62,7 +62,7 @@ pub(super) fn encode(value: &Bound<'_, PyAny>, root: &str) -> PyResult<Plain> {
     finish(value.py(), root, |writer| writer.value(value))
 }
 
-/// Takes down all attributes of a user's node.
+/// Encodes the class and all attributes of a user's node.
 pub fn encode_object(object: &Bound<'_, PyAny>, class: &Class) -> PyResult<Plain> {
     let root = class.key.rsplit([':', '.']).next().unwrap_or_default();
     finish(object.py(), root, |writer| writer.attributes(object, class))
@@ -74,7 +74,7 @@ pub(super) fn text(it: &str) -> Plain {
     Plain(writer.out.into())
 }
 
-/// A tuple of values of a history.
+/// Encodes a tuple of history values.
 pub(super) fn tuple(items: &[Value]) -> Plain {
     let mut writer = Writer { out: Vec::new(), depth: 0 };
     writer.head(tag::TUPLE, items.len());
@@ -82,27 +82,27 @@ pub(super) fn tuple(items: &[Value]) -> Plain {
     Plain(writer.out.into())
 }
 
-/// Runs `body` on a buffer that is kept for the next time.
-fn finish(py: Python<'_>, root: &str, body: impl FnOnce(&mut Writer) -> Done) -> PyResult<Plain> {
+/// Runs `body` with a reusable buffer, and returns the encoding that it wrote.
+fn finish(py: Python<'_>, root: &str, body: impl FnOnce(&mut Writer) -> EncodeResult) -> PyResult<Plain> {
     let mut writer = Writer { out: SCRATCH.take(), depth: 0 };
-    let mut done = body(&mut writer);
-    if done.is_ok() && writer.out.len() > MAX_BYTES {
-        done = Err(too_long(py).into());
+    let mut outcome = body(&mut writer);
+    if outcome.is_ok() && writer.out.len() > MAX_BYTES {
+        outcome = Err(too_long(py).into());
     }
-    let result = done.map(|()| Plain(writer.out.as_slice().into()));
+    let result = outcome.map(|()| Plain(writer.out.as_slice().into()));
     writer.out.clear();
     writer.out.shrink_to(1 << 16);
     SCRATCH.set(writer.out);
-    result.map_err(|refusal| refusal.into_error(py, root))
+    result.map_err(|failure| failure.into_error(py, root))
 }
 
-impl Refusal {
+impl EncodeError {
     fn into_error(self, py: Python<'_>, root: &str) -> PyErr {
         let mut path: String = root.into();
-        for (i, place) in self.path.iter().rev().enumerate() {
-            // A value that contains itself has a path without end.
+        for (i, step) in self.path.iter().rev().enumerate() {
+            // Truncate the path, which is very long for a value that contains itself.
             match i {
-                0..8 => path.push_str(place),
+                0..8 => path.push_str(step),
                 8 => path.push_str("..."),
                 _ => break,
             }
@@ -113,7 +113,7 @@ impl Refusal {
             Cause::Type(value) => {
                 let module = value.bind(py).get_type().module();
                 let numpy = module.is_ok_and(|it| it.to_str().is_ok_and(|it| it.starts_with("numpy")));
-                let hint = if numpy { "; of numpy, what .item() or .tolist() gives" } else { "" };
+                let hint = if numpy { "; convert numpy values with .item() or .tolist()" } else { "" };
                 SerializationError::new_err((path, value, format!("{ALLOWED}{hint}")))
             }
         }
@@ -130,7 +130,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn value(&mut self, it: &Bound<'_, PyAny>) -> Done {
+    fn value(&mut self, it: &Bound<'_, PyAny>) -> EncodeResult {
         if let Ok(it) = it.cast_exact::<PyString>() {
             return self.text(tag::TEXT, it);
         }
@@ -151,7 +151,7 @@ impl Writer {
         Ok(())
     }
 
-    fn container(&mut self, it: &Bound<'_, PyAny>) -> Done {
+    fn container(&mut self, it: &Bound<'_, PyAny>) -> EncodeResult {
         if self.depth == MAX_DEPTH {
             let problem = format!("nested deeper than {MAX_DEPTH} levels, or contains itself");
             return Err(Cause::Value(it.get_type().into_any().unbind(), problem).into());
@@ -160,12 +160,12 @@ impl Writer {
             return Err(too_long(it.py()).into());
         }
         self.depth += 1;
-        let done = self.deeper(it);
+        let outcome = self.compound(it);
         self.depth -= 1;
-        done
+        outcome
     }
 
-    fn deeper(&mut self, it: &Bound<'_, PyAny>) -> Done {
+    fn compound(&mut self, it: &Bound<'_, PyAny>) -> EncodeResult {
         if let Ok(dict) = it.cast_exact::<PyDict>() {
             self.head(tag::DICT, dict.len());
             for (key, item) in dict.iter() {
@@ -185,7 +185,7 @@ impl Writer {
             self.set(tag::FROZEN_SET, set.len(), set.iter())?;
         } else if order::is_sorted(it)? {
             self.sorted_set(it)?;
-        } else if let Some(content) = content::own(it) {
+        } else if let Some(content) = content::downcast(it) {
             self.content(it, &content)?;
         } else {
             self.instance(it)?;
@@ -193,8 +193,9 @@ impl Writer {
         Ok(())
     }
 
-    /// Its length, and then what it takes to have it again: a description is short, whatever it describes.
-    fn content(&mut self, it: &Bound<'_, PyAny>, content: &Content) -> Done {
+    /// Encodes a content as its length and its encoding. Generated parts take only a few bytes, whatever
+    /// their size.
+    fn content(&mut self, it: &Bound<'_, PyAny>, content: &Content) -> EncodeResult {
         if content.held() > MAX_BYTES as u64 {
             return Err(too_long(it.py()).into());
         }
@@ -207,7 +208,7 @@ impl Writer {
         Ok(())
     }
 
-    fn items(&mut self, tag: u8, tuple: &Bound<'_, PyTuple>) -> Done {
+    fn items(&mut self, tag: u8, tuple: &Bound<'_, PyTuple>) -> EncodeResult {
         self.head(tag, tuple.len());
         for (i, item) in tuple.iter().enumerate() {
             at(self.value(&item), || format!("[{i}]"))?;
@@ -215,8 +216,14 @@ impl Writer {
         Ok(())
     }
 
-    /// A set has no order of its own that could be relied on: its elements are sorted by their encoding.
-    fn set<'py>(&mut self, tag: u8, len: usize, elements: impl Iterator<Item = Bound<'py, PyAny>>) -> Done {
+    /// Encodes a set with its elements sorted by their encodings, because its iteration order is not
+    /// reliable.
+    fn set<'py>(
+        &mut self,
+        tag: u8,
+        len: usize,
+        elements: impl Iterator<Item = Bound<'py, PyAny>>,
+    ) -> EncodeResult {
         self.head(tag, len);
         let start = self.out.len();
         let mut encoded = Vec::with_capacity(len);
@@ -229,8 +236,8 @@ impl Writer {
         Ok(())
     }
 
-    /// One of those that have an order of their own, which is not asked for.
-    fn sorted_set(&mut self, it: &Bound<'_, PyAny>) -> Done {
+    /// Encodes a sorted set. It uses the base class's iterator, which avoids sorting twice.
+    fn sorted_set(&mut self, it: &Bound<'_, PyAny>) -> EncodeResult {
         let py = it.py();
         let (tag, class) = match it.is_instance_of::<PySet>() {
             true => (tag::SET, py.get_type::<PySet>()),
@@ -241,14 +248,14 @@ impl Writer {
         self.set(tag, elements.len(), elements.into_iter())
     }
 
-    fn instance(&mut self, it: &Bound<'_, PyAny>) -> Done {
+    fn instance(&mut self, it: &Bound<'_, PyAny>) -> EncodeResult {
         let py = it.py();
         let Some(class) = classes::of(&it.get_type())? else {
             return Err(Cause::Type(it.clone().unbind()).into());
         };
         match &class.shape {
             Shape::Dataclass(fields) => {
-                let more = beside(it, fields)?;
+                let more = extra_attributes(it, fields)?;
                 self.bytes(tag::OBJECT, class.key.as_bytes());
                 self.count(fields.len() + more.len());
                 for name in fields.iter().map(|it| it.bind(py)).chain(&more) {
@@ -264,7 +271,7 @@ impl Writer {
             }
             Shape::Enum => {
                 self.bytes(tag::MEMBER, class.key.as_bytes());
-                // Combined flags are no members of their own, and have no name that would find them.
+                // Combined flags are not members, so they are stored by value and not by name.
                 let name = it.getattr(intern!(py, "name"))?;
                 let members = it.get_type().getattr(intern!(py, "__members__"))?;
                 if members.contains(&name)? {
@@ -278,8 +285,9 @@ impl Writer {
         Ok(())
     }
 
-    /// Sorted by name: in which order attributes were first set is nothing a node can tell.
-    fn attributes(&mut self, object: &Bound<'_, PyAny>, class: &Class) -> Done {
+    /// Encodes an object's attributes sorted by name, so that the order in which they were first set does not
+    /// matter.
+    fn attributes(&mut self, object: &Bound<'_, PyAny>, class: &Class) -> EncodeResult {
         let dict = super::order::all_attributes(object)?;
         let mut fields = Vec::with_capacity(dict.len());
         for (name, value) in dict.iter() {
@@ -295,18 +303,18 @@ impl Writer {
         Ok(())
     }
 
-    fn text(&mut self, tag: u8, it: &Bound<'_, PyString>) -> Done {
+    fn text(&mut self, tag: u8, it: &Bound<'_, PyString>) -> EncodeResult {
         match it.to_str() {
             Ok(text) => self.bytes(tag, text.as_bytes()),
             Err(_) => {
-                let problem = "a half of a surrogate pair stands alone in it, so it is not text";
+                let problem = "it contains an unpaired surrogate, so it is not valid text";
                 return Err(Cause::Value(it.clone().into_any().unbind(), problem.into()).into());
             }
         }
         Ok(())
     }
 
-    fn int(&mut self, it: &Bound<'_, PyInt>) -> Done {
+    fn int(&mut self, it: &Bound<'_, PyInt>) -> EncodeResult {
         if let Ok(small) = it.extract::<i64>() {
             self.small_int(small);
             return Ok(());
@@ -340,7 +348,7 @@ impl Writer {
 
     fn float(&mut self, it: f64) {
         self.out.push(tag::FLOAT);
-        // Which of the many NaNs it is, nobody can tell in Python.
+        // Normalize NaNs, which Python code does not distinguish.
         let it = if it.is_nan() { f64::NAN } else { it };
         self.out.extend_from_slice(&it.to_bits().to_le_bytes());
     }
@@ -368,14 +376,18 @@ impl Writer {
     }
 }
 
-/// A key or an element in an error message.
+/// Formats a key or an element for an error message.
 fn shown(it: &Bound<'_, PyAny>) -> String {
     let text = it.repr().map_or_else(|_| it.get_type().to_string(), |it| it.to_string_lossy().into_owned());
     if text.chars().count() <= 40 { text } else { text.chars().take(37).chain("...".chars()).collect() }
 }
 
-/// The attributes that an instance of a dataclass has beside its fields, by name. What is worked out anew does not count.
-fn beside<'py>(it: &Bound<'py, PyAny>, fields: &[Py<PyString>]) -> PyResult<Vec<Bound<'py, PyString>>> {
+/// Returns the sorted names of a dataclass instance's attributes that are not fields. Cached properties are
+/// left out.
+fn extra_attributes<'py>(
+    it: &Bound<'py, PyAny>,
+    fields: &[Py<PyString>],
+) -> PyResult<Vec<Bound<'py, PyString>>> {
     let py = it.py();
     let Some(own) = it.getattr_opt(intern!(py, "__dict__"))? else { return Ok(Vec::new()) };
     let own = own.cast_into::<PyDict>()?;

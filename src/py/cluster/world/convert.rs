@@ -1,7 +1,7 @@
-//! Nodes, states, messages, calls: out of Python, as the node they are for understands them, and back.
+//! Converts nodes, states, messages and calls from Python according to the protocol of their node, and back.
 use std::mem::discriminant;
 
-use distlab_py_convert::bridge::{self, Parts, from_python};
+use distlab_py_convert::bridge::{self, Selection, from_python};
 use distlab_py_convert::errors::class::HandlerError;
 use distlab_py_convert::errors::{bad_type, bad_value};
 use distlab_py_convert::plain::Plain;
@@ -18,29 +18,29 @@ use crate::shown;
 type Object<'py> = Bound<'py, PyAny>;
 
 impl Inner {
-    /// Adds nodes, all or none. They may name each other, so the names come first; on failure they stay
-    /// behind in the scene.
+    /// Adds all nodes, or none if one is invalid. Nodes may refer to each other by name, so the names are
+    /// registered first. On failure, the caller must remove them again.
     pub fn spawn(&mut self, py: Python<'_>, nodes: &Bound<'_, PyDict>) -> PyResult<Vec<u32>> {
         for (name, _) in nodes.iter() {
             let text = name.cast::<PyString>().map_err(|_| bad_type("name", &name, "a string"))?;
             let text = text.to_str()?;
-            if text.is_empty() || self.scene.names.contains(text) {
+            if text.is_empty() || self.env.names.contains(text) {
                 return Err(bad_value("name", &name, "a name that is not empty and not taken"));
             }
-            self.scene.names.push(py, text);
+            self.env.names.push(py, text);
         }
         let mut actors = Vec::with_capacity(nodes.len());
         let mut before = None;
         for (name, node) in nodes.iter() {
             let name = name.cast_into::<PyString>()?;
-            // Nodes that are alike are read once: in a large cluster each of them knows all others.
+            // Parse a repeated object only once: in a large cluster, each node lists all the others.
             let is_same = before.replace(node.clone()).is_some_and(|it: Object<'_>| it.is(&node));
             let actor = match actors.last() {
                 Some((_, actor @ Actor::Ours(_))) if is_same => actor.clone(),
                 _ => self.read_node(name.to_str()?, &node)?,
             };
             actors.push((name, actor));
-            py.check_signals()?; // nothing has happened yet
+            py.check_signals()?; // safe to interrupt: no node has been added yet
         }
         let mut ids = Vec::with_capacity(actors.len());
         for (name, actor) in actors {
@@ -53,38 +53,38 @@ impl Inner {
 
     fn read_node(&self, name: &str, node: &Object<'_>) -> PyResult<Actor> {
         if node.is_instance_of::<PyDict>() || node.is_instance_of::<PyString>() {
-            return Ok(Actor::Ours(from_python(node, Some(&self.scene.names), name)?));
+            return Ok(Actor::Ours(from_python(node, Some(&self.env.names), name)?));
         }
         PyNode::new(node).map(Actor::Theirs)
     }
 
-    /// What a node is: that decides how anything for it is read.
+    /// Returns the initial state of a node, whose type determines how its inputs are parsed.
     fn kind(&self, node: NodeId) -> &Actor {
         self.world.node(node).spawned().core()
     }
 
     pub fn read_msg(&self, to: NodeId, msg: &Object<'_>) -> PyResult<Msg> {
         match self.kind(to) {
-            Actor::Ours(_) => from_python(msg, Some(&self.scene.names), "message").map(Msg::Ours),
+            Actor::Ours(_) => from_python(msg, Some(&self.env.names), "message").map(Msg::Ours),
             _ => Plain::encode(msg, "message").map(Msg::Theirs),
         }
     }
 
     pub fn read_call(&self, node: NodeId, call: &Object<'_>) -> PyResult<Call> {
         match self.kind(node) {
-            Actor::Ours(_) => from_python(call, Some(&self.scene.names), "call").map(Call::Ours),
+            Actor::Ours(_) => from_python(call, Some(&self.env.names), "call").map(Call::Ours),
             _ => Plain::encode(call, "call").map(Call::Theirs),
         }
     }
 
     pub fn read_timer(&self, node: NodeId, timer: &Object<'_>) -> PyResult<Timer> {
         match self.kind(node) {
-            Actor::Ours(_) => from_python(timer, Some(&self.scene.names), "timer").map(Timer::Ours),
+            Actor::Ours(_) => from_python(timer, Some(&self.env.names), "timer").map(Timer::Ours),
             _ => Plain::encode(timer, "timer").map(Timer::Theirs),
         }
     }
 
-    /// What happens in every trial.
+    /// Parses the plan of a set of trials.
     pub fn read_plan(
         &self,
         until_note: String,
@@ -96,7 +96,7 @@ impl Inner {
             let why = "trials run on all cores at once, and nodes written in Python cannot: use sweep";
             return Err(HandlerError::new_err(why));
         }
-        let names = &self.scene.names;
+        let names = &self.env.names;
         let fault = |(at, it): &(Time, Object<'_>)| Ok((*at, from_python(it, Some(names), "fault")?));
         let message = |(from, to, msg): &(Object<'_>, Object<'_>, Object<'_>)| {
             let (from, to) = (names.find(from)?, names.find(to)?);
@@ -110,7 +110,7 @@ impl Inner {
         })
     }
 
-    /// Another state for a node, of its own protocol.
+    /// Parses a replacement state for a node. It must belong to the node's protocol.
     pub fn read_state(&self, node: NodeId, state: &Object<'_>) -> PyResult<Actor> {
         match self.kind(node) {
             Actor::Theirs(own) => {
@@ -118,18 +118,18 @@ impl Inner {
                     state.cast().map_err(|_| bad_type("state", state, "a dict of attributes"))?;
                 own.with_attributes(attributes).map(Actor::Theirs)
             }
-            Actor::Snapshot(_) => unreachable!("a core is none"),
-            Actor::Ours(own) => match from_python(state, Some(&self.scene.names), "state")? {
+            Actor::Snapshot(_) => unreachable!("`core` never returns a recorder"),
+            Actor::Ours(own) => match from_python(state, Some(&self.env.names), "state")? {
                 other if discriminant(&other) == discriminant(own) => Ok(Actor::Ours(other)),
                 _ => Err(bad_value("state", state, format!("a state of a {} node", label(own)))),
             },
         }
     }
 
-    /// Another content for a node's disk.
+    /// Parses replacement disk contents for a node.
     pub fn read_disk(&self, node: NodeId, disk: &Object<'_>) -> PyResult<Disk> {
         match self.world.node(node).disk() {
-            Disk::Ours(own) => match from_python(disk, Some(&self.scene.names), "disk")? {
+            Disk::Ours(own) => match from_python(disk, Some(&self.env.names), "disk")? {
                 other if discriminant(&other) == discriminant(own) => Ok(Disk::Ours(other)),
                 _ => Err(bad_value("disk", disk, format!("a disk of a {} node", label(self.kind(node))))),
             },
@@ -137,21 +137,21 @@ impl Inner {
         }
     }
 
-    /// Parts of a node's state and disk; None for what is not wanted at all.
+    /// Converts the selected parts of a node's state and disk. Returns `None` for whichever is not selected.
     pub fn show_node<'py>(
         &self,
         py: Python<'py>,
         node: NodeId,
-        (state, disk): (Option<&Parts>, Option<&Parts>),
+        (state, disk): (Option<&Selection>, Option<&Selection>),
     ) -> PyResult<(Object<'py>, Object<'py>)> {
-        let (names, node, none) = (&self.scene.names, self.world.node(node), || Ok(py.None().into_bound(py)));
+        let (names, node, none) = (&self.env.names, self.world.node(node), || Ok(py.None().into_bound(py)));
         let within = |name| move |error: bridge::Error| error.within(name).into_pyerr(py, "parts");
         let state = state.map_or_else(none, |it| shown::state_parts(py, names, it, node.state()));
         let disk = disk.map_or_else(none, |it| shown::disk_parts(py, names, it, node.disk()));
         Ok((state.map_err(within("state"))?, disk.map_err(within("disk"))?))
     }
 
-    /// An operation.
+    /// Converts an operation to a dict.
     pub fn show_op<'py>(&self, py: Python<'py>, id: u64, op: &Op<Actor>) -> PyResult<Bound<'py, PyDict>> {
         let shown = PyDict::new(py);
         let outcome = op.reply().map(|_| match op.outcome() {
@@ -160,13 +160,13 @@ impl Inner {
             Outcome::Info => "info",
         });
         shown.set_item("id", id)?;
-        shown.set_item("node", self.scene.names.get(op.node))?;
+        shown.set_item("node", self.env.names.get(op.node))?;
         shown.set_item("load", (op.load != distlab_sim::NO_LOAD).then_some(op.load))?;
-        shown.set_item("call", shown::call(py, &self.scene.names, &op.call)?)?;
-        shown.set_item("reply", op.reply().map(|it| shown::reply(py, &self.scene.names, it)).transpose()?)?;
+        shown.set_item("call", shown::call(py, &self.env.names, &op.call)?)?;
+        shown.set_item("reply", op.reply().map(|it| shown::reply(py, &self.env.names, it)).transpose()?)?;
         shown.set_item("outcome", outcome)?;
         let described = op.describe();
-        let [key, argument, result] = values(py, &self.scene.names, op, &described)?;
+        let [key, argument, result] = values(py, &self.env.names, op, &described)?;
         shown.set_item("kind", &*described.kind)?;
         shown.set_item("key", key)?;
         shown.set_item("argument", argument)?;
@@ -176,27 +176,27 @@ impl Inner {
         Ok(shown)
     }
 
-    /// Something that waits.
+    /// Converts a pending event to a dict.
     pub fn show_pending<'py>(
         &self,
         py: Python<'py>,
         it: &Pending<'_, Actor>,
         payload: bool,
     ) -> PyResult<Bound<'py, PyDict>> {
-        let (kind, what) = What::of(&it.kind);
-        let (src, label) = match what {
-            What::Notice(of) => (Some(of), "down"),
-            What::Msg(from, msg) => (Some(from), label(msg)),
-            What::Timer(timer) => (None, label(timer)),
-            What::Call(call) => (None, label(call)),
-            What::Named(name) => (None, name),
+        let (kind, event) = Payload::of(&it.kind);
+        let (src, label) = match event {
+            Payload::Notice(of) => (Some(of), "down"),
+            Payload::Msg(from, msg) => (Some(from), label(msg)),
+            Payload::Timer(timer) => (None, label(timer)),
+            Payload::Call(call) => (None, label(call)),
+            Payload::Named(name) => (None, name),
         };
-        let content = match what {
+        let content = match event {
             _ if !payload => None,
-            What::Msg(_, msg) => Some(shown::msg(py, &self.scene.names, msg)?),
-            What::Timer(timer) => Some(shown::timer(py, &self.scene.names, timer)?),
-            What::Call(call) => Some(shown::call(py, &self.scene.names, call)?),
-            What::Named(_) | What::Notice(_) => None,
+            Payload::Msg(_, msg) => Some(shown::msg(py, &self.env.names, msg)?),
+            Payload::Timer(timer) => Some(shown::timer(py, &self.env.names, timer)?),
+            Payload::Call(call) => Some(shown::call(py, &self.env.names, call)?),
+            Payload::Named(_) | Payload::Notice(_) => None,
         };
         let shown = PyDict::new(py);
         shown.set_item("id", it.id)?;
@@ -204,25 +204,25 @@ impl Inner {
         shown.set_item("armed", it.armed)?;
         shown.set_item("kind", kind)?;
         shown.set_item("label", label)?;
-        shown.set_item("src", src.and_then(|id| self.scene.names.get(id)))?;
-        shown.set_item("dst", it.node.and_then(|id| self.scene.names.get(id)))?;
+        shown.set_item("src", src.and_then(|id| self.env.names.get(id)))?;
+        shown.set_item("dst", it.node.and_then(|id| self.env.names.get(id)))?;
         shown.set_item("payload", content)?;
         Ok(shown)
     }
 }
 
-/// What waits, whether for its time or for the processor.
+/// The payload of a pending event, whether it waits for its due time or for a processor.
 #[derive(Clone, Copy)]
-enum What<'a> {
+enum Payload<'a> {
     Msg(NodeId, &'a Msg),
     Timer(&'a Timer),
     Call(&'a Call),
     Named(&'static str),
-    /// Of whose crash.
+    /// A notification that the given node has crashed.
     Notice(NodeId),
 }
 
-impl<'a> What<'a> {
+impl<'a> Payload<'a> {
     fn of(kind: &PendingKind<'a, Actor>) -> (&'static str, Self) {
         match *kind {
             PendingKind::Message(from, msg) => ("message", Self::Msg(from, msg)),
