@@ -1,6 +1,6 @@
-//! The tests that use the crates from outside, with a module for each area: `cargo test --test rust raft::`.
+//! Integration tests of the crates, with one module per area: `cargo test --test rust raft::`.
 //!
-//! They are one binary, so that the engine is instantiated and linked once.
+//! They form a single binary, so that the engine is instantiated and linked only once.
 #![allow(missing_docs)]
 mod commitment;
 mod concurrency_control;

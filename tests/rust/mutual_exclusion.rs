@@ -1,4 +1,4 @@
-//! Mutual exclusion: nobody together, everybody in turn, and what that costs.
+//! Tests of distributed mutual exclusion: safety, liveness and message counts.
 
 use distlab::protocols::mutual_exclusion::{Algorithm, Call, Config, Mutant, Node, Phase, Reply};
 use distlab::sim::{
@@ -33,7 +33,7 @@ fn is_answered(world: &World<Node>, op: OpId) -> bool {
 }
 
 #[test]
-fn an_entry_takes_three_messages_for_each_other_node_or_two() {
+fn an_entry_takes_three_messages_per_peer_with_lamport_and_two_with_ricart_agrawala() {
     for (algorithm, each) in [(Algorithm::Lamport, 3), (Algorithm::RicartAgrawala, 2)] {
         for nodes in 1..8 {
             let mut world = world(nodes, true, 1, &with(algorithm, None));
@@ -52,7 +52,7 @@ fn an_entry_takes_three_messages_for_each_other_node_or_two() {
 }
 
 #[test]
-fn who_acquires_stays_until_it_releases() {
+fn the_holder_keeps_the_lock_until_it_releases() {
     for algorithm in BOTH {
         let mut world = world(3, true, 1, &with(algorithm, None));
         let first = world.call(NodeId(0), Call::Acquire).unwrap();
@@ -70,42 +70,49 @@ fn who_acquires_stays_until_it_releases() {
     }
 }
 
-/// Many nodes that want to enter again and again; how many entries there were.
-fn storm(seed: u64, fifo: bool, config: &Config) -> Result<usize, Error> {
-    let mut dice = Rng::stream(seed, Purpose::Nemesis, 3, 0);
-    let nodes = 2 + dice.below(4) as u32;
+/// Runs 30 random requests for the critical section, and returns how many of them completed.
+fn random_run(seed: u64, fifo: bool, config: &Config) -> Result<usize, Error> {
+    let mut rng = Rng::stream(seed, Purpose::Nemesis, 3, 0);
+    let nodes = 2 + rng.below(4) as u32;
     let mut world = world(nodes, fifo, seed, config);
     let mut ops = Vec::new();
     for _ in 0..30 {
-        let node = NodeId(dice.below(nodes.into()) as u32);
-        ops.push(world.call(node, Call::Enter { hold: dice.below(3 * MS) }).unwrap());
-        world.run_until(world.now() + dice.below(8 * MS))?;
+        let node = NodeId(rng.below(nodes.into()) as u32);
+        ops.push(world.call(node, Call::Enter { hold: rng.below(3 * MS) }).unwrap());
+        world.run_until(world.now() + rng.below(8 * MS))?;
     }
     world.run_until(world.now() + 2_000 * MS)?;
     Ok(ops.into_iter().filter(|op| is_answered(&world, *op)).count())
 }
 
 #[test]
-fn everybody_enters_and_nobody_together() {
+fn all_requests_are_granted_without_overlap() {
     each_seed(1_000, |seed| {
-        assert_eq!(storm(seed, true, &with(Algorithm::Lamport, None)).unwrap(), 30);
-        assert_eq!(storm(seed, seed.is_multiple_of(2), &with(Algorithm::RicartAgrawala, None)).unwrap(), 30);
+        assert_eq!(random_run(seed, true, &with(Algorithm::Lamport, None)).unwrap(), 30);
+        assert_eq!(
+            random_run(seed, seed.is_multiple_of(2), &with(Algorithm::RicartAgrawala, None)).unwrap(),
+            30
+        );
     });
 }
 
 #[test]
-fn lamports_algorithm_needs_channels_that_keep_their_order() {
-    let runs: Vec<_> = (0..300).map(|seed| storm(seed, false, &with(Algorithm::Lamport, None))).collect();
+fn lamports_algorithm_needs_fifo_channels() {
+    let runs: Vec<_> =
+        (0..300).map(|seed| random_run(seed, false, &with(Algorithm::Lamport, None))).collect();
     let broken = |name| {
         runs.iter().filter(|it| matches!(it, Err(Error::Invariant(it)) if it.invariant == name)).count()
     };
-    assert!(broken("MutualExclusion") > 0, "two are inside where an acknowledgement overtakes a request");
+    assert!(
+        broken("MutualExclusion") > 0,
+        "mutual exclusion must fail when an acknowledgement overtakes a request"
+    );
     let stuck = runs.iter().filter(|it| matches!(it, Ok(entries) if *entries < 30)).count();
-    assert!(stuck > 0, "and where a release overtakes its request, nobody enters any more");
+    assert!(stuck > 0, "the nodes must deadlock when a release overtakes its request");
 }
 
 #[test]
-fn every_broken_rule_of_mutual_exclusion_breaks_an_invariant() {
+fn every_mutant_violates_an_invariant() {
     use Algorithm::{Lamport, RicartAgrawala};
     for (algorithm, mutant) in [
         (Lamport, Mutant::EnterWithoutAcks),
@@ -113,12 +120,13 @@ fn every_broken_rule_of_mutual_exclusion_breaks_an_invariant() {
         (RicartAgrawala, Mutant::AnswerInside),
         (RicartAgrawala, Mutant::IgnoreTies),
     ] {
-        let broken = (0..200).any(|seed| storm(seed, true, &with(algorithm, Some(mutant))).is_err());
+        let broken = (0..200).any(|seed| random_run(seed, true, &with(algorithm, Some(mutant))).is_err());
         assert!(broken, "{algorithm:?}, {mutant:?}");
     }
 }
 
-/// Node 2 is inside, node 0 waits, node 1 has let both pass, goes down, comes back, and wants to enter itself.
+/// Restarts node 1 while node 2 is in the critical section and node 0 waits. Node 1 has already granted both
+/// requests, and now makes its own.
 fn restarted(config: &Config) -> (World<Node>, OpId, Result<(), Error>) {
     let mut world = world(3, true, 1, config);
     let inside = world.call(NodeId(2), Call::Acquire).unwrap();
@@ -139,7 +147,7 @@ fn restarted(config: &Config) -> (World<Node>, OpId, Result<(), Error>) {
 }
 
 #[test]
-fn who_was_down_takes_part_no_more_for_it_has_forgotten_whom_it_let_pass() {
+fn a_restarted_node_refuses_requests_because_it_has_forgotten_its_grants() {
     for algorithm in BOTH {
         let (world, again, result) = restarted(&with(algorithm, None));
         result.unwrap();
@@ -153,7 +161,7 @@ fn who_was_down_takes_part_no_more_for_it_has_forgotten_whom_it_let_pass() {
 }
 
 #[test]
-fn while_one_is_down_nobody_enters() {
+fn a_crashed_node_blocks_all_requests() {
     for algorithm in BOTH {
         let mut world = world(3, true, 1, &with(algorithm, None));
         world.apply(&Fault::crash(NodeId(1))).unwrap();

@@ -1,4 +1,5 @@
-//! PBFT: storms that replicas must survive, and that end with the question whether they serve again.
+//! Randomized fault injection tests of PBFT: replicas must stay consistent, and serve requests again after
+//! all faults are repaired.
 
 use std::sync::Arc;
 
@@ -15,17 +16,17 @@ const MS: Time = 1_000_000;
 const REPLICAS: u32 = 4;
 const CLIENTS: u32 = 3;
 
-/// After how many requests replicas compare their states: a storm has several times as many.
+/// The checkpoint interval in requests. A fault run has several times as many requests.
 const CHECKPOINT: u64 = 5;
 
-/// What replicas say to each other, by the names of the kinds.
+/// The kinds of message that replicas exchange.
 const KINDS: [&str; 8] =
     ["pre_prepare", "prepare", "commit", "checkpoint", "view_change", "new_view", "fetch", "missed"];
 
 struct Cluster {
     world: World<Node>,
     clients: Vec<NodeId>,
-    asked: i64,
+    submitted: i64,
 }
 
 impl Cluster {
@@ -49,14 +50,14 @@ impl Cluster {
         let client = |it| world.spawn(&format!("c{it}"), Node::Client(Client::new(config.clone()))).unwrap();
         let clients = (0..CLIENTS).map(client).collect();
         world.watch(Invariants::All).unwrap();
-        Self { world, clients, asked: 0 }
+        Self { world, clients, submitted: 0 }
     }
 
-    /// A client adds something to the list that all ask about, or reads it.
-    fn ask(&mut self, client: usize, reads: bool) {
+    /// Submits a read of, or an append to, the list that all clients share.
+    fn submit(&mut self, client: usize, reads: bool) {
         let key = "log".into();
-        let op = if reads { Op::Get { key } } else { Op::Append { key, value: self.asked.into() } };
-        self.asked += 1;
+        let op = if reads { Op::Get { key } } else { Op::Append { key, value: self.submitted.into() } };
+        self.submitted += 1;
         self.world.call(self.clients[client], Call::Execute { op }).unwrap();
     }
 
@@ -72,26 +73,26 @@ impl Cluster {
         })
     }
 
-    fn open(&self) -> usize {
+    fn pending(&self) -> usize {
         self.world.history().ops().iter().filter(|op| op.answer.is_none()).count()
     }
 
-    /// Waits until nothing is open and all replicas are alike.
+    /// Runs until no request is pending and all replicas have the same state.
     fn settle(&mut self) -> Result<(), String> {
         for _ in 0..600 {
             self.run(100 * MS)?;
             let mut states = self.replicas().map(|it| it.map(|it| (it.executed, &it.state)));
             let first = states.next().flatten();
-            if self.open() == 0 && first.is_some() && states.all(|it| it == first) {
+            if self.pending() == 0 && first.is_some() && states.all(|it| it == first) {
                 return Ok(());
             }
         }
         let executed: Vec<_> = self.replicas().map(|it| it.map(|it| (it.view, it.executed))).collect();
-        Err(format!("a minute after the storm {} questions are open: {executed:?}", self.open()))
+        Err(format!("a minute after the repair, {} requests are pending: {executed:?}", self.pending()))
     }
 
-    /// Whatever clients have seen is one list, which all replicas share.
-    fn judge(&self) -> Result<(), String> {
+    /// Checks that the responses are linearizable with respect to the replicas' final list.
+    fn check_history(&self) -> Result<(), String> {
         let get = Op::Get { key: "log".into() };
         let list = match self.replicas().next().flatten().map(|it| it.state.machine.query(&get)) {
             Some(Answer::Value(Value::List(items))) => items.to_vec(),
@@ -100,19 +101,20 @@ impl Cluster {
         };
         let mut seen = Vec::new();
         for op in self.world.history().ops().iter() {
-            let (Call::Execute { op: asked }, Some((at, reply))) = (&op.call, &op.answer) else { continue };
+            let (Call::Execute { op: request }, Some((at, reply))) = (&op.call, &op.answer) else { continue };
             match reply {
                 Reply::Executed { answer: Answer::Value(value) } => {
-                    seen.push(Seen::new(op.called_at, *at, asked, value));
+                    seen.push(Seen::new(op.called_at, *at, request, value));
                 }
-                other => return Err(format!("{asked:?} gave {other:?}")),
+                other => return Err(format!("{request:?} gave {other:?}")),
             }
         }
         judge_list(seen, &list)
     }
 }
 
-/// A replica drops what it should send or receive, perhaps only of one kind; or it does so no longer.
+/// Returns a random omission fault of a replica, possibly limited to one kind of message, or the repair of
+/// such a fault.
 fn omit(dice: &mut Rng) -> Fault {
     let node = NodeId(dice.below(REPLICAS.into()) as u32);
     let kind = (dice.below(4) > 0).then(|| KINDS[dice.below(KINDS.len() as u64) as usize].to_owned());
@@ -120,8 +122,9 @@ fn omit(dice: &mut Rng) -> Fault {
     Fault::Omit { node, send: rate(), receive: rate(), peer: None, kind }
 }
 
-/// Crashes, cuts, weather and omissions at random. Then all of it ends, and the replicas must serve and be alike.
-fn play(seed: u64) -> Result<Cluster, String> {
+/// Injects random crashes, cuts, link faults and omissions, and then repairs them all. The replicas must then
+/// serve requests and converge.
+fn fault_run(seed: u64) -> Result<Cluster, String> {
     let mut dice = dice(seed);
     let mut cluster = Cluster::new(seed, Distribution::Uniform { min: MS / 2, max: 3 * MS });
     for _ in 0..40 {
@@ -134,7 +137,7 @@ fn play(seed: u64) -> Result<Cluster, String> {
         };
         cluster.world.apply(&fault).map_err(|error| error.to_string())?;
         for _ in 0..dice.below(6) {
-            cluster.ask(dice.below(CLIENTS.into()) as usize, dice.below(3) == 0);
+            cluster.submit(dice.below(CLIENTS.into()) as usize, dice.below(3) == 0);
         }
         let pause = if dice.below(4) == 0 { dice.below(900) } else { dice.below(60) };
         cluster.run(pause * MS)?;
@@ -147,26 +150,26 @@ fn play(seed: u64) -> Result<Cluster, String> {
             cluster.world.apply(&fault).map_err(|error| error.to_string())?;
         }
     }
-    // What was asked before may be answered from memory: whether it serves, only new requests show.
+    // Old requests may be answered from the reply cache, so only new ones show that the system is live.
     for number in 0..4 * CHECKPOINT as usize {
-        cluster.ask(number % CLIENTS as usize, false);
+        cluster.submit(number % CLIENTS as usize, false);
     }
     cluster.settle()?;
-    cluster.judge()?;
+    cluster.check_history()?;
     Ok(cluster)
 }
 
 #[test]
-fn replicas_serve_again_after_any_storm() {
-    each_seed(40, |seed| drop(play(seed).unwrap_or_else(|error| panic!("{error}"))));
+fn replicas_recover_after_random_faults() {
+    each_seed(40, |seed| drop(fault_run(seed).unwrap_or_else(|error| panic!("{error}"))));
 }
 
-/// A storm in which no primary is replaced and nobody needs the state of others would show nothing.
+/// Checks that the fault runs exercise view changes and state transfers. Without them they would test little.
 #[test]
-fn storms_reach_what_they_should() {
+fn fault_runs_cover_view_changes_and_state_transfer() {
     let mut kinds = std::collections::BTreeMap::<String, u64>::new();
     for seed in 0..10 {
-        for (kind, count) in play(seed).unwrap().world.metrics().notes.clone() {
+        for (kind, count) in fault_run(seed).unwrap().world.metrics().notes.clone() {
             *kinds.entry(kind.to_string()).or_default() += count;
         }
     }
@@ -175,9 +178,10 @@ fn storms_reach_what_they_should() {
     }
 }
 
-/// Half of the replicas hear of no checkpoint: nothing else is lost, and yet there would soon be no numbers left.
+/// Half of the replicas miss all checkpoint messages. Nothing else is lost, but without a stable checkpoint
+/// their window of sequence numbers would fill up.
 #[test]
-fn who_missed_checkpoints_gets_them_though_it_has_executed_all() {
+fn an_up_to_date_replica_still_receives_missed_checkpoints() {
     let mut cluster = Cluster::new(1, Distribution::Constant(MS));
     let omit = |receive| {
         move |node: u32| Fault::Omit {
@@ -190,13 +194,13 @@ fn who_missed_checkpoints_gets_them_though_it_has_executed_all() {
     };
     [0, 2].map(omit(Probability::ALWAYS)).iter().for_each(|it| cluster.world.apply(it).unwrap());
     for _ in 0..2 * CHECKPOINT {
-        cluster.ask(0, false);
+        cluster.submit(0, false);
         cluster.run(20 * MS).unwrap();
     }
-    assert_eq!(cluster.open(), 0);
+    assert_eq!(cluster.pending(), 0);
     [0, 2].map(omit(Probability::NEVER)).iter().for_each(|it| cluster.world.apply(it).unwrap());
-    cluster.ask(0, false);
+    cluster.submit(0, false);
     cluster.run(1_000 * MS).unwrap();
-    assert_eq!(cluster.open(), 0);
-    assert!(cluster.replicas().flatten().all(|it| it.view.number == 0), "the primary does its work");
+    assert_eq!(cluster.pending(), 0);
+    assert!(cluster.replicas().flatten().all(|it| it.view.number == 0), "the primary must not be replaced");
 }

@@ -1,4 +1,5 @@
-//! Snapshots: money is never lost, cuts are consistent, what was recorded goes on.
+//! Tests of distributed snapshots: money is conserved, cuts are consistent, and a run can resume from a
+//! snapshot.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -52,8 +53,8 @@ fn money(global: &Global<bank::Node>) -> u64 {
 }
 
 #[test]
-fn no_money_is_lost_or_made() {
-    let under_way = Cell::new(0);
+fn snapshots_conserve_money() {
+    let in_flight = Cell::new(0);
     each_seed(400, |seed| {
         let nodes = 2 + seed as u32 % 5;
         let (algorithm, fifo) = match seed % 3 {
@@ -63,7 +64,7 @@ fn no_money_is_lost_or_made() {
         };
         let mut world = bank(seed, nodes, fifo);
         world.run_until(7_000_000).unwrap();
-        // Several at once, by different processes and by one.
+        // Take several concurrent snapshots, two of them from the same initiator.
         let ids: Vec<Id> = (0..3)
             .map(|number: u64| {
                 world.run_until(world.now() + seed % 7 * 300_000).unwrap();
@@ -75,14 +76,14 @@ fn no_money_is_lost_or_made() {
             let global = global(&world, id);
             assert!(global.is_complete(), "seed {seed}: {id:?}");
             assert_eq!(money(global), u64::from(nodes) * MONEY, "seed {seed}: {id:?}");
-            under_way.set(under_way.get() + global.messages().len());
+            in_flight.set(in_flight.get() + global.messages().len());
         }
     });
-    assert!(under_way.get() > 100, "{under_way:?} messages were under way: there was something to record");
+    assert!(in_flight.get() > 100, "{in_flight:?} messages were in flight, too few to test the recording");
 }
 
 #[test]
-fn without_markers_or_order_money_is_lost_and_made() {
+fn without_markers_or_fifo_money_is_not_conserved() {
     let total = 3 * MONEY;
     let sums = |algorithm, fifo| {
         (0..60).map(move |seed| {
@@ -117,13 +118,14 @@ fn there_is_one_marker_for_each_channel() {
                 *channels.entry((row.node, row.peer)).or_insert(0) += 1;
             }
         }
-        // A process's channel to itself is none of the network's.
+        // A process's messages to itself do not use the network.
         assert_eq!(channels.len() as u32, nodes * (nodes - 1));
         assert!(channels.values().all(|count| *count == 1));
     }
 }
 
-/// Which rows are inside the cut of a snapshot: what each process did before the input that made it record its state.
+/// Returns, for each trace row, whether it is inside the snapshot's cut: before the input that made its
+/// process record its state.
 fn inside(rows: &[Row], label: u32) -> Vec<bool> {
     let mut starts = BTreeMap::new();
     for (at, note) in rows.iter().enumerate() {
@@ -158,7 +160,7 @@ fn raft(seed: u64, fifo: bool, sync: Time, trace: TraceLevel) -> World<Snapshot<
 
 #[test]
 fn every_snapshot_of_raft_is_a_consistent_cut() {
-    let under_way = Cell::new(0);
+    let in_flight = Cell::new(0);
     each_seed(200, |seed| {
         let (algorithm, fifo) =
             if seed % 2 == 0 { (Algorithm::ChandyLamport, true) } else { (Algorithm::LaiYang, false) };
@@ -180,7 +182,8 @@ fn every_snapshot_of_raft_is_a_consistent_cut() {
         let order = Causality::new(&columns, 4, 1 << 30).unwrap();
         let cut = order.cut_of(&inside(&rows, label)).unwrap();
         assert_eq!(cut.gaps, []);
-        // What was under way in the trace is what was recorded, less what the snapshot says itself.
+        // The messages in flight across the cut must be those recorded, apart from the snapshot protocol's
+        // own.
         let own = ["marker", "take", "report", "late", "begin"];
         let of_raft =
             |(send, _): &&(usize, usize)| !own.contains(&&*trace.labels()[rows[*send].label as usize]);
@@ -194,12 +197,12 @@ fn every_snapshot_of_raft_is_a_consistent_cut() {
         seen.sort_unstable();
         recorded.sort_unstable();
         assert_eq!(seen, recorded);
-        under_way.set(under_way.get() + recorded.len());
+        in_flight.set(in_flight.get() + recorded.len());
     });
-    assert!(under_way.get() > 100, "{under_way:?}");
+    assert!(in_flight.get() > 100, "{in_flight:?}");
 }
 
-/// What waits for a disk was sent, and no marker overtakes it.
+/// A message that is held back for a sync counts as sent, so no marker may overtake it.
 #[test]
 fn slow_disks_do_not_tear_a_snapshot() {
     each_seed(200, |seed| {
@@ -213,7 +216,7 @@ fn slow_disks_do_not_tear_a_snapshot() {
 }
 
 #[test]
-fn what_was_recorded_goes_on() {
+fn a_run_resumes_from_a_snapshot() {
     each_seed(200, |seed| {
         let mut world = bank(seed, 4, true);
         world.run_until(7_000_000).unwrap();
@@ -228,20 +231,19 @@ fn what_was_recorded_goes_on() {
         let balances = |world: &World<bank::Node>| -> u64 {
             world.nodes().iter().map(|node| node.state().unwrap().balance).sum()
         };
-        let under_way: u64 = global.messages().iter().map(|(_, _, bank::Msg::Money(amount))| amount).sum();
-        assert_eq!(balances(&again) + under_way, 4 * MONEY);
+        let in_flight: u64 = global.messages().iter().map(|(_, _, bank::Msg::Money(amount))| amount).sum();
+        assert_eq!(balances(&again) + in_flight, 4 * MONEY);
         assert_eq!(again.in_flight().len(), global.messages().len());
         again.run_until(50_000_000).unwrap();
         let flying: u64 = again.in_flight().iter().map(|(_, _, bank::Msg::Money(amount))| amount).sum();
         assert_eq!(balances(&again) + flying, 4 * MONEY, "seed {seed}");
-        assert!(again.metrics().sent > 0, "the timers go on");
+        assert!(again.metrics().sent > 0, "the restored timers must fire");
     });
 }
 
-/// A message lost is a snapshot that never completes by Lai and Yang, and one that lacks the money by Chandy and
-/// Lamport.
+/// After a lost message, a Lai-Yang snapshot never completes, and a Chandy-Lamport snapshot lacks the money.
 #[test]
-fn a_network_that_loses_messages_shows() {
+fn message_loss_breaks_both_algorithms() {
     let mut found = (0, 0);
     for seed in 0..40 {
         for algorithm in [Algorithm::LaiYang, Algorithm::ChandyLamport] {
@@ -270,10 +272,10 @@ fn a_network_that_loses_messages_shows() {
     assert!(found.0 > 20 && found.1 > 20, "{found:?}");
 }
 
-/// Notes, theorem 1.1: three messages, of which one is recorded with the state of its receiver, one in the channel, and
-/// one is sent after the cut.
+/// Of three messages, one is recorded in its receiver's state, one is recorded in the channel, and one is
+/// sent after the cut (theorem 1.1 of the lecture notes).
 #[test]
-fn of_three_messages_one_is_under_way() {
+fn only_the_message_that_crosses_the_cut_is_recorded() {
     let mut world: World<Snapshot<bank::Node>> =
         World::new(Config { manual: true, network: network(true), ..Config::default() });
     let peers: Arc<[NodeId]> = (0..2).map(NodeId).collect();
@@ -288,11 +290,11 @@ fn of_three_messages_one_is_under_way() {
         world.deliver(world.pending_call(op).unwrap()).unwrap();
     };
     let next = |world: &World<Snapshot<bank::Node>>, from: NodeId, to: NodeId| {
-        let is_it = |it: &distlab::sim::Pending<'_, _>| {
+        let matches = |it: &distlab::sim::Pending<'_, _>| {
             it.node == Some(to)
                 && matches!(it.kind, distlab::sim::PendingKind::Message(sender, _) if sender == from)
         };
-        world.pending().iter().find(|it| is_it(it)).unwrap().id
+        world.pending().iter().find(|it| matches(it)).unwrap().id
     };
     pay(&mut world, q, p, 1);
     world.deliver(next(&world, q, p)).unwrap(); // m1 is in p's state
@@ -310,7 +312,7 @@ fn of_three_messages_one_is_under_way() {
 }
 
 #[test]
-fn a_state_for_each_node_is_needed() {
+fn restore_needs_a_state_for_each_node() {
     let mut world = bank(1, 3, true);
     let error = world.restore(Vec::new(), Vec::new()).unwrap_err();
     assert!(error.to_string().contains("a state for each node"), "{error}");

@@ -1,10 +1,10 @@
-//! The style of this repository, as a test. A rule looks at one file and says what is wrong with it; every
-//! rule is also tried on a made-up bad file, which it must reject, and on a good one, which it must not.
+//! Checks the repository's style and architecture rules. Each rule takes one file and returns its violations.
+//! Each is also tested on a bad example, which it must reject, and on a good one, which it must accept.
 use std::fs;
 use std::path::Path;
 
-const LONGEST_FILE: usize = 1_000;
-const LONGEST_FUNCTION: usize = 70;
+const MAX_FILE_LINES: usize = 1_000;
+const MAX_FUNCTION_LINES: usize = 70;
 
 /// The layers of crates, lowest first. A crate depends only on lower layers; its tests may depend on any.
 const LAYERS: [&[&str]; 9] = [
@@ -20,20 +20,20 @@ const LAYERS: [&[&str]; 9] = [
 ];
 
 const RULES: [Rule; 9] = [
-    floors,
+    layering,
     python_only_in_py,
     ordered_collections,
     no_globals_in_protocols,
     long_functions,
     long_files,
-    says_what_it_is_for,
+    file_header,
     unfinished,
-    places_of_one_machine,
+    machine_specific_paths,
 ];
 
 type Rule = fn(&File) -> Vec<String>;
 
-/// A file of the repository; its path is relative to the root, with forward slashes.
+/// A file of the repository. Its path is relative to the root, with forward slashes.
 struct File {
     path: String,
     text: String,
@@ -49,45 +49,45 @@ impl File {
     fn is_python(&self) -> bool {
         self.path.ends_with(".py")
     }
-    /// Whether it belongs to the bindings.
+    /// Returns `true` if the file belongs to the Python bindings.
     fn is_binding(&self) -> bool {
         self.path.starts_with("src/py/")
     }
-    fn complaint(&self, line: usize, what: &str) -> String {
+    fn violation(&self, line: usize, what: &str) -> String {
         format!("{}:{}: {what}", self.path, line + 1)
     }
 }
 
-// --- the rules -------------------------------------------------------------------------------------------
+// --- Rules -----------------------------------------------------------------------------------------------
 
-/// A crate depends on crates of lower floors only.
-fn floors(file: &File) -> Vec<String> {
+/// Checks that a crate depends only on crates in lower layers.
+fn layering(file: &File) -> Vec<String> {
     let Some((_, name)) = file.text.split_once("\nname = \"").filter(|_| file.path.ends_with("Cargo.toml"))
     else {
         return vec![];
     };
     let own = name.split('"').next().unwrap_or_default();
-    let floor = |name: &str| {
+    let layer = |name: &str| {
         let short = name.strip_prefix("distlab-").unwrap_or(name);
-        LAYERS.iter().position(|floor| floor.contains(&short))
+        LAYERS.iter().position(|layer| layer.contains(&short))
     };
-    let Some(own_floor) = floor(own) else { return vec![file.complaint(0, "a crate on no floor")] };
+    let Some(own_layer) = layer(own) else { return vec![file.violation(0, "the crate is in no layer")] };
     let mut section = "";
-    let mut complaints = vec![];
+    let mut violations = vec![];
     for (number, line) in file.text.lines().enumerate() {
         if line.starts_with('[') {
             section = line;
         }
         let other = line.split(['.', ' ', '=']).next().unwrap_or_default();
-        let lower = floor(other).is_none_or(|it| it < own_floor);
+        let lower = layer(other).is_none_or(|it| it < own_layer);
         if section == "[dependencies]" && other.starts_with("distlab-") && !lower {
-            complaints.push(file.complaint(number, &format!("`{own}` must not know `{other}`")));
+            violations.push(file.violation(number, &format!("`{own}` must not depend on `{other}`")));
         }
     }
-    complaints
+    violations
 }
 
-/// Only `py` knows that there is a Python.
+/// Checks that only the bindings use pyo3 and numpy.
 fn python_only_in_py(file: &File) -> Vec<String> {
     if !file.is_rust() || file.is_binding() {
         return vec![];
@@ -95,8 +95,8 @@ fn python_only_in_py(file: &File) -> Vec<String> {
     forbid_words(file, &code(&file.text), &["pyo3", "numpy"], "belongs to `py`")
 }
 
-/// The core iterates in one order on every machine, and its only clock is the simulated one; `py` looks at the
-/// wall clock to notice Ctrl-C.
+/// Checks that the core uses no randomly ordered collection and no wall clock. The bindings are exempt,
+/// because they need the wall clock to poll for Ctrl-C.
 fn ordered_collections(file: &File) -> Vec<String> {
     let words = ["HashMap", "HashSet", "RandomState", "Instant", "SystemTime"];
     if !file.path.starts_with("src/") || !file.is_rust() || file.is_binding() {
@@ -106,22 +106,23 @@ fn ordered_collections(file: &File) -> Vec<String> {
     }
 }
 
-/// A protocol keeps all its state in its nodes. It may have constant statics, but none that is mutable or set lazily.
+/// Checks that protocols keep all their state in their nodes. Constant statics are allowed, but mutable or
+/// lazily initialized ones are not.
 fn no_globals_in_protocols(file: &File) -> Vec<String> {
     if !file.path.starts_with("src/protocols/") || !file.is_rust() {
         return vec![];
     }
     let code = code(&file.text);
-    let mut complaints = forbid_words(file, &code, &["thread_local", "lazy_static"], "declares a global");
+    let mut violations = forbid_words(file, &code, &["thread_local", "lazy_static"], "declares a global");
     let is_item = |at: usize| is_word(&code, at, "static") && !code[..at].ends_with('\'');
     for (at, _) in code.match_indices("static").filter(|(at, _)| is_item(*at)) {
         let declaration = code[at..].split('=').next().unwrap_or_default();
         let signs = ["static mut ", "Atomic", "Cell", "Lazy", "Lock", "Mutex", "Once"];
         if signs.iter().any(|it| declaration.contains(it)) {
-            complaints.push(file.complaint(line_of(&code, at), "a static that is mutable or set lazily"));
+            violations.push(file.violation(line_of(&code, at), "a static that is mutable or set lazily"));
         }
     }
-    complaints
+    violations
 }
 
 fn long_functions(file: &File) -> Vec<String> {
@@ -132,25 +133,25 @@ fn long_functions(file: &File) -> Vec<String> {
     };
     functions
         .into_iter()
-        .filter(|(_, length)| *length > LONGEST_FUNCTION)
+        .filter(|(_, length)| *length > MAX_FUNCTION_LINES)
         .map(|(line, length)| {
-            file.complaint(line, &format!("a function of {length} lines (at most {LONGEST_FUNCTION})"))
+            file.violation(line, &format!("a function of {length} lines (at most {MAX_FUNCTION_LINES})"))
         })
         .collect()
 }
 
 fn long_files(file: &File) -> Vec<String> {
     let length = file.text.lines().count();
-    if (file.is_rust() || file.is_python()) && length > LONGEST_FILE {
+    if (file.is_rust() || file.is_python()) && length > MAX_FILE_LINES {
         return vec![
-            file.complaint(length - 1, &format!("a file of {length} lines (at most {LONGEST_FILE})")),
+            file.violation(length - 1, &format!("a file of {length} lines (at most {MAX_FILE_LINES})")),
         ];
     }
     vec![]
 }
 
-/// A file of the crate or of the package opens with what it is for.
-fn says_what_it_is_for(file: &File) -> Vec<String> {
+/// Checks that every source file of the crates and the package starts with a header comment.
+fn file_header(file: &File) -> Vec<String> {
     let opening: &[&str] = match () {
         () if file.is_rust() && file.path.starts_with("src/") => &["//!"],
         () if file.is_python() && file.path.starts_with("python/") => &["\"\"\"", "r\"\"\""],
@@ -159,11 +160,11 @@ fn says_what_it_is_for(file: &File) -> Vec<String> {
     if opening.iter().any(|it| file.text.starts_with(it)) {
         return vec![];
     }
-    vec![file.complaint(0, "does not open with what it is for")]
+    vec![file.violation(0, "does not start with a header comment")]
 }
 
 fn unfinished(file: &File) -> Vec<String> {
-    // Written in halves, so that this file passes its own rule.
+    // The words are split, so that this file passes its own rule.
     let words = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("X", "XX")];
     let calls = [
         concat!("todo", "!"),
@@ -171,13 +172,13 @@ fn unfinished(file: &File) -> Vec<String> {
         concat!("db", "g!"),
         concat!("breakpoint", "()"),
     ];
-    let mut complaints = forbid_words(file, &file.text, &words, "marks something unfinished");
-    complaints.extend(forbid_words(file, &file.text, &calls, "marks something unfinished"));
-    complaints
+    let mut violations = forbid_words(file, &file.text, &words, "marks something unfinished");
+    violations.extend(forbid_words(file, &file.text, &calls, "marks something unfinished"));
+    violations
 }
 
-/// Nothing hangs on one machine's folders or on one mirror of a package registry.
-fn places_of_one_machine(file: &File) -> Vec<String> {
+/// Checks that no file refers to a machine-specific path or to a specific package registry.
+fn machine_specific_paths(file: &File) -> Vec<String> {
     let folders =
         [concat!("/ho", "me/"), concat!("/ro", "ot/"), concat!("/Us", "ers/"), concat!("/wo", "rk/")];
     let hosts = [
@@ -187,11 +188,11 @@ fn places_of_one_machine(file: &File) -> Vec<String> {
         concat!("python", "hosted"),
     ];
     let here = env!("CARGO_MANIFEST_DIR");
-    let places: Vec<&str> = folders.into_iter().chain(hosts).chain([here]).collect();
-    forbid(file, &file.text, &places, "is a place of one machine", |_| true)
+    let patterns: Vec<&str> = folders.into_iter().chain(hosts).chain([here]).collect();
+    forbid(file, &file.text, &patterns, "is specific to one machine or registry", |_| true)
 }
 
-/// Every folder or file beside the registry is named in it.
+/// Returns a violation for each protocol that the registry, `src/protocols/lib.rs`, does not name.
 fn unregistered(registry: &str, protocols: &[String]) -> Vec<String> {
     let registry = code(registry);
     let named = |name: &str| registry.match_indices(name).any(|(at, _)| is_word(&registry, at, name));
@@ -202,31 +203,31 @@ fn unregistered(registry: &str, protocols: &[String]) -> Vec<String> {
         .collect()
 }
 
-// --- reading source --------------------------------------------------------------------------------------
+// --- Source parsing --------------------------------------------------------------------------------------
 
 fn forbid(
     file: &File,
     text: &str,
-    places: &[&str],
+    patterns: &[&str],
     why: &str,
-    really: impl Fn((&str, usize, &str)) -> bool,
+    confirm: impl Fn((&str, usize, &str)) -> bool,
 ) -> Vec<String> {
-    let mut complaints = Vec::new();
+    let mut violations = Vec::new();
     for (number, line) in text.lines().enumerate() {
-        for place in places {
-            if line.match_indices(place).any(|(at, _)| really((line, at, place))) {
-                complaints.push(file.complaint(number, &format!("`{place}` {why}")));
+        for pattern in patterns {
+            if line.match_indices(pattern).any(|(at, _)| confirm((line, at, pattern))) {
+                violations.push(file.violation(number, &format!("`{pattern}` {why}")));
             }
         }
     }
-    complaints
+    violations
 }
 
 fn forbid_words(file: &File, text: &str, words: &[&str], why: &str) -> Vec<String> {
     forbid(file, text, words, why, |(line, at, word)| is_word(line, at, word))
 }
 
-/// Whether what stands at `at` is `word` and not a piece of a longer one.
+/// Returns `true` if the occurrence of `word` at `at` is not part of a longer identifier.
 fn is_word(text: &str, at: usize, word: &str) -> bool {
     let inside = |c: char| c.is_alphanumeric() || c == '_';
     let before = text[..at].chars().next_back().is_some_and(inside);
@@ -238,7 +239,7 @@ fn line_of(text: &str, at: usize) -> usize {
     text[..at].matches('\n').count()
 }
 
-/// Rust source with comments and the insides of strings blanked; every line stays where it is.
+/// Returns Rust source with its comments and literals replaced with spaces. Line numbers are preserved.
 fn code(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
@@ -255,7 +256,7 @@ fn code(text: &str) -> String {
     out
 }
 
-/// How many bytes of `rest` are a comment or a literal that starts right here; 0 if none does.
+/// Returns the length in bytes of the comment or literal at the start of `rest`, or 0 if there is none.
 fn blank_length(rest: &str, before: Option<char>) -> usize {
     let in_word = before.is_some_and(|c| c.is_alphanumeric() || c == '_');
     let to_the_end = |end: Option<usize>| end.unwrap_or(rest.len());
@@ -269,7 +270,7 @@ fn blank_length(rest: &str, before: Option<char>) -> usize {
         return quoted_length(rest, '"');
     }
     if let Some(inside) = rest.strip_prefix('\'') {
-        // A lifetime has no closing quote right behind its first character.
+        // Unlike a character literal, a lifetime has no closing quote after its first character.
         let mut chars = inside.chars();
         let is_literal = chars.next() == Some('\\') || chars.next() == Some('\'');
         return if is_literal { quoted_length(rest, '\'') } else { 0 };
@@ -298,7 +299,7 @@ fn quoted_length(rest: &str, quote: char) -> usize {
     rest.len()
 }
 
-/// First line and length of every function with a body, from `fn` to its closing brace.
+/// Returns the first line and the length of every function with a body, from `fn` to its closing brace.
 fn rust_functions(code: &str) -> Vec<(usize, usize)> {
     let mut found = Vec::new();
     for (start, _) in code.match_indices("fn ").filter(|(at, _)| is_word(code, *at, "fn ")) {
@@ -325,7 +326,8 @@ fn rust_functions(code: &str) -> Vec<(usize, usize)> {
     found
 }
 
-/// First line and length of every function, without its docstring and the blank lines behind it.
+/// Returns the first line and the length of every function, not counting its docstring and trailing blank
+/// lines.
 fn python_functions(text: &str) -> Vec<(usize, usize)> {
     let lines: Vec<&str> = text.lines().collect();
     let indent = |line: &str| line.len() - line.trim_start().len();
@@ -369,7 +371,7 @@ fn docstring_length(lines: &[&str]) -> usize {
     1 + lines[1..].iter().position(|line| line.contains(quotes)).map_or(lines.len() - 1, |at| at + 1)
 }
 
-/// Every text file of the repository that people write.
+/// Returns all text files of the repository that are not generated.
 fn repository() -> Vec<File> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files = Vec::new();
@@ -384,7 +386,7 @@ fn repository() -> Vec<File> {
             if path.is_dir() {
                 folders.push(path);
             } else if let Ok(text) = fs::read_to_string(&path) {
-                files.push(File { text: written(&name, text), path: name });
+                files.push(File { text: without_images(&name, text), path: name });
             }
         }
     }
@@ -392,8 +394,8 @@ fn repository() -> Vec<File> {
     files
 }
 
-/// What somebody wrote in a file: of a notebook not the pictures, whose encoding may spell anything.
-fn written(name: &str, text: String) -> String {
+/// Removes the embedded images from a notebook, because their Base64 encoding may contain any word.
+fn without_images(name: &str, text: String) -> String {
     if !name.ends_with(".ipynb") {
         return text;
     }
@@ -401,7 +403,7 @@ fn written(name: &str, text: String) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// What tools make (its contents are theirs), and data that came from elsewhere.
+/// Returns `true` for tool output and third-party data, which are not checked.
 fn is_generated(name: &str) -> bool {
     let last = name.rsplit('/').next().unwrap_or(name);
     let hidden = last.starts_with('.') && ![".ci", ".github"].contains(&last);
@@ -429,43 +431,43 @@ fn protocols(files: &[File]) -> Vec<String> {
     names
 }
 
-// --- the tests -------------------------------------------------------------------------------------------
+// --- Tests -----------------------------------------------------------------------------------------------
 
 #[test]
 fn the_repository_is_tidy() {
     let files = repository();
-    assert!(files.iter().any(|file| file.path == "tests/rust/tidy.rs"), "the rules look in the wrong place");
-    let mut complaints: Vec<String> =
+    assert!(files.iter().any(|file| file.path == "tests/rust/tidy.rs"), "the repository root was not found");
+    let mut violations: Vec<String> =
         files.iter().flat_map(|file| RULES.iter().flat_map(|rule| rule(file))).collect();
     let registry = files.iter().find(|file| file.path == "src/protocols/lib.rs").expect("a registry");
-    complaints.extend(unregistered(&registry.text, &protocols(&files)));
-    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+    violations.extend(unregistered(&registry.text, &protocols(&files)));
+    assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
 }
 
-/// `rule` rejects `bad` and accepts `good`, both seen at `path`.
+/// Asserts that `rule` rejects `bad` and accepts `good` as the contents of `path`.
 fn check(rule: Rule, path: &str, bad: &str, good: &str) {
     assert!(!rule(&File::new(path, bad)).is_empty(), "accepted at {path}:\n{bad}");
     assert_eq!(rule(&File::new(path, good)), Vec::<String>::new(), "rejected at {path}:\n{good}");
 }
 
 #[test]
-fn floors_bite() {
+fn layering_violations_are_rejected() {
     let manifest = |name: &str, section: &str, other: &str| {
         format!("[package]\nname = \"{name}\"\n\n[{section}]\n{other}.workspace = true\n")
     };
     let check = |name: &str, bad: &str, good: &str| {
         let (bad, good) = (manifest(name, "dependencies", bad), manifest(name, "dependencies", good));
-        check(floors, "src/a/Cargo.toml", &bad, &good);
+        check(layering, "src/a/Cargo.toml", &bad, &good);
     };
     check("distlab-sim", "distlab-components", "distlab-data");
     check("distlab-check", "distlab-protocols", "distlab-sim");
     check("distlab-protocols", "distlab-py-convert", "serde");
     let tests = manifest("distlab-check", "dev-dependencies", "distlab-protocols");
-    assert_eq!(floors(&File::new("src/a/Cargo.toml", &tests)), Vec::<String>::new());
+    assert_eq!(layering(&File::new("src/a/Cargo.toml", &tests)), Vec::<String>::new());
 }
 
 #[test]
-fn registration_bites() {
+fn unregistered_protocols_are_rejected() {
     let folders = ["echo".to_owned(), "raft".to_owned()];
     assert_eq!(unregistered("protocols! { echo => Echo, raft => Raft }", &folders), Vec::<String>::new());
     assert_eq!(unregistered("protocols! { echo => Echo, raft_like => R } // raft", &folders).len(), 1);
@@ -475,7 +477,7 @@ fn registration_bites() {
 }
 
 #[test]
-fn bans_bite() {
+fn banned_words_are_rejected() {
     check(
         python_only_in_py,
         "src/sim/lib.rs",
@@ -493,9 +495,9 @@ fn bans_bite() {
     check(unfinished, "python/distlab/a.py", concat!("x = 1  # TO", "DO: more"), "TODOS = 1");
     check(unfinished, "src/sim/a.rs", concat!("fn f() { todo", "!() }"), "fn todo() {}");
     check(unfinished, "README.md", concat!("FIX", "ME"), "fixed");
-    check(places_of_one_machine, "README.md", concat!("see /ho", "me/me/x"), "see ~/x and the home page");
+    check(machine_specific_paths, "README.md", concat!("see /ho", "me/me/x"), "see ~/x and the home page");
     check(
-        places_of_one_machine,
+        machine_specific_paths,
         "a.toml",
         concat!("url = 'https://py", "pi.org/simple'"),
         "pip install distlab",
@@ -519,7 +521,7 @@ fn globals_in_protocols_are_rejected() {
 }
 
 #[test]
-fn lengths_bite() {
+fn long_functions_and_files_are_rejected() {
     let rust = |lines: usize| {
         format!("//! Doc.\nfn f(a: [u8; 2]) {{\n{}}}\nfn g() {{}}\n", "    a(); // }\n".repeat(lines - 2))
     };
@@ -531,16 +533,21 @@ fn lengths_bite() {
         )
     };
     for path in ["src/sim/a.rs", "tests/raft/a.rs"] {
-        check(long_functions, path, &rust(LONGEST_FUNCTION + 1), &rust(LONGEST_FUNCTION));
+        check(long_functions, path, &rust(MAX_FUNCTION_LINES + 1), &rust(MAX_FUNCTION_LINES));
     }
-    check(long_functions, "python/distlab/a.py", &python(LONGEST_FUNCTION + 1), &python(LONGEST_FUNCTION));
+    check(
+        long_functions,
+        "python/distlab/a.py",
+        &python(MAX_FUNCTION_LINES + 1),
+        &python(MAX_FUNCTION_LINES),
+    );
     for path in ["src/sim/a.rs", "tests/test_a.py"] {
-        check(long_files, path, &"\n".repeat(LONGEST_FILE + 1), &"\n".repeat(LONGEST_FILE));
+        check(long_files, path, &"\n".repeat(MAX_FILE_LINES + 1), &"\n".repeat(MAX_FILE_LINES));
     }
 }
 
 #[test]
-fn openings_bite() {
-    check(says_what_it_is_for, "src/sim/a.rs", "use std::fs;", "//! What it is for.\nuse std::fs;");
-    check(says_what_it_is_for, "python/distlab/a.py", "import os\n", "\"\"\"What it is for.\"\"\"\n");
+fn missing_headers_are_rejected() {
+    check(file_header, "src/sim/a.rs", "use std::fs;", "//! What it is for.\nuse std::fs;");
+    check(file_header, "python/distlab/a.py", "import os\n", "\"\"\"What it is for.\"\"\"\n");
 }

@@ -1,4 +1,5 @@
-//! NTP, and Cristian's and Berkeley's algorithms: how right clocks are kept, in worlds whose true time the test sees.
+//! Tests of clock synchronization with NTP, Cristian's algorithm and the Berkeley algorithm, measured against
+//! true time.
 
 use std::cell::Cell;
 
@@ -14,8 +15,9 @@ use crate::shared::each_seed;
 const MS: Time = 1_000_000;
 const SECOND: Time = 1_000_000_000;
 
-/// A network whose ways from the first node to the others take `there`, and back take `back`.
-fn ways(there: Time, back: Time) -> Network {
+/// Returns a network with the delay `there` from the first node to the others, and `back` in the opposite
+/// direction.
+fn asymmetric_network(there: Time, back: Time) -> Network {
     let of = vec![0, 1, 1, 1, 1, 1, 1, 1];
     let places = Places { of, between: vec![vec![0, there], vec![back, 0]] };
     Network { latency: Distribution::Constant(0), places: Some(places), ..Network::default() }
@@ -29,7 +31,7 @@ fn spawn<P: Protocol>(world: &mut World<P>, name: &str, node: P) -> NodeId {
     world.spawn(name, node).unwrap()
 }
 
-/// How far ahead of true time a node takes the time to be.
+/// Returns a node's time estimate minus true time, in nanoseconds.
 fn error<P: Protocol>(world: &World<P>, node: NodeId) -> i64 {
     let node = world.node(node);
     let time = node.state().unwrap().time(node.clock().reading(world.now())).time;
@@ -59,14 +61,14 @@ fn stratum(world: &World<ntp::Node>, node: NodeId) -> u8 {
 #[test]
 fn the_error_is_half_the_asymmetry_and_reaches_half_the_delay() {
     each_seed(200, |seed| {
-        let mut dice = Rng::stream(seed, Purpose::Nemesis, 0, 0);
-        // The client asks: its way to the server is "back" here.
+        let mut rng = Rng::stream(seed, Purpose::Nemesis, 0, 0);
+        // The server is the first node, so the client's request takes `back`.
         let (there, back) =
-            (dice.below(100 * MS), if seed.is_multiple_of(4) { 0 } else { dice.below(100 * MS) });
-        let mut world = world::<ntp::Node>(ways(there, back), seed);
+            (rng.below(100 * MS), if seed.is_multiple_of(4) { 0 } else { rng.below(100 * MS) });
+        let mut world = world::<ntp::Node>(asymmetric_network(there, back), seed);
         let server = spawn(&mut world, "server", reference());
         let client = spawn(&mut world, "client", below(&[server]));
-        jump(&mut world, client, dice.below(20 * SECOND) as i64 + SECOND as i64);
+        jump(&mut world, client, rng.below(20 * SECOND) as i64 + SECOND as i64);
         world.watch(Invariants::All).unwrap();
         world.run_until(SECOND).unwrap();
         let system = world.node(client).state().unwrap().system.unwrap();
@@ -77,13 +79,13 @@ fn the_error_is_half_the_asymmetry_and_reaches_half_the_delay() {
             assert_eq!(
                 error(&world, client).unsigned_abs(),
                 system.delay.div_ceil(2),
-                "nothing worse is possible"
+                "this is the worst case"
             );
         }
     });
 }
 
-/// Two references, two nodes of stratum 1 under them, two of stratum 2 and one of stratum 3.
+/// Builds a hierarchy of two reference clocks, two nodes of stratum 1, two of stratum 2 and one of stratum 3.
 fn tree(seed: u64) -> (World<ntp::Node>, Vec<NodeId>) {
     let mut world = world(Network::default(), seed);
     let gps = ["gps0", "gps1"].map(|name| spawn(&mut world, name, reference()));
@@ -94,7 +96,7 @@ fn tree(seed: u64) -> (World<ntp::Node>, Vec<NodeId>) {
 }
 
 #[test]
-fn strata_form_a_tree_and_who_loses_its_upstream_takes_another() {
+fn strata_form_a_tree_and_nodes_fail_over_to_another_upstream() {
     let (mut world, nodes) = tree(7);
     world.watch(Invariants::All).unwrap();
     world.run_until(100 * SECOND).unwrap();
@@ -114,11 +116,11 @@ fn strata_form_a_tree_and_who_loses_its_upstream_takes_another() {
     assert_eq!((stratum(&world, nodes[6]), followed(&world, nodes[6])), (16, None));
     world.apply(&Fault::Recover { node: first }).unwrap();
     world.run_until(700 * SECOND).unwrap();
-    assert_eq!(stratum(&world, nodes[6]), 3, "it comes back");
+    assert_eq!(stratum(&world, nodes[6]), 3, "the node must synchronize again");
 }
 
 #[test]
-fn who_has_the_time_from_each_other_only_soon_has_it_no_more() {
+fn a_loop_without_a_reference_becomes_unsynchronized() {
     let mut world = world::<ntp::Node>(Network::default(), 3);
     let gps = spawn(&mut world, "gps", reference());
     let a = spawn(&mut world, "a", below(&[gps, NodeId(2)]));
@@ -130,7 +132,7 @@ fn who_has_the_time_from_each_other_only_soon_has_it_no_more() {
     assert_eq!(
         (stratum(&world, a), stratum(&world, b)),
         (16, 16),
-        "they do not count each other up for ever"
+        "a synchronization loop must end at stratum 16"
     );
 }
 
@@ -146,7 +148,7 @@ fn a_falseticker_is_outvoted() {
     assert_eq!(state.falsetickers(), [gps[1]]);
     assert_ne!(state.system.unwrap().upstream, gps[1]);
     assert!(error(&world, client).unsigned_abs() < MS);
-    // Of two that contradict each other nobody knows which one is wrong.
+    // With only two sources that disagree, neither has a majority.
     let undecided = spawn(&mut world, "undecided", below(&gps[..2]));
     world.run_until(200 * SECOND).unwrap();
     assert_eq!(stratum(&world, undecided), 16);
@@ -155,7 +157,7 @@ fn a_falseticker_is_outvoted() {
 #[test]
 fn a_clock_is_stepped_only_above_128_ms_and_never_runs_back_otherwise() {
     for (off, steps) in [(100 * MS, 0), (128 * MS - 1, 0), (129 * MS, 1)] {
-        let mut world = world::<ntp::Node>(ways(0, 0), 0);
+        let mut world = world::<ntp::Node>(asymmetric_network(0, 0), 0);
         let server = spawn(&mut world, "server", reference());
         let client = spawn(&mut world, "client", below(&[server]));
         jump(&mut world, client, off as i64);
@@ -169,21 +171,21 @@ fn a_clock_is_stepped_only_above_128_ms_and_never_runs_back_otherwise() {
         }
         let state = world.node(client).state().unwrap();
         assert_eq!((state.clock.steps(), error(&world, client)), (steps, 0), "{off} ns off");
-        assert_eq!(back, 0, "by 129 ms within a second nobody sees it run back");
+        assert_eq!(back, 0, "sampled once per second, the clock must not run backwards");
     }
 }
 
-/// A tree with drifting, wandering hardware on a bad network, its nodes set up as `alter` says: how many have the time
-/// in the end, and of how many.
-fn storm(seed: u64, alter: impl Fn(&mut ntp::Config)) -> Result<(usize, usize), Error> {
-    let mut dice = Rng::stream(seed, Purpose::Nemesis, 1, 0);
+/// Runs a hierarchy with wandering clocks, crashes and a lossy network. `alter` adjusts each node's
+/// configuration. Returns the number of nodes that are synchronized at the end, and the total.
+fn fault_run(seed: u64, alter: impl Fn(&mut ntp::Config)) -> Result<(usize, usize), Error> {
+    let mut rng = Rng::stream(seed, Purpose::Nemesis, 1, 0);
     let loss = Probability::try_from(0.1).unwrap();
     let latency = Distribution::Exponential { mean: 5 * MS };
     let mut world =
         world::<ntp::Node>(Network { loss, duplicate: loss, latency, ..Network::default() }, seed);
     let (mut above, mut nodes) = (Vec::new(), Vec::new());
     for level in 0..4 {
-        let width = 3 + dice.below(2); // of two that contradict each other nobody would be believed
+        let width = 3 + rng.below(2); // two sources that disagree would have no majority
         let level: Vec<NodeId> = (0..width)
             .map(|number| {
                 let mut config = ntp::Config { upstreams: above.clone(), ..ntp::Config::default() };
@@ -198,14 +200,14 @@ fn storm(seed: u64, alter: impl Fn(&mut ntp::Config)) -> Result<(usize, usize), 
         above = level;
     }
     for node in &nodes {
-        jump(&mut world, *node, dice.below(SECOND) as i64 - 500 * MS as i64);
-        drift(&mut world, *node, dice.below(29_999) as i64 - 14_999);
+        jump(&mut world, *node, rng.below(SECOND) as i64 - 500 * MS as i64);
+        drift(&mut world, *node, rng.below(29_999) as i64 - 14_999);
         let (every, step_ppb, most_ppb) = (SECOND, 500, 14_999);
         world.apply(&Fault::ClockWander { node: *node, every, step_ppb, most_ppb }).unwrap();
-        let node = nodes[dice.below(nodes.len() as u64) as usize];
-        let at = dice.below(200) * SECOND;
+        let node = nodes[rng.below(nodes.len() as u64) as usize];
+        let at = rng.below(200) * SECOND;
         world.schedule(at, Fault::crash(node)).unwrap();
-        world.schedule(at + dice.below(100) * SECOND, Fault::Recover { node }).unwrap();
+        world.schedule(at + rng.below(100) * SECOND, Fault::Recover { node }).unwrap();
     }
     world.watch(Invariants::All)?;
     world.run_until(400 * SECOND)?;
@@ -217,21 +219,21 @@ fn storm(seed: u64, alter: impl Fn(&mut ntp::Config)) -> Result<(usize, usize), 
 fn the_bound_holds_on_bad_networks_with_wandering_clocks() {
     let (synchronized, all) = (Cell::new(0), Cell::new(0));
     each_seed(100, |seed| {
-        let (some, of) = storm(seed, |_| {}).unwrap();
+        let (some, of) = fault_run(seed, |_| {}).unwrap();
         synchronized.set(synchronized.get() + some);
         all.set(all.get() + of);
     });
-    // Who has no majority does not have the time, and that is right; but it must not be the rule.
+    // A node without a majority of sources is correctly unsynchronized, but most nodes must be synchronized.
     assert!(4 * synchronized.get() > 3 * all.get(), "{} of {}", synchronized.get(), all.get());
 }
 
 #[test]
-fn every_broken_rule_of_ntp_breaks_an_invariant() {
+fn every_ntp_mutant_violates_an_invariant() {
     use ntp::Mutant::{AlwaysStep, ForgetRoot, NoDispersion};
     for (mutant, invariant) in
         [(AlwaysStep, "SlewRate"), (NoDispersion, "ErrorBound"), (ForgetRoot, "ErrorBound")]
     {
-        let found = (0..200).find_map(|seed| storm(seed, |config| config.mutant = Some(mutant)).err());
+        let found = (0..200).find_map(|seed| fault_run(seed, |config| config.mutant = Some(mutant)).err());
         match found {
             Some(Error::Invariant(it)) => assert_eq!(it.invariant, invariant, "{mutant:?}: {}", it.detail),
             other => panic!("{mutant:?}: {other:?}"),
@@ -240,18 +242,18 @@ fn every_broken_rule_of_ntp_breaks_an_invariant() {
 }
 
 #[test]
-fn who_believes_the_lowest_stratum_believes_a_liar() {
+fn trusting_the_lowest_stratum_follows_a_falseticker() {
     let run = |mutant| {
         let mut world = world::<ntp::Node>(Network::default(), 1);
-        let liar = spawn(&mut world, "liar", reference());
+        let falseticker = spawn(&mut world, "liar", reference());
         let others = ["b", "c"].map(|name| {
             let config = ntp::Config { reference: Some(1), ..ntp::Config::default() };
             spawn(&mut world, name, ntp::Node::new(config))
         });
-        let upstreams = vec![liar, others[0], others[1]];
+        let upstreams = vec![falseticker, others[0], others[1]];
         let client = ntp::Node::new(ntp::Config { upstreams, mutant, ..ntp::Config::default() });
         let client = spawn(&mut world, "client", client);
-        jump(&mut world, liar, SECOND as i64);
+        jump(&mut world, falseticker, SECOND as i64);
         world.run_until(30 * SECOND).unwrap();
         error(&world, client)
     };
@@ -265,8 +267,9 @@ fn stepping() -> Discipline {
 
 #[test]
 fn cristian_takes_half_of_the_round_trip() {
-    // 40 ms there, 10 ms back: the clock is 15 ms behind; that no way takes less than 10 ms makes it at most 15.
-    let mut world = world::<cristian::Node>(ways(10 * MS, 40 * MS), 0);
+    // With 40 ms to the server and 10 ms back, the clock ends up 15 ms ahead. The minimum delay of 10 ms
+    // bounds the error at 15 ms.
+    let mut world = world::<cristian::Node>(asymmetric_network(10 * MS, 40 * MS), 0);
     let server = spawn(&mut world, "server", cristian::Node::default());
     let client = cristian::Config {
         server: Some(server),
@@ -285,7 +288,7 @@ fn cristian_takes_half_of_the_round_trip() {
 }
 
 #[test]
-fn cristian_asks_again_until_it_is_answered_soon_enough() {
+fn cristian_retries_until_the_round_trip_is_short_enough() {
     each_seed(300, |seed| {
         let latency = Distribution::Exponential { mean: 20 * MS };
         let mut world = world::<cristian::Node>(Network { latency, ..Network::default() }, seed);
@@ -303,23 +306,23 @@ fn cristian_asks_again_until_it_is_answered_soon_enough() {
 }
 
 #[test]
-fn berkeley_takes_the_average_of_those_that_are_close() {
+fn berkeley_averages_the_clocks_without_outliers() {
     let minute = 60 * SECOND as i64;
-    let mut world = world::<berkeley::Node>(ways(5 * MS, 5 * MS), 0);
+    let mut world = world::<berkeley::Node>(asymmetric_network(5 * MS, 5 * MS), 0);
     let members: Vec<NodeId> = (1..=3).map(NodeId).collect();
     let config = berkeley::Config { members: members.clone(), gamma: 3_600 * SECOND, ..Default::default() };
     let master = spawn(&mut world, "master", berkeley::Node::new(config));
     for name in ["fast", "slow", "broken"] {
         spawn(&mut world, name, berkeley::Node::default());
     }
-    // The master says 3:00, the others 3:25 and 2:50, and one is a day ahead.
+    // The master's clock shows 3:00, two others show 3:25 and 2:50, and one is a day ahead.
     for (node, off) in members.iter().zip([25 * minute, -10 * minute, 24 * 60 * minute]) {
         jump(&mut world, *node, off);
     }
     world.watch(Invariants::All).unwrap();
     world.run_until(SECOND).unwrap();
     for node in [master].iter().chain(&members) {
-        assert_eq!(error(&world, *node), 5 * minute, "3:05 it is");
+        assert_eq!(error(&world, *node), 5 * minute, "all clocks must show 3:05");
     }
     let adjusted = |node: NodeId| world.node(node).state().unwrap().adjusted;
     assert_eq!((adjusted(members[0]), adjusted(members[1])), (-20 * minute, 15 * minute));
@@ -333,7 +336,7 @@ fn clocks_stay_synchronized_if_they_are_set_every_delta_by_two_rho() {
     let period = DELTA * 1_000_000_000 / (2 * RHO_PPB as u64);
     assert_eq!(period, 50 * SECOND);
     let furthest = |poll: Time| {
-        let mut world = world::<cristian::Node>(ways(0, 0), 0);
+        let mut world = world::<cristian::Node>(asymmetric_network(0, 0), 0);
         let server = spawn(&mut world, "server", cristian::Node::default());
         let client = || {
             let (poll, discipline) = (Span::exactly(poll), stepping());
@@ -351,13 +354,13 @@ fn clocks_stay_synchronized_if_they_are_set_every_delta_by_two_rho() {
             .max()
             .unwrap()
     };
-    // The periods are counted by clocks that are wrong by rho themselves.
+    // The polling periods are measured on clocks that are themselves off by rho.
     assert!(furthest(period) <= DELTA + DELTA / 5_000, "{}", furthest(period));
     assert!(furthest(period * 11 / 10) > DELTA);
 }
 
 #[test]
-fn hardware_wanders_the_same_way_with_the_same_seed_only() {
+fn clock_wander_is_determined_by_the_seed() {
     let run = |seed, step_ppb| {
         let mut world = world::<cristian::Node>(Network::default(), seed);
         let node = spawn(&mut world, "node", cristian::Node::default());
@@ -368,11 +371,11 @@ fn hardware_wanders_the_same_way_with_the_same_seed_only() {
     assert_eq!(run(1, 10_000), run(1, 10_000));
     assert_ne!(run(1, 10_000), run(2, 10_000));
     assert!(run(1, 10_000).1.abs() <= 50_000);
-    assert_eq!(run(1, 0), (500 * SECOND as i64, 0), "a step of 0 is none");
+    assert_eq!(run(1, 0), (500 * SECOND as i64, 0), "a step of 0 must disable wander");
 }
 
 #[test]
-fn a_wander_that_makes_no_sense_is_refused() {
+fn invalid_wander_parameters_are_rejected() {
     let mut world = world::<cristian::Node>(Network::default(), 0);
     let node = spawn(&mut world, "node", cristian::Node::default());
     let mut refused = |every, step_ppb, most_ppb| {
@@ -382,8 +385,11 @@ fn a_wander_that_makes_no_sense_is_refused() {
     assert!(refused(1, 1, 1_000_000_000).contains("most_ppb"));
     assert!(refused(1, 2, 1).contains("step_ppb"));
     world.apply(&Fault::ClockWander { node, every: SECOND, step_ppb: 5, most_ppb: 9 }).unwrap();
-    assert!(world.moment().unwrap_err().to_string().contains("wanders"));
+    assert!(world.snapshot().unwrap_err().to_string().contains("wanders"));
     world.apply(&Fault::ClockWander { node, every: SECOND, step_ppb: 0, most_ppb: 9 }).unwrap();
-    assert!(world.moment().is_ok());
-    assert!(!world.pending().iter().any(|it| it.at > 0), "what was planned before does not happen");
+    assert!(world.snapshot().is_ok());
+    assert!(
+        !world.pending().iter().any(|it| it.at > 0),
+        "steps that were scheduled earlier must be cancelled"
+    );
 }

@@ -1,4 +1,4 @@
-//! TrueTime: what the interval says, who is believed, and what a commit must wait for.
+//! Tests of TrueTime: the uncertainty interval, the rejection of faulty masters, and commit wait.
 
 use distlab::protocols::truetime::{Call, Config, Kind, Mutant, Node, Reply};
 use distlab::sim::{
@@ -29,17 +29,17 @@ fn epsilon(world: &World<Node>, node: NodeId) -> Time {
     node.state().unwrap().time(node.clock().reading(world.now())).within.unwrap()
 }
 
-fn ask(world: &mut World<Node>, node: NodeId, call: Call) -> Option<Reply> {
+fn call_now(world: &mut World<Node>, node: NodeId, call: Call) -> Option<Reply> {
     let op = world.call(node, call).unwrap();
     world.run_until(world.now()).unwrap();
-    answer(world, op)
+    reply_of(world, op)
 }
 
-fn answer(world: &World<Node>, op: OpId) -> Option<Reply> {
+fn reply_of(world: &World<Node>, op: OpId) -> Option<Reply> {
     world.op(op).unwrap().reply().cloned()
 }
 
-/// The bound just after each poll, just before the next, and on average.
+/// Returns the error bound just after a poll, just before the next one, and on average.
 fn sawtooth(latency: Time, own: Time) -> (Time, Time, Time) {
     let mut world = world(Distribution::Constant(latency), 0);
     let gps = master(&mut world, "gps", own);
@@ -58,14 +58,15 @@ fn sawtooth(latency: Time, own: Time) -> (Time, Time, Time) {
 
 #[test]
 fn the_bound_is_a_sawtooth_from_1_to_7_ms() {
-    // Corbett et al. (2012), section 3: polls every 30 s, 200 us/s, 1 ms to the masters: 1 to 7 ms, 4 ms on average.
+    // Corbett et al. (2012), section 3: with polls every 30 s, a drift of 200 us/s and 1 ms to the masters,
+    // the bound ranges from 1 to 7 ms and averages 4 ms.
     assert_eq!(sawtooth(0, MS), (MS, 7 * MS, 4 * MS));
-    // What the clocks may drift during the round trip comes on top: half of 0.4 us.
+    // Possible drift during the round trip adds half of 0.4 us.
     assert_eq!(sawtooth(MS, 0), (MS + 200, 7 * MS + 200, 4 * MS + 200));
 }
 
 #[test]
-fn liars_are_outvoted_and_a_daemon_without_a_majority_learns_nothing() {
+fn faulty_masters_are_outvoted_and_synchronization_needs_a_majority() {
     let mut world = world(Distribution::Constant(MS), 0);
     let masters = ["a", "liar", "c"].map(|name| master(&mut world, name, 0));
     let node = daemon(&mut world, "daemon", &masters, None);
@@ -76,17 +77,19 @@ fn liars_are_outvoted_and_a_daemon_without_a_majority_learns_nothing() {
     assert_eq!((state.liars(), state.is_evicted()), (&masters[1..2], false));
     assert!(state.now(100 * SECOND as i64).unwrap().contains(100 * SECOND as i64));
     assert_eq!(world.node(undecided).state().unwrap().known, None);
-    assert!(matches!(ask(&mut world, undecided, Call::Now), Some(Reply::Refused { .. })));
+    assert!(matches!(call_now(&mut world, undecided, Call::Now), Some(Reply::Refused { .. })));
     assert!(world.metrics().notes["no majority"] > 2);
 }
 
 #[test]
-fn now_after_and_before_say_what_is_certain() {
+fn after_and_before_hold_only_outside_the_interval() {
     let mut world = world(Distribution::Constant(MS), 0);
     let gps = master(&mut world, "gps", 0);
     let node = daemon(&mut world, "daemon", &[gps], None);
     world.run_until(10 * SECOND).unwrap();
-    let Some(Reply::Now { earliest, latest }) = ask(&mut world, node, Call::Now) else { panic!("it knows") };
+    let Some(Reply::Now { earliest, latest }) = call_now(&mut world, node, Call::Now) else {
+        panic!("the daemon must be synchronized")
+    };
     assert!(earliest <= 10 * SECOND as i64 && latest >= 10 * SECOND as i64);
     for (call, holds) in [
         (Call::After { time: earliest - 1 }, true),
@@ -94,7 +97,7 @@ fn now_after_and_before_say_what_is_certain() {
         (Call::Before { time: latest + 1 }, true),
         (Call::Before { time: latest }, false),
     ] {
-        assert_eq!(ask(&mut world, node, call), Some(Reply::Certain { holds }), "{call:?}");
+        assert_eq!(call_now(&mut world, node, call), Some(Reply::Certain { holds }), "{call:?}");
     }
 }
 
@@ -109,14 +112,16 @@ fn a_commit_waits_as_long_as_the_interval_is_wide() {
         let op = world.call(node, Call::Commit).unwrap();
         world.run_until(at * SECOND + SECOND).unwrap();
         let latency = world.op(op).unwrap().answer.as_ref().unwrap().0 - at * SECOND;
-        // While it waits the clock may fall behind by 200 us/s.
+        // During the wait, the clock may fall behind by 200 us/s.
         assert!((wide..wide + wide / 4_000).contains(&latency), "{latency} for {wide}");
-        assert!(matches!(answer(&world, op), Some(Reply::Waited { stamp }) if stamp > (at * SECOND) as i64));
+        assert!(
+            matches!(reply_of(&world, op), Some(Reply::Waited { stamp }) if stamp > (at * SECOND) as i64)
+        );
     }
 }
 
 #[test]
-fn a_clock_fault_is_caught_by_the_experimenter_at_once_and_by_the_daemon_at_the_next_poll() {
+fn a_clock_fault_is_caught_by_the_monitor_at_once_and_by_the_daemon_at_the_next_poll() {
     let set_up = || {
         let mut world = world(Distribution::Constant(MS), 0);
         let gps = master(&mut world, "gps", 0);
@@ -135,15 +140,17 @@ fn a_clock_fault_is_caught_by_the_experimenter_at_once_and_by_the_daemon_at_the_
     world.apply(&Fault::ClockDrift { node, ppb: 1_000_000 }).unwrap();
     world.run_until(100 * SECOND).unwrap();
     assert!(world.node(node).state().unwrap().is_evicted());
-    assert!(matches!(answer(&world, op), Some(Reply::Refused { reason }) if reason == "its clock is wrong"));
-    assert!(matches!(ask(&mut world, node, Call::Now), Some(Reply::Refused { .. })));
-    // Repaired and started again it knows the time.
+    assert!(
+        matches!(reply_of(&world, op), Some(Reply::Refused { reason }) if reason == "its clock is wrong")
+    );
+    assert!(matches!(call_now(&mut world, node, Call::Now), Some(Reply::Refused { .. })));
+    // After a repair and a restart, the daemon synchronizes again.
     world.apply(&Fault::ClockDrift { node, ppb: 0 }).unwrap();
     world.apply(&Fault::crash(node)).unwrap();
     world.apply(&Fault::Recover { node }).unwrap();
     world.watch(Invariants::All).unwrap();
     world.run_until(130 * SECOND).unwrap();
-    assert!(matches!(ask(&mut world, node, Call::Now), Some(Reply::Now { .. })));
+    assert!(matches!(call_now(&mut world, node, Call::Now), Some(Reply::Now { .. })));
 }
 
 #[test]
@@ -168,9 +175,9 @@ fn a_master_that_its_peers_contradict_evicts_itself() {
     assert!(world.node(atomic).state().unwrap().is_evicted());
 }
 
-/// Commits at random daemons with drifting clocks, one beginning as soon as another one has ended.
-fn storm(seed: u64, mutant: Option<Mutant>) -> Result<u64, Error> {
-    let mut dice = Rng::stream(seed, Purpose::Nemesis, 2, 0);
+/// Runs back-to-back commits at random daemons with drifting clocks, and returns their number.
+fn random_run(seed: u64, mutant: Option<Mutant>) -> Result<u64, Error> {
+    let mut rng = Rng::stream(seed, Purpose::Nemesis, 2, 0);
     let mut world = world(Distribution::Uniform { min: MS / 2, max: 3 * MS / 2 }, seed);
     let masters: Vec<NodeId> = (0..3).map(|it| master(&mut world, &format!("gps{it}"), MS / 10)).collect();
     let daemons: Vec<NodeId> = (0..4)
@@ -181,17 +188,17 @@ fn storm(seed: u64, mutant: Option<Mutant>) -> Result<u64, Error> {
         })
         .collect();
     for node in &daemons {
-        world.apply(&Fault::ClockJump { node: *node, by: dice.below(SECOND) as i64 }).unwrap();
-        // Of what the hardware counts, true time may differ by 200 us/s.
-        let fast = dice.below(2) == 1;
-        let ppb = if dice.below(3) == 0 { 0 } else { 199_000 - dice.below(20_000) as i64 };
+        world.apply(&Fault::ClockJump { node: *node, by: rng.below(SECOND) as i64 }).unwrap();
+        // Stay within the assumed maximum drift of 200 us/s.
+        let fast = rng.below(2) == 1;
+        let ppb = if rng.below(3) == 0 { 0 } else { 199_000 - rng.below(20_000) as i64 };
         world.apply(&Fault::ClockDrift { node: *node, ppb: if fast { ppb } else { -ppb } }).unwrap();
     }
-    // A liar breaks ErrorBound itself: that is looked at where there is none.
+    // A faulty master violates ErrorBound itself, so that invariant is checked only in runs without one.
     let which = if mutant.is_none() && seed.is_multiple_of(2) {
-        let liar = masters[dice.below(3) as usize];
+        let faulty = masters[rng.below(3) as usize];
         world
-            .apply(&Fault::ClockJump { node: liar, by: dice.below(SECOND) as i64 - SECOND as i64 / 2 })
+            .apply(&Fault::ClockJump { node: faulty, by: rng.below(SECOND) as i64 - SECOND as i64 / 2 })
             .unwrap();
         Invariants::Named(["ExternalConsistency".to_owned()].into())
     } else {
@@ -201,10 +208,10 @@ fn storm(seed: u64, mutant: Option<Mutant>) -> Result<u64, Error> {
     world.run_until(5 * SECOND)?;
     let mut commits = 0;
     while world.now() < 100 * SECOND {
-        world.run_until(world.now() + dice.below(2 * SECOND))?;
+        world.run_until(world.now() + rng.below(2 * SECOND))?;
         for _ in 0..4 {
-            let ops: Vec<OpId> = (0..1 + dice.below(2))
-                .map(|_| world.call(daemons[dice.below(4) as usize], Call::Commit).unwrap())
+            let ops: Vec<OpId> = (0..1 + rng.below(2))
+                .map(|_| world.call(daemons[rng.below(4) as usize], Call::Commit).unwrap())
                 .collect();
             let (mut events, deadline) = (0, world.now() + SECOND);
             let op = ops[0];
@@ -223,12 +230,12 @@ fn storm(seed: u64, mutant: Option<Mutant>) -> Result<u64, Error> {
 #[test]
 fn commits_that_wait_are_externally_consistent() {
     let commits = std::cell::Cell::new(0);
-    each_seed(400, |seed| commits.set(commits.get() + storm(seed, None).unwrap()));
+    each_seed(400, |seed| commits.set(commits.get() + random_run(seed, None).unwrap()));
     assert!(commits.get() > 0);
 }
 
 #[test]
-fn every_broken_rule_of_truetime_breaks_an_invariant() {
+fn every_mutant_violates_an_invariant() {
     use Mutant::{HalfWait, NoDelay, NoDrift, NoWait};
     for (mutant, invariant) in [
         (HalfWait, "ExternalConsistency"),
@@ -236,7 +243,7 @@ fn every_broken_rule_of_truetime_breaks_an_invariant() {
         (NoDrift, "ErrorBound"),
         (NoDelay, "ErrorBound"),
     ] {
-        let broken = |seed| match storm(seed, Some(mutant)) {
+        let broken = |seed| match random_run(seed, Some(mutant)) {
             Err(Error::Invariant(it)) => it.invariant == invariant,
             _ => false,
         };
@@ -245,7 +252,7 @@ fn every_broken_rule_of_truetime_breaks_an_invariant() {
 }
 
 #[test]
-fn who_believes_every_master_believes_a_liar() {
+fn trusting_every_master_follows_a_faulty_one() {
     let contains = |mutant| {
         let mut world = world(Distribution::Constant(MS), 0);
         let masters = ["liar", "b", "c"].map(|name| master(&mut world, name, 0));

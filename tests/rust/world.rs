@@ -1,4 +1,4 @@
-//! The world, with the smallest protocols that show each thing.
+//! Tests of the simulator, using a minimal protocol.
 
 use distlab::sim::{
     Broken, Config, Cx, DiskModel, Distribution, Error, Fault, Invariants, Limits, Monitor, Network, NodeId,
@@ -9,18 +9,19 @@ use serde::{Deserialize, Serialize};
 
 const MS: Time = 1_000_000;
 
-/// Counts on disk what it hears; answers a call by writing first. Told to, it bounces, floods or spins.
+/// A test node that records its messages and timer ticks. Calls make it write, send, flood or spin. A message
+/// above 1,000 is sent back, decremented.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Probe {
-    heard: Vec<u32>,
+    received: Vec<u32>,
     ticks: Vec<i64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 enum Call {
     Store(u32),
-    StoreThenTell(NodeId, u32),
-    TellThenStore(NodeId, u32),
+    StoreThenSend(NodeId, u32),
+    SendThenStore(NodeId, u32),
     Say(NodeId, u32),
     Flood(u32),
     Spin,
@@ -39,7 +40,7 @@ impl Protocol for Probe {
         cx.note("up", u64::from(cx.disk().0));
     }
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: u32) {
-        self.heard.push(msg);
+        self.received.push(msg);
         if msg > 1_000 {
             cx.send(from, msg - 1);
         }
@@ -57,11 +58,11 @@ impl Protocol for Probe {
                 cx.write(it);
                 cx.reply(op, it);
             }
-            Call::StoreThenTell(to, it) => {
+            Call::StoreThenSend(to, it) => {
                 cx.write(it);
                 cx.send(to, it);
             }
-            Call::TellThenStore(to, it) => {
+            Call::SendThenStore(to, it) => {
                 cx.send(to, it);
                 cx.write(it);
             }
@@ -73,7 +74,7 @@ impl Protocol for Probe {
     }
 }
 
-/// 13 must never be on a disk.
+/// The invariant that no disk holds the value 13.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct NeverThirteen;
 
@@ -108,21 +109,21 @@ fn slow_disk() -> Config {
     }
 }
 
-fn heard(world: &World<Probe>, node: NodeId) -> &[u32] {
-    &world.node(node).state().unwrap().heard
+fn received(world: &World<Probe>, node: NodeId) -> &[u32] {
+    &world.node(node).state().unwrap().received
 }
 
 #[test]
 fn a_message_after_a_write_waits_for_the_disk_and_one_before_does_not() {
     let (mut world, [a, b, c]) = world(slow_disk());
-    world.call(a, Call::StoreThenTell(b, 1)).unwrap();
+    world.call(a, Call::StoreThenSend(b, 1)).unwrap();
     world.run_until(5 * MS + MS - 1).unwrap();
-    assert_eq!(heard(&world, b), [0u32; 0]);
+    assert_eq!(received(&world, b), [0u32; 0]);
     world.run_until(5 * MS + MS).unwrap();
-    assert_eq!(heard(&world, b), [1]);
-    world.call(a, Call::TellThenStore(c, 2)).unwrap();
+    assert_eq!(received(&world, b), [1]);
+    world.call(a, Call::SendThenStore(c, 2)).unwrap();
     world.run_until(world.now() + MS).unwrap();
-    assert_eq!(heard(&world, c), [2]);
+    assert_eq!(received(&world, c), [2]);
 }
 
 #[test]
@@ -130,56 +131,56 @@ fn a_crash_loses_the_unsynced_write_and_the_message_that_waited() {
     let (mut world, [a, b, _]) = world(slow_disk());
     world.call(a, Call::Store(7)).unwrap();
     world.run_until(6 * MS).unwrap();
-    world.call(a, Call::StoreThenTell(b, 8)).unwrap();
-    world.call(a, Call::StoreThenTell(b, 9)).unwrap();
+    world.call(a, Call::StoreThenSend(b, 8)).unwrap();
+    world.call(a, Call::StoreThenSend(b, 9)).unwrap();
     world.run_until(8 * MS).unwrap();
     assert_eq!((world.node(a).disk().0, world.node(a).is_durable()), (9, false));
     world.apply(&Fault::crash(a)).unwrap();
     assert_eq!((world.node(a).disk().0, world.node(a).is_up()), (7, false));
     world.apply(&Fault::Recover { node: a }).unwrap();
     world.run_until(100 * MS).unwrap();
-    assert_eq!(heard(&world, b), [0u32; 0]);
+    assert_eq!(received(&world, b), [0u32; 0]);
     assert_eq!((world.metrics().notes["up"], world.node(a).incarnation()), (4, 2));
 }
 
-/// Only the process dies: what it wrote is with the operating system, what it had yet to say is not.
+/// After a process crash, the operating system still has the node's writes, but the held messages are lost.
 #[test]
-fn a_process_that_dies_leaves_its_writes_and_not_its_messages() {
-    let dies = Fault::Crash { node: NodeId(0), lose_unsynced: false, torn: false, corrupt: false };
+fn a_process_crash_keeps_writes_and_loses_held_messages() {
+    let process_crash = Fault::Crash { node: NodeId(0), lose_unsynced: false, torn: false, corrupt: false };
     let (mut world, [a, b, _]) = world(slow_disk());
-    world.call(a, Call::StoreThenTell(b, 8)).unwrap();
+    world.call(a, Call::StoreThenSend(b, 8)).unwrap();
     world.run_until(2 * MS).unwrap();
-    world.call(a, Call::StoreThenTell(b, 9)).unwrap();
+    world.call(a, Call::StoreThenSend(b, 9)).unwrap();
     world.run_until(3 * MS).unwrap();
-    world.apply(&dies).unwrap();
+    world.apply(&process_crash).unwrap();
     assert_eq!((world.node(a).disk().0, world.node(a).is_up()), (9, false));
 
-    // The sync under way ends, and another covers the second write, though nobody is there to ask for it.
+    // The sync in progress completes, and another one covers the second write although the process is gone.
     for (until, left) in [(4 * MS, 0), (7 * MS, 8), (11 * MS, 9)] {
         let mut world = world.clone();
         world.run_until(until).unwrap();
         world.apply(&Fault::crash(a)).unwrap();
         assert_eq!(world.node(a).disk().0, left, "power fails at {until} ns");
         world.run_until(100 * MS).unwrap();
-        assert_eq!((world.node(a).disk().0, heard(&world, b)), (left, &[][..]));
+        assert_eq!((world.node(a).disk().0, received(&world, b)), (left, &[][..]));
     }
 
-    // A process that comes up meanwhile has its writes, and waits for them with what it says.
+    // A process that restarts in the meantime sees its writes, and its messages wait for them to be durable.
     world.apply(&Fault::Recover { node: a }).unwrap();
-    world.call(a, Call::StoreThenTell(b, 10)).unwrap();
+    world.call(a, Call::StoreThenSend(b, 10)).unwrap();
     world.run_until(9 * MS).unwrap();
-    assert_eq!((world.node(a).disk().0, heard(&world, b)), (10, &[][..]));
+    assert_eq!((world.node(a).disk().0, received(&world, b)), (10, &[][..]));
     world.run_until(100 * MS).unwrap();
-    assert_eq!((heard(&world, b), world.node(a).is_durable()), (&[10][..], true));
+    assert_eq!((received(&world, b), world.node(a).is_durable()), (&[10][..], true));
 
     let torn = Fault::Crash { node: a, lose_unsynced: false, torn: true, corrupt: false };
     let error = world.apply(&torn).unwrap_err().to_string();
     assert!(error.starts_with("torn is true"), "{error}");
 }
 
-/// What was never synced survives the process, and not the machine.
+/// Unsynced writes survive a process crash, but not a power loss.
 #[test]
-fn without_fsync_a_process_that_dies_loses_nothing() {
+fn without_fsync_a_process_crash_loses_nothing() {
     let config = Config {
         disk: DiskModel { sync: Distribution::Constant(50 * MS), fsync: false, ..DiskModel::default() },
         ..steady(MS)
@@ -187,8 +188,8 @@ fn without_fsync_a_process_that_dies_loses_nothing() {
     let (mut world, [a, ..]) = world(config);
     world.call(a, Call::Store(7)).unwrap();
     world.run_until(MS).unwrap();
-    let dies = Fault::Crash { node: a, lose_unsynced: false, torn: false, corrupt: false };
-    world.apply(&dies).unwrap();
+    let process_crash = Fault::Crash { node: a, lose_unsynced: false, torn: false, corrupt: false };
+    world.apply(&process_crash).unwrap();
     world.apply(&Fault::Recover { node: a }).unwrap();
     assert_eq!(world.node(a).disk().0, 7);
     world.apply(&Fault::crash(a)).unwrap();
@@ -213,7 +214,7 @@ fn writes_made_while_the_disk_syncs_share_the_next_sync() {
 }
 
 #[test]
-fn a_lying_disk_loses_what_it_called_durable() {
+fn a_falsely_acknowledged_write_is_lost_in_a_crash() {
     let (mut world, [a, ..]) = world(slow_disk());
     world.apply(&Fault::DiskLie { node: a, probability: Probability::ALWAYS }).unwrap();
     let op = world.call(a, Call::Store(7)).unwrap();
@@ -224,7 +225,7 @@ fn a_lying_disk_loses_what_it_called_durable() {
 }
 
 #[test]
-fn a_disk_lies_once_about_a_write() {
+fn a_false_acknowledgement_does_not_repeat_the_sync() {
     let (mut world, [a, ..]) = world(steady(MS));
     world.apply(&Fault::DiskLie { node: a, probability: Probability::ALWAYS }).unwrap();
     world.call(a, Call::Store(7)).unwrap();
@@ -303,11 +304,15 @@ fn a_paused_node_catches_up_in_order() {
     }
     world.call(b, Call::Tick(2 * MS)).unwrap();
     world.run_until(50 * MS).unwrap();
-    assert_eq!(heard(&world, b), [0u32; 0]);
+    assert_eq!(received(&world, b), [0u32; 0]);
     world.apply(&Fault::Resume { node: b }).unwrap();
     world.run_until(60 * MS).unwrap();
-    assert_eq!(heard(&world, b), [1, 2, 3]);
-    assert_eq!(world.node(b).state().unwrap().ticks[0], 52 * MS as i64, "it was asked to tick when it woke");
+    assert_eq!(received(&world, b), [1, 2, 3]);
+    assert_eq!(
+        world.node(b).state().unwrap().ticks[0],
+        52 * MS as i64,
+        "the timer is armed when the node resumes"
+    );
 }
 
 #[test]
@@ -318,17 +323,17 @@ fn a_busy_node_serves_one_after_another() {
         world.inject(a, b, it).unwrap();
     }
     world.run_until(20 * MS).unwrap();
-    assert_eq!(heard(&world, b), [1, 2]);
+    assert_eq!(received(&world, b), [1, 2]);
     world.apply(&Fault::Slow { node: b, factor: 2.0, extra: 3 * MS }).unwrap();
     world.inject(a, b, 4).unwrap();
     world.run_until(53 * MS - 1).unwrap();
-    assert_eq!(heard(&world, b), [1, 2, 3]);
+    assert_eq!(received(&world, b), [1, 2, 3]);
     world.run_until(53 * MS).unwrap();
-    assert_eq!(heard(&world, b), [1, 2, 3, 4]);
+    assert_eq!(received(&world, b), [1, 2, 3, 4]);
 }
 
 #[test]
-fn partitions_cut_messages_under_way_and_heal() {
+fn partitions_drop_messages_in_flight_and_heal() {
     let (mut world, [a, b, c]) = world(steady(MS));
     world.call(a, Call::Say(b, 1)).unwrap();
     world.run_until(MS / 2).unwrap();
@@ -338,26 +343,26 @@ fn partitions_cut_messages_under_way_and_heal() {
     }
     world.run_until(10 * MS).unwrap();
     assert_eq!(
-        (heard(&world, b), heard(&world, c)),
+        (received(&world, b), received(&world, c)),
         (&[][..], &[2][..]),
-        "c is in no group and reaches everybody"
+        "c is in no group, so it stays reachable"
     );
     assert_eq!((world.metrics().cut, world.cuts()), (2, vec![(a, b), (b, a)]));
     world.apply(&Fault::Heal).unwrap();
     world.call(a, Call::Say(b, 3)).unwrap();
     world.run_until(20 * MS).unwrap();
-    assert_eq!(heard(&world, b), [3]);
+    assert_eq!(received(&world, b), [3]);
     world.apply(&Fault::Cut { from: a, to: b, oneway: true }).unwrap();
     world.call(a, Call::Say(b, 4)).unwrap();
     world.call(b, Call::Say(a, 4)).unwrap();
     world.run_until(30 * MS).unwrap();
-    assert_eq!((heard(&world, b), heard(&world, a)), (&[3][..], &[4][..]));
+    assert_eq!((received(&world, b), received(&world, a)), (&[3][..], &[4][..]));
     world.apply(&Fault::Isolate { node: c }).unwrap();
     assert_eq!(world.cuts().len(), 5);
 }
 
 #[test]
-fn weather_and_omissions_lose_only_what_they_should() {
+fn link_faults_and_omissions_affect_only_their_links() {
     let (mut world, [a, b, c]) = world(steady(MS));
     let always = Probability::ALWAYS;
     world
@@ -374,7 +379,10 @@ fn weather_and_omissions_lose_only_what_they_should() {
         world.call(from, Call::Say(to, from.0)).unwrap();
     }
     world.run_until(10 * MS).unwrap();
-    assert_eq!((heard(&world, a), heard(&world, b), heard(&world, c)), (&[1, 2][..], &[][..], &[][..]));
+    assert_eq!(
+        (received(&world, a), received(&world, b), received(&world, c)),
+        (&[1, 2][..], &[][..], &[][..])
+    );
     assert_eq!((world.metrics().lost, world.metrics().omitted), (1, 1));
     world
         .apply(&Fault::Weather {
@@ -385,7 +393,7 @@ fn weather_and_omissions_lose_only_what_they_should() {
         .unwrap();
     world.call(a, Call::Say(b, 5)).unwrap();
     world.run_until(20 * MS).unwrap();
-    assert_eq!((heard(&world, b), world.metrics().duplicated), (&[5, 5][..], 1));
+    assert_eq!((received(&world, b), world.metrics().duplicated), (&[5, 5][..], 1));
 }
 
 #[test]
@@ -411,7 +419,7 @@ fn timers_run_on_the_nodes_own_clock() {
 }
 
 #[test]
-fn a_broken_invariant_stops_the_world_and_says_where() {
+fn a_violation_stops_the_world_and_reports_its_step() {
     let (mut world, [a, ..]) = world(Config { seed: 99, ..steady(MS) });
     world.watch(Invariants::All).unwrap();
     world.call(a, Call::Store(12)).unwrap();
@@ -422,10 +430,13 @@ fn a_broken_invariant_stops_the_world_and_says_where() {
         ("NeverThirteen", 99, 5, a)
     );
     assert_eq!(violation.detail, "it was [12]");
-    assert_eq!(world.step(), Err(Error::Invariant(violation)), "the world stands still");
+    assert_eq!(world.step(), Err(Error::Invariant(violation)), "the world must stay stopped");
     world.unwatch();
     assert!(world.step().is_ok());
-    assert!(matches!(world.watch(Invariants::All), Err(Error::Invariant(_))), "it does not hold now either");
+    assert!(
+        matches!(world.watch(Invariants::All), Err(Error::Invariant(_))),
+        "the invariant is still violated"
+    );
     assert!(matches!(world.watch(Invariants::Named(["Other".to_owned()].into())), Err(Error::Parameter(_))));
 }
 
@@ -439,7 +450,7 @@ fn runaway_nodes_are_stopped_and_named() {
     };
     assert_eq!(
         stopped(Call::Spin),
-        "time stands still at 0 ns: 1001 events in one instant, the last one timer at node a"
+        "time stands still at 0 ns: 1001 events in one instant; the last was a timer at node a"
     );
     assert_eq!(
         stopped(Call::Flood(501)),
@@ -455,7 +466,7 @@ fn runaway_nodes_are_stopped_and_named() {
 }
 
 #[test]
-fn by_hand_things_happen_in_any_order() {
+fn manual_mode_delivers_events_in_any_order() {
     let (mut world, [a, b, _]) = world(Config { manual: false, ..slow_disk() });
     world.set_manual(true);
     assert_eq!(world.step(), Err(Error::Manual));
@@ -478,7 +489,7 @@ fn by_hand_things_happen_in_any_order() {
     world.deliver(copy).unwrap();
     world.discard(ids[0]).unwrap();
     assert_eq!(world.deliver(ids[0]), Err(Error::NotPending { id: ids[0] }));
-    assert_eq!(heard(&world, b), [2, 1]);
+    assert_eq!(received(&world, b), [2, 1]);
     world.fire(a, &1).unwrap();
     world.fire(a, &1).unwrap();
     let timers: Vec<_> =
@@ -494,11 +505,11 @@ fn by_hand_things_happen_in_any_order() {
     world.complete_write(a).unwrap();
     assert!(world.node(a).is_durable());
     assert!(world.complete_write(a).unwrap_err().to_string().contains("node a: no write is waiting"));
-    world.edit(b, |state, disk| (state.heard, disk.0) = (vec![], 44)).unwrap();
-    assert_eq!((heard(&world, b), world.node(b).disk().0), (&[][..], 44));
+    world.edit(b, |state, disk| (state.received, disk.0) = (vec![], 44)).unwrap();
+    assert_eq!((received(&world, b), world.node(b).disk().0), (&[][..], 44));
     world.set_manual(false);
     world.run_until(world.now() + 10 * MS).unwrap();
-    assert!(world.node(a).state().unwrap().ticks.len() >= 10, "timers go on by themselves");
+    assert!(world.node(a).state().unwrap().ticks.len() >= 10, "timers must fire automatically again");
 }
 
 #[test]
@@ -522,8 +533,8 @@ fn wrong_faults_are_refused_and_change_nothing() {
     assert!(world.spawn("a", Probe::default()).is_err());
 }
 
-/// A lively run: chatter, ticks, storing, faults.
-fn lively(seed: u64) -> World<Probe> {
+/// Builds a world with messages, timers, disk writes and scheduled faults.
+fn busy_world(seed: u64) -> World<Probe> {
     let network = Network {
         loss: Probability::try_from(0.01).unwrap(),
         duplicate: Probability::try_from(0.02).unwrap(),
@@ -540,7 +551,7 @@ fn lively(seed: u64) -> World<Probe> {
     for node in nodes {
         world.call(node, Call::Tick(MS)).unwrap();
         world.call(node, Call::Say(NodeId((node.0 + 1) % 3), 1_200)).unwrap();
-        world.call(node, Call::StoreThenTell(NodeId((node.0 + 2) % 3), 1_100)).unwrap();
+        world.call(node, Call::StoreThenSend(NodeId((node.0 + 2) % 3), 1_100)).unwrap();
     }
     world
         .schedule(20 * MS, Fault::Crash { node: a, lose_unsynced: true, torn: true, corrupt: false })
@@ -555,12 +566,12 @@ fn lively(seed: u64) -> World<Probe> {
 #[test]
 fn same_seed_same_run_also_through_fork_and_save() {
     for seed in 0..20 {
-        let mut world = lively(seed);
+        let mut world = busy_world(seed);
         world.run_until(15 * MS).unwrap();
         let mut fork = world.clone();
         let saved = postcard::to_stdvec(&world).unwrap();
         let mut loaded: World<Probe> = postcard::from_bytes(&saved).unwrap();
-        let mut again = lively(seed);
+        let mut again = busy_world(seed);
         for it in [&mut world, &mut fork, &mut loaded, &mut again] {
             it.run_until(200 * MS).unwrap();
         }
@@ -572,16 +583,16 @@ fn same_seed_same_run_also_through_fork_and_save() {
             );
             assert!(it.trace().rows().eq(world.trace().rows()), "seed {seed}");
         }
-        assert_ne!(lively(seed + 1_000).fingerprint(), world.fingerprint());
+        assert_ne!(busy_world(seed + 1_000).fingerprint(), world.fingerprint());
     }
 }
 
-/// What a seed means must not change by accident: a change here belongs into the release notes.
+/// The run that a seed produces must not change by accident. Any change here belongs in the release notes.
 #[test]
 fn committed_fingerprints() {
     let prints: Vec<u64> = (0..3)
         .map(|seed| {
-            let mut world = lively(seed);
+            let mut world = busy_world(seed);
             world.run_until(200 * MS).unwrap();
             world.fingerprint()
         })
@@ -591,7 +602,7 @@ fn committed_fingerprints() {
 
 #[test]
 fn a_reseeded_fork_shares_the_past_and_not_the_future() {
-    let mut world = lively(1);
+    let mut world = busy_world(1);
     world.run_until(10 * MS).unwrap();
     let (mut a, mut b, mut c) = (world.clone(), world.clone(), world.clone());
     a.reseed(7);
@@ -605,7 +616,7 @@ fn a_reseeded_fork_shares_the_past_and_not_the_future() {
 }
 
 #[test]
-fn the_trace_tells_who_caused_what() {
+fn the_trace_links_events_to_their_causes() {
     let (mut world, [a, b, _]) = world(steady(MS));
     world.call(a, Call::Say(b, 1_001)).unwrap();
     world.run_until(10 * MS).unwrap();
@@ -632,7 +643,7 @@ fn trials_are_forks_and_do_not_depend_on_the_number_of_cores() {
         assert_eq!(trials(&world, &[row.seed], &plan).unwrap(), [*row], "a row can be run alone");
     }
     let distinct: std::collections::BTreeSet<u64> = rows.iter().map(|it| it.fingerprint).collect();
-    assert!(distinct.len() > 400, "other seeds, other runs");
+    assert!(distinct.len() > 400, "different seeds must give different runs");
     let never = trials(&world, &[1], &Plan { until_note: "never".into(), ..plan }).unwrap();
     assert_eq!((never[0].took, never[0].node), (None, None));
 }

@@ -1,20 +1,21 @@
-//! A world that a script moves by hand, and the commands that the scripts of all protocols have.
+//! Drives a world in manual mode from a script, and implements the commands that the scripts of all protocols
+//! share.
 //!
-//! | command | |
+//! | command | effect |
 //! |---|---|
-//! | `deliver from=n0 to=n1 kind=append_entries max=1` | delivers what is on its way now |
-//! | `drop …`, `duplicate …` | loses or doubles it |
-//! | `stabilize lost=n1,n2` | delivers until nothing is left, except to and from some |
-//! | `sync n0` | completes a sync of the disk |
-//! | `crash n0 torn=true`, `crash n0 process=true`, `recover n0` | |
-//! | `pending` | shows what is on its way |
+//! | `deliver from=n0 to=n1 kind=append_entries max=1` | delivers the matching messages in flight |
+//! | `drop …`, `duplicate …` | drops or duplicates them |
+//! | `stabilize lost=n1,n2` | delivers until no message is left, dropping those to and from the listed nodes |
+//! | `sync n0` | completes a disk sync |
+//! | `crash n0 torn=true`, `crash n0 process=true`, `recover n0` | crashes or restarts a node |
+//! | `pending` | lists the messages in flight |
 use std::fmt::Write as _;
 
 use distlab::sim::{Error, Fault, NodeId, PendingKind, Protocol, RowKind, World, label};
 
 use super::golden::Words;
 
-/// How a protocol's scripts show what happens.
+/// Formats a protocol's messages and notes for the output of scripts.
 pub trait Shown: Protocol {
     fn message(msg: &Self::Msg) -> String;
     fn note(label: &str, number: u64) -> String {
@@ -22,7 +23,7 @@ pub trait Shown: Protocol {
     }
 }
 
-/// The world, once a script has begun one, and what it has shown since the last command.
+/// The world of a script, once it has been created, and the output of the current command.
 pub struct Hands<P: Shown> {
     world: Option<World<P>>,
     pub output: String,
@@ -47,12 +48,12 @@ impl<P: Shown> Hands<P> {
     pub fn node(&self, name: &str) -> NodeId {
         self.seen().find(name).unwrap_or_else(|| panic!("no node `{name}`"))
     }
-    /// The nodes that stand behind a name, as in `lost=n1,n2`.
+    /// Returns the nodes listed in the option `name`, as in `lost=n1,n2`.
     pub fn nodes(&self, words: &Words<'_>, name: &str) -> Vec<NodeId> {
         words.named.get(name).map_or(Vec::new(), |it| it.split(',').map(|it| self.node(it)).collect())
     }
 
-    /// What a command has shown, and what came of it.
+    /// Takes the output of the current command, including its error if it failed.
     pub fn shown(&mut self, done: Result<(), Error>) -> String {
         if let Err(error) = done {
             match error {
@@ -65,21 +66,21 @@ impl<P: Shown> Hands<P> {
         std::mem::take(&mut self.output)
     }
 
-    /// Carries out a command that all scripts have.
+    /// Executes one of the shared commands.
     pub fn carry_out(&mut self, words: &Words<'_>) -> Result<(), Error> {
         let node = |hands: &Self| hands.node(words.plain[1]);
         match words.plain[0] {
             "deliver" => self.each_message(words, Self::deliver),
-            "drop" => self.each_message(words, |hands, id, what| {
-                writeln!(hands.output, "lost: {what}").unwrap();
+            "drop" => self.each_message(words, |hands, id, description| {
+                writeln!(hands.output, "lost: {description}").unwrap();
                 hands.world().discard(id)
             }),
-            "duplicate" => self.each_message(words, |hands, id, what| {
-                writeln!(hands.output, "doubled: {what}").unwrap();
+            "duplicate" => self.each_message(words, |hands, id, description| {
+                writeln!(hands.output, "doubled: {description}").unwrap();
                 hands.world().duplicate(id).map(drop)
             }),
-            "pending" => self.each_message(words, |hands, _, what| {
-                writeln!(hands.output, "{what}").unwrap();
+            "pending" => self.each_message(words, |hands, _, description| {
+                writeln!(hands.output, "{description}").unwrap();
                 Ok(())
             }),
             "stabilize" => self.stabilize(words),
@@ -104,11 +105,11 @@ impl<P: Shown> Hands<P> {
         }
     }
 
-    /// Does something with whatever is on its way now and matches.
+    /// Calls `action` for each message in flight that matches the command's options.
     fn each_message(
         &mut self,
         words: &Words<'_>,
-        mut what: impl FnMut(&mut Self, u64, &str) -> Result<(), Error>,
+        mut action: impl FnMut(&mut Self, u64, &str) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let (from, to) = (self.nodes(words, "from"), self.nodes(words, "to"));
         let fits = |list: &[NodeId], id: NodeId| list.is_empty() || list.contains(&id);
@@ -122,9 +123,9 @@ impl<P: Shown> Hands<P> {
             }
             _ => None,
         });
-        let most = words.number("max").map_or(usize::MAX, |it| it as usize);
-        let chosen: Vec<(u64, String)> = matching.take(most).collect();
-        chosen.into_iter().try_for_each(|(id, described)| what(self, id, &described))
+        let max = words.number("max").map_or(usize::MAX, |it| it as usize);
+        let chosen: Vec<(u64, String)> = matching.take(max).collect();
+        chosen.into_iter().try_for_each(|(id, described)| action(self, id, &described))
     }
 
     pub fn describe(&self, from: NodeId, to: NodeId, msg: &P::Msg) -> String {
@@ -132,8 +133,8 @@ impl<P: Shown> Hands<P> {
         format!("{} -> {} {}", name(from), name(to), P::message(msg))
     }
 
-    pub fn deliver(&mut self, id: u64, what: &str) -> Result<(), Error> {
-        writeln!(self.output, "{what}").unwrap();
+    pub fn deliver(&mut self, id: u64, description: &str) -> Result<(), Error> {
+        writeln!(self.output, "{description}").unwrap();
         let delivered = self.world().deliver(id);
         self.show_notes();
         delivered
@@ -154,13 +155,13 @@ impl<P: Shown> Hands<P> {
             match next {
                 None => return Ok(()),
                 Some((id, true, _)) => self.world().discard(id)?,
-                Some((id, false, what)) => self.deliver(id, &what)?,
+                Some((id, false, description)) => self.deliver(id, &description)?,
             }
         }
-        panic!("it does not come to rest");
+        panic!("the cluster did not stabilize within 1,000 messages");
     }
 
-    /// Shows what nodes have noted since this was last asked.
+    /// Appends the notes that nodes have recorded since the last call to the output.
     pub fn show_notes(&mut self) {
         let Some(world) = &mut self.world else { return };
         let labels = world.trace().labels();

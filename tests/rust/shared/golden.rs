@@ -1,15 +1,15 @@
-//! Scripts whose whole course is the expectation.
+//! Golden tests: scripts whose complete output is the expectation.
 //!
-//! A script is a list of blocks: a command, `----`, and what it showed, up to an empty line. `UPDATE=1` writes down
-//! what is shown now. Lines that begin with `#` are comments.
+//! A script is a list of blocks. Each has a command, a line `----`, and the command's output up to an empty
+//! line. `UPDATE=1` rewrites the files with the current output. Lines that start with `#` are comments.
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
-/// Runs every script in `tests/golden/<folder>` and compares; `begin` gives what carries out one script's commands,
-/// and `run` carries out one of them.
+/// Runs every script in `tests/golden/<folder>` and compares its output. `begin` creates the state for one
+/// script, and `run` executes one command.
 pub fn check<S>(folder: &str, begin: impl Fn() -> S, run: impl Fn(&mut S, &str) -> String) {
-    // Some tests are a package of their own, further down.
+    // Some tests are in a nested package, so search upwards for the folder.
     let mut above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().map(|it| it.join("tests/golden"));
     let folder = above.find(|it| it.is_dir()).unwrap().join(folder);
     let mut files: Vec<_> = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
@@ -36,7 +36,7 @@ pub fn check<S>(folder: &str, begin: impl Fn() -> S, run: impl Fn(&mut S, &str) 
     assert!(differing.is_empty(), "{}\nUPDATE=1 rewrites them", differing.join("\n"));
 }
 
-/// The script with what its commands show now.
+/// Returns the script with the current output of its commands.
 fn rerun(script: &str, mut run: impl FnMut(&str) -> String) -> String {
     let mut shown = String::new();
     let mut lines = script.lines().peekable();
@@ -58,7 +58,7 @@ fn rerun(script: &str, mut run: impl FnMut(&str) -> String) -> String {
     format!("{}\n", shown.trim_end())
 }
 
-/// A command's words: those with `=` by name, the others in order.
+/// A parsed command: its positional words, and its `name=value` options.
 pub struct Words<'a> {
     pub plain: Vec<&'a str>,
     pub named: BTreeMap<&'a str, &'a str>,
@@ -69,8 +69,10 @@ impl<'a> Words<'a> {
         let (named, plain): (Vec<_>, Vec<_>) = line.split_whitespace().partition(|word| word.contains('='));
         Self { plain, named: named.into_iter().map(|word| word.split_once('=').unwrap()).collect() }
     }
-    /// What a name stands for, as a number.
+    /// Returns the option `name` as a number.
     pub fn number(&self, name: &str) -> Option<u64> {
-        self.named.get(name).map(|it| it.parse().unwrap_or_else(|_| panic!("{name}: a number, not {it}")))
+        self.named
+            .get(name)
+            .map(|it| it.parse().unwrap_or_else(|_| panic!("{name}: expected a number, got {it}")))
     }
 }

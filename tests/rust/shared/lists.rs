@@ -1,18 +1,18 @@
-//! Whether what clients saw of a list that only grows is linearizable.
+//! A linearizability checker for clients' observations of an append-only list.
 use distlab::components::store::Op;
 use distlab::sim::{Time, Value};
 
-/// What somebody saw of a list.
+/// One client's observation of the list.
 pub struct Seen {
     called_at: Time,
     answered_at: Time,
     items: Vec<Value>,
-    /// Whether the last of them is its own.
+    /// Whether the operation appended the last item.
     appends: bool,
 }
 
 impl Seen {
-    /// What an operation was answered: the list just after it.
+    /// Creates an observation from an operation and its result, which is the list just after the operation.
     pub fn new(called_at: Time, answered_at: Time, op: &Op, value: &Value) -> Self {
         let items = if let Value::List(items) = value { items.to_vec() } else { Vec::new() };
         let appends = matches!(op, Op::Append { value, .. } if items.last() == Some(value));
@@ -20,17 +20,18 @@ impl Seen {
     }
 }
 
-/// Whatever was seen is a beginning of the final list, every append is in it at most once, in its place if it was answered,
-/// and nobody who asked later saw less.
+/// Checks that every observation is a prefix of the final list, that no append was executed twice, and that
+/// no operation saw fewer items than one that completed before it started. An append must also have made the
+/// list longer.
 pub fn judge_list(mut seen: Vec<Seen>, list: &[Value]) -> Result<(), String> {
     let mut sorted = list.to_vec();
     sorted.sort();
     if let Some(twice) = sorted.windows(2).find(|pair| pair[0] == pair[1]) {
-        return Err(format!("{} was carried out twice", twice[0]));
+        return Err(format!("{} was executed twice", twice[0]));
     }
     if let Some(it) = seen.iter().find(|it| !list.starts_with(&it.items)) {
         return Err(format!(
-            "at {} ns somebody saw {:?}, and the list is {list:?}",
+            "at {} ns a client saw {:?}, but the final list is {list:?}",
             it.answered_at, it.items
         ));
     }
@@ -45,7 +46,7 @@ pub fn judge_list(mut seen: Vec<Seen>, list: &[Value]) -> Result<(), String> {
         if items.len() < longest + usize::from(appends) {
             let len = items.len();
             return Err(format!(
-                "asked at {called_at} ns it saw {len} items, though {longest} were seen before"
+                "an operation invoked at {called_at} ns saw {len} items, but {longest} had been seen before"
             ));
         }
     }

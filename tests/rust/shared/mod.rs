@@ -1,4 +1,4 @@
-//! What tests of several protocols use. Not each of them uses all.
+//! Helpers shared by the tests of several protocols. Not every test binary uses all of them.
 #![allow(dead_code)]
 pub mod by_hand;
 pub mod golden;
@@ -6,19 +6,20 @@ pub mod lists;
 
 use distlab::sim::{Distribution, Error, Fault, NodeId, Protocol, Purpose, Rng, Time, Weather, World};
 
-/// Runs `test` for `default` seeds, or as many as `DISTLAB_SEEDS` says; only for `DISTLAB_SEED` if that is
-/// given. A seed that fails is printed.
+/// Runs `test` for `default` seeds. `DISTLAB_SEEDS` overrides their number, and `DISTLAB_SEED` selects a
+/// single one. A failing seed is printed.
 pub fn each_seed(default: u64, test: impl Fn(u64)) {
     some_seeds(default..=u64::MAX, test);
 }
 
-/// As [`each_seed`], for runs without faults that take long: from as many seeds as by default up to no more than so many.
+/// Like [`each_seed`], for slow tests. The start of `count` is the default number of seeds, and its end caps
+/// `DISTLAB_SEEDS`.
 pub fn some_seeds(count: std::ops::RangeInclusive<u64>, test: impl Fn(u64)) {
     struct Running(u64);
     impl Drop for Running {
         fn drop(&mut self) {
             if std::thread::panicking() {
-                eprintln!("failed with seed {0}; this one alone: DISTLAB_SEED={0} cargo test", self.0);
+                eprintln!("failed with seed {0}; to replay it: DISTLAB_SEED={0} cargo test", self.0);
             }
         }
     }
@@ -34,12 +35,12 @@ pub fn some_seeds(count: std::ops::RangeInclusive<u64>, test: impl Fn(u64)) {
     }
 }
 
-/// Chance for a test's own decisions.
+/// Returns the random stream for a test's own decisions.
 pub fn dice(seed: u64) -> Rng {
     Rng::stream(seed, Purpose::Nemesis, u32::MAX, 0)
 }
 
-/// Something goes wrong with a node, or between it and others, or right again.
+/// Returns a random fault or repair, most of which affect `victim` or its links.
 pub fn strike<P: Protocol>(world: &World<P>, victim: NodeId, dice: &mut Rng) -> Fault {
     const MS: Time = 1_000_000;
     let nodes = world.nodes().len() as u64;
@@ -68,7 +69,7 @@ pub fn strike<P: Protocol>(world: &World<P>, victim: NodeId, dice: &mut Rng) -> 
     }
 }
 
-/// Every fault that [`strike`] makes ends.
+/// Repairs every fault that [`strike`] can return.
 pub fn calm_down<P: Protocol>(world: &mut World<P>) -> Result<(), Error> {
     let mut faults = vec![Fault::Heal, Fault::Weather { from: None, to: None, weather: Weather::default() }];
     for node in (0..world.nodes().len() as u32).map(NodeId) {

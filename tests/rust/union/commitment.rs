@@ -1,13 +1,13 @@
-//! A small language for transactions moved by hand, of two-phase and of three-phase commit.
+//! Golden tests of two-phase and three-phase commit, and the commands of their scripts.
 //!
-//! | command | |
+//! | command | effect |
 //! |---|---|
-//! | `two n=3 acks=true …`, `three n=3 …` | begins anew; options are those of the configuration, and `sync` |
-//! | `transact x=1 refuse=db2` | a client writes `x` at every participant; some cannot commit |
-//! | `fire tc votes` | a timer of the latest transaction goes off |
-//! | `status` | what everybody knows of the latest transaction, and whether the client was told |
+//! | `two n=3 acks=true …`, `three n=3 …` | creates a cluster; the options are configuration fields, and `sync` |
+//! | `transact x=1 refuse=db2` | a client writes `x` at every participant, and the listed ones vote no |
+//! | `fire tc votes` | fires a timer of the latest transaction |
+//! | `status` | shows each node's record of the latest transaction, and the client's response |
 //!
-//! Besides there is what all scripts have ([`by_hand`](crate::shared::by_hand)).
+//! The [shared commands](crate::shared::by_hand) are also available.
 use std::fmt::Write as _;
 
 use distlab::components::commitment::{Decision, Ledger, Op, Open, Part, Txn};
@@ -21,18 +21,18 @@ use crate::shared::by_hand::{Hands, Shown};
 use crate::shared::golden::{self, Words};
 
 #[test]
-fn two_phase_scripts_show_what_they_showed() {
-    golden::check("two_phase_commit", Stage::default, |stage, line| stage.run(&Words::of(line)));
+fn two_phase_commit_matches_its_golden_files() {
+    golden::check("two_phase_commit", Script::default, |script, line| script.run(&Words::of(line)));
 }
 
 #[test]
-fn three_phase_scripts_show_what_they_showed() {
-    golden::check("three_phase_commit", Stage::default, |stage, line| stage.run(&Words::of(line)));
+fn three_phase_commit_matches_its_golden_files() {
+    golden::check("three_phase_commit", Script::default, |script, line| script.run(&Words::of(line)));
 }
 
-/// What a script has set up so far.
+/// The state of a running script.
 #[derive(Default)]
-struct Stage {
+struct Script {
     hands: Hands<AnyNode>,
     three: bool,
     op: Option<OpId>,
@@ -63,7 +63,7 @@ impl Shown for AnyNode {
     }
 }
 
-impl Stage {
+impl Script {
     fn run(&mut self, words: &Words<'_>) -> String {
         let done = match words.plain[0] {
             "two" | "three" => self.cluster(words),
@@ -170,15 +170,15 @@ impl Stage {
                 AnyDisk::TwoPhaseCommit(ledger) | AnyDisk::ThreePhaseCommit(ledger) => ledger,
                 _ => continue,
             };
-            writeln!(lines, "{}: {}{down}", node.name(), knows(ledger, txn)).unwrap();
+            writeln!(lines, "{}: {}{down}", node.name(), describe_txn(ledger, txn)).unwrap();
         }
         let reply = self.op.and_then(|op| self.hands.seen().op(op)?.reply());
-        let told = match reply {
+        let response = match reply {
             None => "waits",
             Some(AnyReply::TwoPhaseCommit(reply) | AnyReply::ThreePhaseCommit(reply)) => sim::label(reply),
             Some(_) => "foreign",
         };
-        self.hands.output += &format!("{lines}c0: {told}\n");
+        self.hands.output += &format!("{lines}c0: {response}\n");
     }
 }
 
@@ -189,8 +189,8 @@ fn show(decision: Decision) -> &'static str {
     }
 }
 
-/// What a disk says of a transaction.
-fn knows(ledger: &Ledger, txn: Txn) -> String {
+/// Describes the state of a transaction in a node's ledger.
+fn describe_txn(ledger: &Ledger, txn: Txn) -> String {
     let settled = ledger.decision(txn).map(show);
     let open = ledger.open.get(&txn).map(|open| match open {
         Open::Collecting(collecting) => format!("collecting, {} votes", collecting.votes.len()),

@@ -1,4 +1,4 @@
-//! One world of several protocols: the union is a protocol like any other.
+//! Tests of protocol composition: several protocols in one world, and several instances in one node.
 use distlab::components::store::Op;
 use distlab::protocols::{AnyCall, AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyReply, echo, raft};
 use distlab::sim::{Config, Cx, Fault, Invariants, Monitor, NodeId, Outcome, Protocol, World, label};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 const SECOND: u64 = 1_000_000_000;
 
-/// Three Raft servers, a client of theirs, and two echoes.
+/// Builds a world of three Raft servers, a Raft client and two echo nodes.
 fn world() -> World<AnyNode> {
     let mut world = World::new(Config { seed: 1, ..Config::default() });
     let servers: Vec<NodeId> = (0..3).map(NodeId).collect();
@@ -69,7 +69,7 @@ fn disks_are_formatted_for_their_protocol() {
 }
 
 #[test]
-fn what_is_foreign_is_counted_or_answered_and_never_dropped() {
+fn inputs_of_another_protocol_are_noted_or_rejected() {
     let mut world = world();
     world
         .inject(CLIENT, PING, AnyMsg::Raft(raft::Msg::RequestVoteReply { term: 1, vote_granted: true }))
@@ -82,9 +82,9 @@ fn what_is_foreign_is_counted_or_answered_and_never_dropped() {
     assert_eq!(world.op(op).unwrap().outcome(), Outcome::Fail);
 }
 
-/// The union costs nothing: the same servers in a world of their own take the same course.
+/// Wrapping nodes in the union does not change the run.
 #[test]
-fn the_union_takes_the_same_course() {
+fn the_union_does_not_change_a_run() {
     let run = |any: bool| {
         let servers: Vec<NodeId> = (0..3).map(NodeId).collect();
         let server = || raft::Node::Server(raft::Server::new(raft::Config::new(servers.clone())));
@@ -116,7 +116,7 @@ fn the_union_takes_the_same_course() {
 }
 
 #[test]
-fn messages_are_named_by_what_they_say() {
+fn messages_are_labeled_by_their_innermost_variant() {
     let msg = AnyMsg::Raft(raft::Msg::RequestVote { term: 1, last_log_index: 0, last_log_term: 0 });
     assert_eq!(label(&msg), "request_vote");
     assert_eq!(label(&AnyMsg::Echo(echo::Msg::Ping(1))), "ping");
@@ -125,7 +125,7 @@ fn messages_are_named_by_what_they_say() {
     assert_eq!(serde_json::from_str::<AnyMsg>(&json).unwrap(), msg);
 }
 
-/// A server of several Raft groups, each a part of its own.
+/// A server that hosts several Raft groups, each as a separate sub-protocol.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Groups(Vec<raft::Node>);
 

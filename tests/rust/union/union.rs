@@ -1,4 +1,4 @@
-//! Worlds of several protocols at once.
+//! Tests of worlds that run several protocols at once.
 #![allow(missing_docs)]
 mod commitment;
 mod compose;
