@@ -8,7 +8,7 @@ pub mod errors;
 pub mod fault;
 mod functions;
 pub mod guard;
-pub mod patience;
+pub mod interrupt;
 pub mod plain;
 pub mod saved;
 pub mod value;

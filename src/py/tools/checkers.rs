@@ -6,7 +6,7 @@ use distlab_check::consistency::transactions::timestamps::{self, Commit};
 use distlab_check::races::{self, Access, Event, Log};
 use distlab_check::stale_chunks::{Check, File, Move, Read, Replacement, Run, Version};
 use distlab_py_convert::errors::class::{OutOfMemory, ParameterError};
-use distlab_py_convert::patience::listening;
+use distlab_py_convert::interrupt::run_interruptible;
 use numpy::PyReadonlyArray1;
 use pyo3::prelude::*;
 
@@ -22,7 +22,7 @@ pub(crate) fn interruptible<T: Send>(
     py: Python<'_>,
     check: impl FnOnce(&Budget<'_>) -> T + Send,
 ) -> PyResult<T> {
-    listening(py, |cancelled| {
+    run_interruptible(py, |cancelled| {
         check(&Budget { stop: &|| cancelled.load(Ordering::Relaxed), ..Budget::default() })
     })
 }

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 use distlab_components::staleness::{Delays, Quorum};
 use distlab_py_convert::bridge::from_python;
 use distlab_py_convert::errors::from_invalid;
-use distlab_py_convert::patience::listening;
+use distlab_py_convert::interrupt::run_interruptible;
 use distlab_sim::Distribution;
 use numpy::PyArray1;
 use pyo3::prelude::*;
@@ -37,7 +37,7 @@ fn quorum_trials<'py>(
     quorum.check().map_err(|it| from_invalid(py, &it))?;
     let delays = read(&delays)?;
     let local = local.as_ref().map(read).transpose()?;
-    let found = listening(py, |cancelled| {
+    let found = run_interruptible(py, |cancelled| {
         quorum.trials(&delays, local.as_ref(), trials, seed, &|| !cancelled.load(Ordering::Relaxed))
     })?;
     Ok([found.fresh_after, found.written, found.read].map(|it| PyArray1::from_vec(py, it)))

@@ -3,7 +3,7 @@ use std::sync::atomic::Ordering;
 
 use distlab_components::volumes::{self, Load, Setup};
 use distlab_py_convert::bridge::from_python;
-use distlab_py_convert::patience::listening;
+use distlab_py_convert::interrupt::run_interruptible;
 use numpy::PyArray1;
 use pyo3::prelude::*;
 
@@ -23,7 +23,7 @@ fn volumes_unavailable<'py>(
     seeds: Vec<u64>,
 ) -> PyResult<Bound<'py, PyArray1<f64>>> {
     let setup: Setup = from_python(setup, None, "")?;
-    let found = listening(py, |cancelled| {
+    let found = run_interruptible(py, |cancelled| {
         volumes::trials(setup, mean, deadline, &seeds, &|| !cancelled.load(Ordering::Relaxed))
     })?;
     let times = found.into_iter().map(|it| it.map_or(f64::NAN, |it| it as f64));
@@ -39,7 +39,7 @@ fn volumes_throughput<'py>(
     seed: u64,
 ) -> PyResult<[Bound<'py, PyArray1<u64>>; 3]> {
     let (setup, load): (Setup, Load) = (from_python(setup, None, "")?, from_python(load, None, "")?);
-    let found = listening(py, |cancelled| {
+    let found = run_interruptible(py, |cancelled| {
         volumes::throughput(setup, &load, seed, &|| !cancelled.load(Ordering::Relaxed))
     })?;
     let intervals = found.unwrap_or_default(); // none only after an interrupt, which was raised

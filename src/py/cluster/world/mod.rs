@@ -16,7 +16,7 @@ use distlab_py_convert::duration;
 use distlab_py_convert::errors::{bad_type, bad_value, from_engine};
 use distlab_py_convert::fault;
 use distlab_py_convert::guard::guarded;
-use distlab_py_convert::patience::listening;
+use distlab_py_convert::interrupt::run_interruptible;
 use distlab_py_convert::plain::{Plain, give};
 use distlab_sim::workload::Workload;
 use distlab_sim::{
@@ -548,8 +548,9 @@ impl PyWorld {
             &mut |world, max_events| {
                 let chunk = &seeds[done..seeds.len().min(done + max_events as usize / 64 + 16)];
                 done += chunk.len();
-                match Python::attach(|py| listening(py, |stop| cancellable_trials(world, chunk, &plan, stop)))
-                {
+                match Python::attach(|py| {
+                    run_interruptible(py, |stop| cancellable_trials(world, chunk, &plan, stop))
+                }) {
                     Ok(found) => rows.extend(found?),
                     Err(error) => interrupt = Some(error),
                 }

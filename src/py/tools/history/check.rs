@@ -12,7 +12,7 @@ use distlab_py_convert::errors::class::{HistoryError, ParameterError};
 use distlab_py_convert::errors::{bad_type, bad_value};
 use distlab_py_convert::fault;
 use distlab_py_convert::guard::guarded;
-use distlab_py_convert::patience::listening;
+use distlab_py_convert::interrupt::run_interruptible;
 use distlab_sim::Value;
 use numpy::PyArray1;
 use pyo3::prelude::*;
@@ -172,7 +172,7 @@ fn run_without_gil(
     limits: Limits,
 ) -> PyResult<CheckOutcome> {
     let deadline = deadline(limits);
-    let result = listening(py, move |cancelled| {
+    let result = run_interruptible(py, move |cancelled| {
         let stop = || cancelled.load(Ordering::Relaxed) || deadline.is_some_and(|it| Instant::now() >= it);
         guarded(None, || run(core, model, &mut native.objects(), &budget(limits, &stop), limits.shrink))
     })??;

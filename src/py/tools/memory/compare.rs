@@ -5,7 +5,7 @@ use distlab_data::Serialize;
 use distlab_memory::mmu::{Batch, Config, Error, Machine, Results, StopReason, Usage};
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::errors::{class, from_invalid};
-use distlab_py_convert::patience::listening;
+use distlab_py_convert::interrupt::run_interruptible;
 use numpy::PyReadonlyArray1;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -43,7 +43,7 @@ fn mmu_compare<'py>(
     let processes = processes.as_ref().map(|it| it.as_slice()).transpose()?;
     let addresses = addresses.as_slice()?;
     let batch = Batch { addresses, kinds, processes, supervisor: false, lenient: false };
-    let found = listening(py, |cancelled| {
+    let found = run_interruptible(py, |cancelled| {
         configs.par_iter().map(|config| replay(config, batch, cancelled)).collect::<Result<Vec<_>, _>>()
     })?;
     let found = found.map_err(|(at, error)| to_py_err(py, at, error))?;

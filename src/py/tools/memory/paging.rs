@@ -6,7 +6,7 @@ use distlab_memory::paging::{Counts, Kind, Options, distances};
 use distlab_py_convert::bridge::from_python;
 use distlab_py_convert::errors::class::ParameterError;
 use distlab_py_convert::errors::from_invalid;
-use distlab_py_convert::patience::listening;
+use distlab_py_convert::interrupt::run_interruptible;
 use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::exceptions::PyKeyboardInterrupt;
 use pyo3::prelude::*;
@@ -126,7 +126,7 @@ fn run_interruptibly<T: Send>(
     py: Python<'_>,
     work: impl FnOnce(&(dyn Fn() -> bool + Sync)) -> Result<T, Error> + Send,
 ) -> PyResult<T> {
-    let done = listening(py, |cancelled| work(&|| !cancelled.load(Ordering::Relaxed)))?;
+    let done = run_interruptible(py, |cancelled| work(&|| !cancelled.load(Ordering::Relaxed)))?;
     done.map_err(|it| to_py_err(py, it))
 }
 

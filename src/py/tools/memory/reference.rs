@@ -16,7 +16,7 @@ use distlab_memory::reference::reader::{Format, Reader, Step};
 use distlab_memory::reference::stream::{Blocks, Packing, Sink};
 use distlab_memory::reference::{Pieces, Place, References, TraceError};
 use distlab_py_convert::errors::{bad_type, class, from_invalid};
-use distlab_py_convert::patience::listening;
+use distlab_py_convert::interrupt::run_interruptible;
 use distlab_sim::Invalid;
 use numpy::{PyArray1, PyReadonlyArray1};
 use parking_lot::Mutex;
@@ -449,7 +449,7 @@ fn requests_next<'py>(
     objects: PyReadonlyArray1<'py, u64>,
 ) -> PyResult<Bound<'py, PyArray1<i64>>> {
     let objects = objects.as_slice()?;
-    let next = listening(py, |cancelled| {
+    let next = run_interruptible(py, |cancelled| {
         oracle_general::next_requests_while(objects, &mut || !cancelled.load(Ordering::Relaxed))
     })?;
     let next = next.map_err(|it| from_invalid(py, &it))?;

@@ -2,7 +2,7 @@
 use std::sync::atomic::Ordering;
 
 use distlab_hashing::ring::plan::{Content, Moves, Options, Order, Transfer, moves, schedule_while};
-use distlab_py_convert::patience::listening;
+use distlab_py_convert::interrupt::run_interruptible;
 use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -87,7 +87,7 @@ fn transfer_times<'py>(
         "ring" => Order::Ring,
         _ => Order::Endangered,
     };
-    let times = listening(py, |cancelled| {
+    let times = run_interruptible(py, |cancelled| {
         schedule_while(&all, order, &send, &receive, &|| !cancelled.load(Ordering::Relaxed))
     })?;
     Ok((

@@ -13,13 +13,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 ///
 /// Ctrl-C sets the flag that `work` is given. This function then waits for `work` to return, drops its result and
 /// returns the `KeyboardInterrupt`.
-pub fn listening<T: Send>(py: Python<'_>, work: impl FnOnce(&AtomicBool) -> T + Send) -> PyResult<T> {
+pub fn run_interruptible<T: Send>(py: Python<'_>, work: impl FnOnce(&AtomicBool) -> T + Send) -> PyResult<T> {
     let (mut work, mut result) = (Some(work), None);
     run_in_thread(py, &mut |cancelled| result = work.take().map(|work| work(cancelled)))?;
     Ok(result.expect("the work was run"))
 }
 
-/// The non-generic part of [`listening`], so that threads and channels are compiled once.
+/// The non-generic part of [`run_interruptible`], so that threads and channels are compiled once.
 fn run_in_thread(py: Python<'_>, work: &mut (dyn FnMut(&AtomicBool) + Send)) -> PyResult<()> {
     let cancelled = &AtomicBool::new(false);
     std::thread::scope(|scope| {
