@@ -1,7 +1,7 @@
 """A laboratory for distributed systems.
 
-Every protocol runs on the same deterministic simulator: you can inject faults, check what clients saw, and plot and
-measure what happened.
+Every protocol runs on the same deterministic discrete-event simulator, with fault injection, consistency checking,
+model checking, measurements and plots.
 
 >>> import distlab as dl
 >>> raft = dl.Raft(5, seed=7, check_invariants=True)
@@ -12,7 +12,7 @@ measure what happened.
 >>> load.counts()["fail"]
 0
 
-Give durations as numbers of seconds, as text such as ``"150ms"``, or as ``timedelta``. Results are float seconds.
+Pass durations as numbers of seconds, as strings such as ``"150ms"``, or as ``timedelta``. Results are in seconds.
 """
 
 from . import _lazy, _moved

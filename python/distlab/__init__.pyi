@@ -1,4 +1,4 @@
-# Which module each public name is from: read by type checkers, and by Python when a name is first asked for.
+# Lists the module of each public name. Type checkers read this file, and so does _lazy.py when a name is first used.
 from . import clocks as clocks
 from . import concurrency as concurrency
 from . import hashing as hashing

@@ -22,14 +22,14 @@ from .notebooks import copying
 from .plot._style import duration
 
 CRASH, PARTITION, POWER_FAILURE, END = 4.0, 9.0, 15.0, 20.0
-"""When what happens, in seconds of simulated time."""
+"""The times of the three faults and of the end of the workload, in seconds of simulated time."""
 
-LASTS = 3.0
-"""How long a crashed leader is down, and a partition lasts, in seconds."""
+FAULT_SECONDS = 3.0
+"""The duration of the leader's crash and of the partition, in seconds."""
 
 
 def experiment(seed: int) -> tuple[dl.Raft, dl.Load]:
-    """Run a cluster of five under load with three kinds of faults, and check all invariants after every step.
+    """Run five Raft servers under load with three kinds of faults, and check all invariants after every step.
 
     Examples
     --------
@@ -49,12 +49,12 @@ def experiment(seed: int) -> tuple[dl.Raft, dl.Load]:
     load = raft.workload(clients=8, rate=400, keys=dl.Zipf(100), reads=0.5, until=END)
     raft.run(until=CRASH)
     leader = _leader(raft)
-    raft.crash(leader).at(CRASH + LASTS).recover(leader)
+    raft.crash(leader).at(CRASH + FAULT_SECONDS).recover(leader)
     raft.run(until=PARTITION)
     minority = [_leader(raft)]
     minority += [name for name in raft.nodes if name not in minority][:1]
     raft.partition(minority, [name for name in raft.nodes if name not in minority])
-    raft.at(PARTITION + LASTS).heal()
+    raft.at(PARTITION + FAULT_SECONDS).heal()
     raft.run(until=POWER_FAILURE)
     for name in raft.nodes:
         raft.crash(name).at(POWER_FAILURE + 1).recover(name)
@@ -63,59 +63,59 @@ def experiment(seed: int) -> tuple[dl.Raft, dl.Load]:
 
 
 def _leader(raft: dl.Raft) -> str:
-    """Who leads, as soon as somebody does."""
+    """Run until there is a leader, and return its name."""
     raft.run_until(raft.has_leader)
     assert raft.leader is not None
     return raft.leader
 
 
 def report(raft: dl.Raft, load: dl.Load) -> str:
-    """Return a short report: the faults, the time without a leader or an answer, and the latencies."""
+    """Return a short report of the faults, the failover times, the outages and the latencies."""
     lines = [
-        f"Raft: 5 servers, 8 clients, 400 operations a second, {raft.now:g} s simulated, seed {raft.seed}",
+        f"Raft: 5 servers, 8 clients, 400 operations per second, {raft.now:g} s simulated, seed {raft.seed}",
         "",
     ]
-    story = (
-        (CRASH, f"the leader crashes, for {LASTS:g} s"),
-        (PARTITION, f"the leader and one more are cut off, for {LASTS:g} s"),
-        (POWER_FAILURE, "power fails everywhere, for 1 s: what no disk has synced is lost"),
+    faults = (
+        (CRASH, f"the leader crashes and is down for {FAULT_SECONDS:g} s"),
+        (PARTITION, f"the leader and one follower are partitioned from the majority for {FAULT_SECONDS:g} s"),
+        (POWER_FAILURE, "all servers lose power for 1 s, and unsynced writes are lost"),
     )
-    for at, what in story:
-        when, who, term = _next_leader(raft, at)
-        quiet = _longest_silence(load, at, at + LASTS)
-        lines.append(f"{at:5.1f} s  {what}")
-        lines.append(f"         {who} leads term {term} after {duration(when - at)};")
-        lines[-1] += f" no answer for {duration(quiet)} at most"
+    for at, description in faults:
+        when, leader, term = _next_leader(raft, at)
+        outage = _longest_outage(load, at, at + FAULT_SECONDS)
+        lines.append(f"{at:5.1f} s  {description}")
+        lines.append(f"         {leader} is elected in term {term} after {duration(when - at)};")
+        lines[-1] += f" longest outage {duration(outage)}"
     counts, metrics = load.counts(), raft.metrics
     p50, p99, p999 = map(duration, load.latency.quantile([0.5, 0.99, 0.999]).tolist())
     lines += [
         "",
-        f"operations   {counts['ok']:,} answered, {counts['fail']:,} refused, {counts['info']:,} without an answer",
+        f"operations   {counts['ok']:,} succeeded, {counts['fail']:,} failed, {counts['info']:,} with unknown outcome",
         f"latency      p50 {p50}, p99 {p99}, p99.9 {p999}",
-        f"messages     {metrics['sent']:,} sent, {metrics['lost']:,} lost, {metrics['cut']:,} cut off",
-        f"invariants   looked at after each of {metrics['events']:,} steps: none broken",
-        f"clients      {_judged(raft)}",
+        f"messages     {metrics['sent']:,} sent, {metrics['lost']:,} lost, {metrics['cut']:,} dropped by the partition",
+        f"invariants   checked after each of {metrics['events']:,} steps: no violation",
+        f"consistency  {_consistency(raft)}",
         f"fingerprint  {raft.fingerprint:#018x}",
     ]
     return "\n".join(lines)
 
 
-def _judged(raft: dl.Raft) -> str:
+def _consistency(raft: dl.Raft) -> str:
     verdict = raft.history.check("linearizable")
-    return "what they saw is linearizable" if verdict.ok else f"what they saw is not linearizable: {verdict.reason}"
+    return "the history is linearizable" if verdict.ok else f"the history is not linearizable: {verdict.reason}"
 
 
 def _next_leader(raft: dl.Raft, at: float) -> tuple[float, str, int]:
-    """When after ``at`` who began to lead, and in which term."""
+    """Return the time, the node and the term of the first election that is won after ``at``."""
     roles = dl.plot.role_changes(raft.trace)
     i = int(np.flatnonzero((roles["time"] > at) & (roles["role"] == "leader"))[0])
     return float(roles["time"][i]), str(roles["names"][roles["node"][i]]), int(roles["term"][i])
 
 
-def _longest_silence(load: dl.Load, begin: float, end: float) -> float:
-    """The longest time within which no client got an answer, in seconds."""
-    answers = load.columns["completed"]
-    inside = answers[(answers > begin) & (answers < end)]
+def _longest_outage(load: dl.Load, begin: float, end: float) -> float:
+    """Return the longest interval between ``begin`` and ``end`` in which no client got a response, in seconds."""
+    responses = load.columns["completed"]
+    inside = responses[(responses > begin) & (responses < end)]
     return float(np.diff(np.concatenate([[begin], np.sort(inside), [end]])).max())
 
 
@@ -123,7 +123,7 @@ def draw(raft: dl.Raft, load: dl.Load, out: Path) -> list[Path]:
     """Write the plots into a folder, and return their paths."""
     faults = dl.plot.fault_intervals(raft.trace, until=raft.now)
     elected = _next_leader(raft, CRASH)[0]
-    pictures: dict[str, Any] = {
+    plots: dict[str, Any] = {
         "timeline": dl.plot.timeline(dl.plot.role_changes(raft.trace), faults=faults, until=raft.now, seed=raft.seed),
         "latency": dl.plot.latency_series(load, faults=faults, seed=raft.seed),
         "latency_cdf": dl.plot.latency_cdf(load, by="kind", scale="logit", seed=raft.seed),
@@ -131,8 +131,8 @@ def draw(raft: dl.Raft, load: dl.Load, out: Path) -> list[Path]:
         "election": dl.plot.spacetime(raft.trace, (elected - 0.012, elected + 0.006), nodes=raft.nodes, seed=raft.seed),
     }
     out.mkdir(parents=True, exist_ok=True)
-    paths = [out / f"{name}.png" for name in pictures]
-    for path, ax in zip(paths, pictures.values(), strict=True):
+    paths = [out / f"{name}.png" for name in plots]
+    for path, ax in zip(paths, plots.values(), strict=True):
         with replacing(path) as draft:
             ax.figure.figure.savefig(draft, format="png", dpi=150)
     return paths
@@ -144,8 +144,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if arguments[:1] == ["notebooks"]:
         return copying.main(arguments[1:])
     parser = argparse.ArgumentParser(prog="python -m distlab", description=__doc__)
-    parser.add_argument("--seed", type=int, default=7, help="where all chance comes from (default: 7)")
-    parser.add_argument("--out", type=Path, default=Path("out"), help="folder of the plots (default: out)")
+    parser.add_argument("--seed", type=int, default=7, help="seed of the random number generators (default: 7)")
+    parser.add_argument("--out", type=Path, default=Path("out"), help="folder for the plots (default: out)")
     options = parser.parse_args(arguments)
     began = time.perf_counter()
     raft, load = experiment(options.seed)

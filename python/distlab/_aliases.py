@@ -1,4 +1,4 @@
-"""Old names of parameters: calls and signatures have both names, while reprs and replays show the new ones."""
+"""Support for renamed parameters. Calls and signatures accept both names, while reprs and replays show the new ones."""
 
 from __future__ import annotations
 
@@ -27,7 +27,8 @@ class _DefaultTuple(tuple[Any, ...]): ...
 
 
 _MARKED: Mapping[type, type] = {int: _DefaultInt, str: _DefaultStr, tuple: _DefaultTuple}
-"""Types of the defaults in published signatures. They tell a default that was filled in from a caller's equal value."""
+"""Marker subclasses for the defaults in published signatures. They distinguish a filled-in default from an equal value.
+"""
 
 
 def aliases(**new_by_old: str) -> Callable[[Callable[_P, _R]], Callable[_P, _R]]:
@@ -55,7 +56,7 @@ def aliases(**new_by_old: str) -> Callable[[Callable[_P, _R]], Callable[_P, _R]]
         @wraps(function)
         def call(*given: Any, **options: Any) -> _R:
             if sys._getframe(1).f_globals.get("__name__") == "dataclasses":
-                # replace() passes every saved field, under its old name, beside the caller's changes.
+                # dataclasses.replace() passes every field under its old name, in addition to the caller's changes.
                 options = {name: it for name, it in options.items() if new_by_old.get(name) not in options}
             used = {old: new for old, new in new_by_old.items() if old in _without_repeats(call, options)}
             given, options = normalized(call, given, options)
@@ -75,11 +76,15 @@ def aliases(**new_by_old: str) -> Callable[[Callable[_P, _R]], Callable[_P, _R]]
 
 
 def _with_old_names(signature: inspect.Signature, new_by_old: Mapping[str, str]) -> inspect.Signature:
-    """Add old names: a positional one keeps its place and the new name is the first keyword; the others come last."""
+    """Add the old names to a signature.
+
+    A positional parameter keeps its position under the old name, and its new name becomes a leading keyword. The old
+    names of keyword-only parameters come last.
+    """
     listed, first, last = dict(signature.parameters), [], []
     for old, new in new_by_old.items():
         if (it := listed.get(new)) is None:
-            continue  # one of **options, which the base class lists
+            continue  # the parameter is part of **options, which the base class lists
         if marked := _MARKED.get(type(it.default)):
             it = listed[new] = it.replace(default=marked(it.default))
         if it.kind is it.KEYWORD_ONLY:
@@ -91,7 +96,7 @@ def _with_old_names(signature: inspect.Signature, new_by_old: Mapping[str, str])
 
 
 def _is_default(parameter: inspect.Parameter, value: Any) -> bool:
-    """Return whether a value was filled in from the signature. Defaults such as ``None`` carry no mark."""
+    """Return whether a value is a default filled in from the signature. Defaults like ``None`` are not marked."""
     return type(value) in _MARKED.values() or (value is parameter.default and type(value) not in _MARKED)
 
 
@@ -100,7 +105,7 @@ def _unmarked(value: Any) -> Any:
 
 
 def _either(parameter: inspect.Parameter, by_position: Any, by_name: Any) -> Any:
-    """Return the one of two values of a parameter that was not filled in from the signature."""
+    """Resolve a parameter that was passed twice: return the value that is not a filled-in default, or raise."""
     if _is_default(parameter, by_name):
         return by_position
     if _is_default(parameter, by_position):
@@ -110,7 +115,7 @@ def _either(parameter: inspect.Parameter, by_position: Any, by_name: Any) -> Any
 
 
 def _without_repeats(function: Any, options: Mapping[str, Any]) -> dict[str, Any]:
-    """Where both names of a parameter are given, leave out one that was filled in from the signature."""
+    """Return ``options`` without filled-in defaults of parameters that appear under both names."""
     kept = dict(options)
     for old, new in _aliases_of(function).items():
         if old in kept and new in kept:
@@ -121,7 +126,7 @@ def _without_repeats(function: Any, options: Mapping[str, Any]) -> dict[str, Any
 
 
 def renamed(options: Mapping[str, Any], new_by_old: Mapping[str, str]) -> dict[str, Any]:
-    """Return keyword arguments under their new names; refuse one that is given under both names."""
+    """Return keyword arguments under their new names. Raise an error if one is given under both names."""
     for old, new in new_by_old.items():
         if old in options and new in options:
             problem = f"is the old name of {new}, and both were given; use only {new}"
@@ -143,16 +148,16 @@ def normalized(
     if arguments and not options.keys().isdisjoint(new_by_old.values()):
         parameters = inspect.signature(function).parameters
         positional = [it.name for it in parameters.values() if it.kind <= it.POSITIONAL_OR_KEYWORD]
-        for place, old in enumerate(positional[: len(arguments)]):
+        for index, old in enumerate(positional[: len(arguments)]):
             if (new := new_by_old.get(old, "")) in options:
-                arguments[place] = _either(parameters[new], arguments[place], options.pop(new))
+                arguments[index] = _either(parameters[new], arguments[index], options.pop(new))
     return tuple(map(_unmarked, arguments)), {name: _unmarked(it) for name, it in options.items()}
 
 
 def with_defaults(kind: Any, defaults: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:
-    """Return ``defaults`` and the ``options`` that override them as arguments of a class.
+    """Merge ``defaults`` with the ``options`` that override them, as keyword arguments for a class.
 
-    A default gets its old name if the options use that, or the constructor of a user's subclass.
+    A default is passed under its old name if the options, or the constructor of a user's subclass, use that name.
     """
     bases = kind.__mro__ if inspect.isclass(kind) else ()
     in_use = {*options, *(inspect.signature(kind).parameters.keys() - _aliases_of(kind).keys() if bases else ())}

@@ -1,8 +1,8 @@
 """The native module, written in Rust: the simulator, protocols and algorithms behind the Python classes.
 
-Arguments and results are plain data. A Rust struct is a dict, an enum variant without fields its name, one with fields
-``{"variant": fields}``, and ``None`` in Rust is None; a node of a built-in protocol is ``{"raft": {...}}``. Nodes are
-identified by name or index. Times and durations are integers in nanoseconds here, and seconds in the public classes.
+Arguments and results are plain data. A Rust struct is a dict, a unit variant of an enum is its name, and a variant with
+fields is ``{"variant": fields}``. A node of a built-in protocol is written like ``{"raft": {...}}``. Nodes are
+identified by name or index. Times and durations are integer nanoseconds here, and seconds in the public classes.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -19,7 +19,7 @@ _Vector: TypeAlias = Sequence[int] | Mapping[str, int]
 
 @type_check_only
 class Operation(TypedDict):
-    """An operation of a client on a node."""
+    """A client operation at a node."""
 
     id: int
     node: str
@@ -66,7 +66,7 @@ class TraceColumns(TypedDict):
 
 @type_check_only
 class OutcomeColumns(TypedDict):
-    """Who was asked when, and how it ended, in the order of the calls."""
+    """The node, workload, times and outcome of each operation, in the order of submission."""
 
     node: NDArray[np.int32]
     load: NDArray[np.int64]
@@ -76,7 +76,7 @@ class OutcomeColumns(TypedDict):
 
 @type_check_only
 class HistoryColumns(OutcomeColumns):
-    """All operations, in the order of their calls."""
+    """All columns of a history, in the order in which the operations were submitted."""
 
     process: NDArray[np.int64]
     called_event: NDArray[np.uint64]
@@ -105,22 +105,24 @@ class TrialColumns(TypedDict):
 
 @final
 class History:
-    """The native form of a history, which :class:`distlab.History` wraps. It is well-formed, with numbers for names."""
+    """The validated, integer-encoded form of a history, which :class:`distlab.History` wraps."""
 
     @staticmethod
     def from_columns(columns: dict[str, Any], initial: object, exact_kinds: bool) -> History:
-        """Create a history from columns of equal length ``process, kind, key, argument, result, status, invoked,
-        completed`` (None: all null) and, for transactions, ``accesses``. With ``exact_kinds``, different names of kinds
-        are never synonyms. Takes O(n log n)."""
+        """Create a history from columns of equal length, in O(n log n) time.
+
+        The columns are ``process, kind, key, argument, result, status, invoked, completed`` (None means all null) and,
+        for transactions, ``accesses``. With ``exact_kinds``, different kind names are never treated as synonyms.
+        """
     @staticmethod
     def from_transactions(columns: dict[str, Any], initial: object) -> History:
         """Create a history from the arrays of :meth:`distlab.History.from_transactions`. Takes O(n log n)."""
     @staticmethod
     def parse(text: str, initial: object) -> History:
-        """Read the notation of ``distlab.History.parse``; registers are 0 at first if ``initial`` is None."""
+        """Parse the notation of ``distlab.History.parse``. Registers start at 0 if ``initial`` is None."""
     @staticmethod
     def from_edn(text: str, initial: object, nil_is_unknown: bool, keyed: bool | None) -> History:
-        """Read a log of Jepsen, Knossos or Elle."""
+        """Parse a Jepsen, Knossos or Elle log in EDN."""
     @staticmethod
     def from_log(
         text: str,
@@ -129,24 +131,25 @@ class History:
         nil_is_unknown: bool,
         keyed: bool | None,
     ) -> History:
-        """Create a history from the events of such a log, each with its position in the text."""
+        """Create a history from the parsed events of a Jepsen-style log, each with its position in ``text``."""
     @staticmethod
     def plain(value: object) -> Any:
-        """Convert a key, argument or result to what histories can hold: None, bool, numbers, str and lists."""
+        """Convert a key, argument or result to the types that histories hold: None, bool, numbers, str and lists."""
     def with_initial(self, initial: object) -> History:
         """Return the same history with another initial value."""
     def __len__(self) -> int: ...
     def columns(self) -> dict[str, Any]:
         """Return the columns, with names instead of numbers, and ``accesses`` if there are transactions."""
     def numbers(self) -> dict[str, Any]:
-        """Return ``process, kind, key, status``, times and positions of events as arrays, and the lists of names.
+        """Return ``process, kind, key, status``, the times and the event positions as arrays, with the lists of names.
 
-        ``instants`` has for each position the first one of the same instant, where positions say more than is known;
-        otherwise it is empty."""
+        If positions order events whose real order is unknown, ``instants`` maps each position to the first one at the
+        same instant. Otherwise it is empty.
+        """
     def describe(self, row: int) -> str | None:
-        """Return an operation in words; None if there is no such row."""
+        """Return a description of an operation, or None if there is no such row."""
     def name(self, row: int) -> str | None:
-        """Return the name by which reasons refer to a transaction; None if there is no such row."""
+        """Return the name by which verdicts refer to a transaction, or None if there is no such row."""
     def evidence(self) -> tuple[bool, bool]:
         """Return whether any operation succeeded, and whether any observed an object."""
     def select(self, rows: list[int]) -> History:
@@ -161,14 +164,17 @@ class History:
         memory_bytes: int,
         shrink: bool,
     ) -> dict[str, Any]:
-        """Check a model, without the interpreter lock unless the specification is written in Python."""
+        """Check the history against a consistency model. The GIL is released unless ``spec`` is written in Python."""
     def stale(self) -> list[tuple[int, list[int]]]:
-        """Return the reads that miss writes answered before, each with those writes, by row (for siblings)."""
+        """Return the rows of stale reads, each with the rows of the completed writes that its siblings miss."""
     def serial_order(self, stamps: Sequence[int | None]) -> list[int] | None:
         """Return the committed rows in timestamp order if each read then returns the last write. Takes O(n log n)."""
     def to_edn(self, rows: Iterable[tuple[Any, ...]], initial: object) -> str:
-        """Return the history as a Jepsen log. Each row has the original ``process, function, kind, key, argument,
-        result`` of an operation, and whether it is a transaction, is a query, and reads the past."""
+        """Return the history as a Jepsen log.
+
+        Each row has the original ``process, function, kind, key, argument, result`` of an operation, and whether it is
+        a transaction, is a query, and reads at a past timestamp.
+        """
     @staticmethod
     def edn(value: object) -> str:
         """Return a value in EDN."""
@@ -179,27 +185,27 @@ class History:
         """The value of registers before the first write."""
     @property
     def questions(self) -> NDArray[np.bool_] | None:
-        """Which operations are queries, which do not change a state machine; None if none is known to be one."""
+        """A mask of the read-only queries of a state machine, or None if no operation is known to be one."""
     @property
     def past(self) -> NDArray[np.bool_] | None:
-        """Which operations asked for the past; None if none did."""
+        """A mask of the operations that read at a past timestamp, or None if there are none."""
     @property
     def is_transactional(self) -> bool:
-        """Whether there are transactions in it."""
+        """Whether the history contains transactions."""
 
 @final
 class Ordeal:
-    """A run through a fault plan, with the checks after it."""
+    """The state of a run through a fault plan, including the recovery checks after it."""
 
     @property
     def over(self) -> bool:
         """Whether the run has finished."""
     @property
     def broken(self) -> tuple[str, str] | None:
-        """The check that failed, and details in words; None if none has failed."""
+        """The name and the details of the check that failed, or None if none has failed."""
     @property
     def seen(self) -> dict[str, int]:
-        """How often faults met each situation."""
+        """Coverage counters: how often faults were injected in each situation."""
 
 def paired_faults(plan: Sequence[tuple[int, Any]], nodes: Sequence[str]) -> list[tuple[int, int | None]]:
     """Return, for every fault of a plan, its index and the index of its repair (None if it has none)."""
@@ -210,14 +216,15 @@ def smallest_plan(
     fails: Callable[[list[tuple[int, Any]]], object],
     weaken: bool,
 ) -> tuple[list[tuple[int, Any]], int] | None:
-    """Return the smallest part of a plan that ``fails``, and the number of calls; None if the plan does not fail."""
+    """Shrink a plan while it ``fails``. Return the result and the number of calls, or None if it never fails."""
 
 @final
 class Request:
-    """Something that a program asks of the shared memory.
+    """A request from a program to the distributed shared memory.
 
-    ``kind`` is 0 to read and 1 to write a number at an address, 2 to read and 3 to write the bytes of an array, 4 to
-    acquire and 5 to release the lock of this number, 6 for the barrier, 7 to compute for so many nanoseconds.
+    ``kind`` is 0 to read and 1 to write an integer at the address ``at``, 2 to read and 3 to write the bytes of an
+    array, 4 to acquire and 5 to release the lock number ``at``, 6 for the barrier, and 7 to compute for ``at``
+    nanoseconds.
     """
 
     def __new__(
@@ -225,7 +232,7 @@ class Request:
     ) -> Self: ...
     @property
     def done(self) -> bool:
-        """Whether a program has yielded it."""
+        """Whether a program has yielded the request."""
 
 @final
 class World:
@@ -237,7 +244,7 @@ class World:
     def __new__(cls, config: Mapping[str, Any] | None = None) -> World:
         """Create a world without nodes; ``config`` may have the fields of ``sim::Config``."""
 
-    # What it is made of.
+    # Nodes and their state.
     def spawn(self, nodes: Mapping[str, Any]) -> list[int]:
         """Add nodes by name, and return their indexes. All are added, or none.
 
@@ -285,7 +292,7 @@ class World:
         """Replace a node's state or disk by data in the form that ``state`` returns; None leaves it unchanged."""
 
     def status(self, node: _Node) -> dict[str, Any]:
-        """Return a few named facts about a node; if it is down, those with which it will restart."""
+        """Return a few named values that summarize a node. If it is down, they describe its state after a restart."""
 
     def python_nodes(self) -> dict[str, Any]:
         """Return the nodes written in Python by name, as they were when they joined. Do not change them."""
@@ -314,9 +321,9 @@ class World:
         it is running.
         """
 
-    # Asking.
+    # Requests and messages.
     def call(self, node: _Node, call: Any) -> int:
-        """Call an operation on a node now. Return the id of the operation."""
+        """Submit a request to a node now. Return the id of the operation."""
 
     def op(self, op: int) -> Operation:
         """Return the operation with this id."""
@@ -328,15 +335,15 @@ class World:
         """Send a message from ``src`` over the network, with its usual latency and losses."""
 
     def foretell(self, src: _Node, dst: _Node, fates: Sequence[Any]) -> None:
-        """Decide what happens to the next messages of a link: ``"ok", "lost", "twice"`` or ``{"after": ns}``."""
+        """Script the outcomes of the next messages on a link: ``"ok", "lost", "twice"`` or ``{"late": ns}``."""
 
     def add_lie(self, function: Callable[[str, Any], Any]) -> int:
         """Register a function that falsifies messages. Return its number, for ``{"lie": {"how": {"own": number}}}``."""
 
     def call_out(self) -> None:
-        """From now on handlers may call Python: some node runs a program written in it."""
+        """Declare that handlers may call Python from now on, because a node runs a Python program."""
     def set_service(self, service: Mapping[str, Any]) -> None:
-        """Set how long a node takes to process inputs: ``node, kind, takes``. Without node or kind, it is for all."""
+        """Add a service-time rule with the keys ``node, kind, takes``. An omitted node or kind matches all."""
 
     def add_load(self, workload: Mapping[str, Any]) -> int:
         """Start a workload of clients. Return its number, which its operations have in the history."""
@@ -351,13 +358,13 @@ class World:
         """How many events nodes have handled, also available while the world runs."""
 
     def cancel(self) -> None:
-        """Stop a run in another thread. It returns soon, as if no events were left."""
+        """Stop a run in another thread. That run returns soon, as if no events were left."""
 
     def step(self) -> bool:
         """Execute the next event. Return False if none is left."""
 
     def run_until(self, time_ns: int | None, progress: Callable[[int, int], Any] | None = None) -> int:
-        """Run until a time; None: until no events are left. Return the number of events.
+        """Run until ``time_ns`` or, if it is None, until no events are left. Return the number of events.
 
         ``progress(now_ns, events)`` is called from time to time.
         """
@@ -366,7 +373,7 @@ class World:
         """Run while ``goes_on()``, called before each event, is true. Return False if time or events ran out."""
 
     def run_op(self, op: int, deadline_ns: int | None = None) -> bool:
-        """Run until an operation is answered. Return False if time or events ran out."""
+        """Run until an operation has a response. Return False if time or events ran out."""
 
     # Faults and invariants.
     def apply(self, fault: str | Mapping[str, Any]) -> None:
@@ -376,13 +383,13 @@ class World:
         """Schedule a fault. Return the id of the pending event."""
 
     def schedule_all(self, plan: Sequence[tuple[int, Any]]) -> None:
-        """Schedule several faults; none of them if one is not valid."""
+        """Schedule several faults. If one is invalid, none is scheduled."""
 
     def begin_ordeal(self, plan: Sequence[tuple[int, Any]], terms: Mapping[str, Any]) -> Ordeal:
-        """Schedule faults, with checks afterwards that everything works again; ``terms`` are ``plans::Terms``."""
+        """Schedule a fault plan, followed by recovery checks. ``terms`` holds the settings of those checks."""
 
     def endure(self, ordeal: Ordeal, until_ns: int | None = None) -> None:
-        """Continue such a run until a time; None: to its end."""
+        """Continue the run through a fault plan until ``until_ns`` or, if it is None, to its end."""
 
     def plan(self, nemesis: Mapping[str, Any], seed: int, nodes: Sequence[_Node]) -> list[tuple[int, Any]]:
         """Return random faults and their repairs as (time in ns, fault). They depend only on the arguments."""
@@ -394,7 +401,7 @@ class World:
     def invariants(protocol: str = "") -> list[str]:
         """Return the names of the invariants of a protocol, or of all."""
 
-    # By hand.
+    # Manual mode.
     def pending(self, payload: bool = True, nodes: set[int] | None = None) -> list[Pending]:
         """Return all pending events, or those to and from some nodes, in the order in which they would happen."""
 
@@ -405,13 +412,13 @@ class World:
         """Remove a pending event."""
 
     def duplicate(self, id: int) -> int:
-        """Duplicate a message in transit. Return the id of the copy."""
+        """Duplicate a message in flight. Return the id of the duplicate."""
 
     def fire(self, node: _Node, timer: Any) -> None:
-        """Fire a timer now, whether it was set or not."""
+        """Fire a timer now, whether or not it is armed."""
 
     def arm(self, node: _Node, timer: Any, after: _Duration | tuple[_Duration, _Duration]) -> None:
-        """Set a timer of a node, to fire once within a time span on that node's clock."""
+        """Arm a timer of a node, to fire once after a duration on that node's clock."""
 
     def disarm(self, node: _Node, timer: Any) -> None:
         """Cancel a timer if it is set."""
@@ -422,7 +429,7 @@ class World:
     def settle(self, most: int = 100_000) -> int:
         """Execute all pending events except timers, faults and workloads. Return the number of events."""
 
-    # What was seen.
+    # Traces, histories and metrics.
     @property
     def fingerprint(self) -> int:
         """A hash of all inputs of all nodes so far."""
@@ -431,7 +438,7 @@ class World:
         """Return a hash of all inputs of these nodes so far."""
 
     def metrics(self) -> dict[str, Any]:
-        """The counters so far, by name."""
+        """Return the event counters by name."""
 
     def set_trace(self, level: Literal["off", "summary", "full"]) -> None:
         """Set the level of detail of the trace from now on."""
@@ -443,10 +450,10 @@ class World:
         """Return the trace, from the ``start``-th row that is still kept."""
 
     def outcomes(self, start: int = 0) -> OutcomeColumns:
-        """Return when operations were asked and how they ended, from the ``start``-th on: quicker than the history."""
+        """Return the times and outcomes of the operations from index ``start`` on. This is faster than ``history``."""
 
     def history(self, start: int = 0) -> HistoryColumns:
-        """Return all operations from the ``start``-th on."""
+        """Return all columns of the operations from index ``start`` on."""
 
     # Snapshots.
     def channels(self) -> dict[str, bool]:
@@ -465,11 +472,11 @@ class World:
         """
 
     def restore(self, initiator: _Node, number: int) -> World:
-        """Return a new world that continues from a snapshot. No node takes part in snapshots there."""
+        """Return a new world that continues from a snapshot. Its nodes have no snapshot recorders."""
 
-    # Time travel.
+    # Forking, model checking and saving.
     def fork(self, seed: int | None = None) -> World:
-        """Return a copy. It continues in the same way, unless it gets another ``seed``."""
+        """Return a copy of the world. It continues identically unless it is given another ``seed``."""
 
     def trials(
         self,
@@ -479,7 +486,7 @@ class World:
         faults: Sequence[tuple[int, str | Mapping[str, Any]]] = ...,
         messages: Sequence[tuple[_Node, _Node, Any]] = ...,
     ) -> TrialColumns:
-        """Fork this world for every seed, and run until a node notes ``until_note`` again. Uses all cores.
+        """Fork this world for every seed, and run each fork until a node records ``until_note``. Uses all cores.
 
         The deadline and the times of faults are relative to now.
         """
@@ -491,7 +498,7 @@ class World:
         settings: Mapping[str, Any],
         progress: Callable[[int, int, int, int, int], Any] | None = None,
     ) -> dict[str, Any]:
-        """Explore every order of events from the current state, which does not change.
+        """Model-check every order of events from the current state, without changing this world.
 
         ``claims`` are properties as (name, claim, predicate); ``progress(distinct, generated, depth, frontier,
         memory_bytes)`` is called from time to time.
@@ -501,7 +508,7 @@ class World:
         """Prepare to replay a counterexample: manual mode, a full trace, and these calls pending."""
 
     def replay(self, step: Any, index: int) -> None:
-        """Make one step of a counterexample; ``index`` is its number, from 0."""
+        """Replay one step of a counterexample. ``index`` is its position, starting at 0."""
 
     def save(self, notes: Any = None) -> bytes:
         """Return the whole world as bytes, together with ``notes``: any further data of the caller."""
@@ -521,7 +528,7 @@ class Content:
     Parameters
     ----------
     source : bytes, buffer or Content, optional
-        The bytes. Those of ``bytes`` are not copied, and ``bytes(content)`` gives the same object back.
+        The data. A ``bytes`` object is not copied, and ``bytes(content)`` returns that same object.
 
     Examples
     --------
@@ -542,14 +549,14 @@ class Content:
 
     @staticmethod
     def load(saved: bytes) -> Content:
-        """Return the content that :meth:`save` returned as bytes."""
+        """Load a content from the output of :meth:`save`."""
 
     def save(self) -> bytes:
-        """Return the content in a saved form. Zeros and generated bytes are saved as a short description."""
+        """Serialize the content. Zeros and generated bytes are stored as a short description."""
 
     @property
     def digest(self) -> int:
-        """A hash of the bytes: equal contents have the same."""
+        """A hash of the bytes. Equal contents have equal digests."""
 
     def __len__(self) -> int: ...
     def __bytes__(self) -> bytes: ...
@@ -583,10 +590,10 @@ class Context:
         """Send a copy of ``msg``: once everything written before is durable, or immediately with ``at_once``."""
 
     def relay(self, to: str, msg: Any) -> None:
-        """Forward ``msg`` while the message that is being handled still arrives, from its first byte (cut-through)."""
+        """Send ``msg`` with cut-through forwarding: it starts to leave at the first byte of the incoming message."""
 
     def arm(self, name: Any, span: _Duration | tuple[_Duration, _Duration]) -> None:
-        """Set the timer ``name`` (any data) to fire after ``span`` on this node's clock, replacing an earlier setting."""
+        """Set the timer ``name`` (any data) to fire after ``span`` on this node's clock, or reset it."""
 
     def work(self, name: Any, *, disk: int | str) -> None:
         """Set the timer ``name`` to fire when the disk has read or written ``disk`` bytes, after earlier requests."""
@@ -601,10 +608,10 @@ class Context:
         """Stop watching ``node`` for crashes."""
 
     def choose(self, n: int) -> int:
-        """Return a number from 0 to ``n - 1``: a random one in a simulation; an exploration tries all."""
+        """Return a number from 0 to ``n - 1``. The simulator draws it at random, and the model checker tries all."""
 
     def chance(self, p: float) -> bool:
-        """Return True with probability ``p`` in a simulation; an exploration tries both."""
+        """Return True with probability ``p``. The model checker tries both results."""
 
     @property
     def disk(self) -> Any:
@@ -620,19 +627,19 @@ class Context:
     def reply(
         self, op: int, value: Any = None, *, outcome: Literal["ok", "fail", "info"] = "ok", at_once: bool = False
     ) -> None:
-        """Answer an operation, once everything written before is durable, or immediately with ``at_once``.
+        """Respond to an operation once all earlier writes are durable, or immediately with ``at_once``.
 
         ``outcome`` says whether it took effect: ``"ok"``, ``"fail"``, or ``"info"`` if that is unknown.
         """
 
     def note(self, label: str, number: int = 0) -> None:
-        """Mark a situation by a label, which appears in traces and is counted over runs."""
+        """Record a notable event under a label, which appears in traces and is counted in the metrics."""
 
     def __deepcopy__(self, _memo: Any) -> Context: ...
 
 @final
 class View:
-    """A state of a cluster in an exploration. A property can use it only while it is being called."""
+    """A state of a cluster, as invariants and model-checking properties see it. Valid only during their call."""
 
     @property
     def nodes(self) -> list[str]:
@@ -648,19 +655,21 @@ class View:
         """
 
     def status(self, node: _Node) -> dict[str, Any]:
-        """Return a few named facts about a node, which is fast; if it is down, those that are on its disk."""
+        """Return a few named values that summarize a node, which is fast. If it is down, they come from its disk."""
 
     def node(self, node: _Node) -> Any:
         """Return the object of a node written in Python (None while it is down). It must not be changed."""
 
     @property
     def messages(self) -> list[dict[str, Any]]:
-        """The messages in transit, as dicts with ``src, dst, label, message``."""
+        """The messages in flight, as dicts with the keys ``src, dst, label, message``."""
 
     @property
     def ops(self) -> list[dict[str, Any]]:
-        """The operations that are pending, answered or not yet called, as dicts with
-        ``id, node, kind, key, argument, result, asked, reply, status``."""
+        """The operations that are pending, completed or not yet invoked.
+
+        Each is a dict with the keys ``id, node, kind, key, argument, result, asked, reply, status``.
+        """
 
     @property
     def history(self) -> Any:
@@ -675,15 +684,15 @@ def explore_spec(
     settings: Mapping[str, Any],
     progress: Callable[[int, int, int, int, int], Any] | None = None,
 ) -> dict[str, Any]:
-    """Explore a specification written in Python, given by its parts."""
+    """Model-check a specification written in Python. ``parts`` holds its initial states, actions and properties."""
 
 def explore_named(
     named: Any, settings: Mapping[str, Any], progress: Callable[[int, int, int, int, int], Any] | None = None
 ) -> dict[str, Any]:
-    """Explore a built-in specification, given by name."""
+    """Model-check a built-in specification, given by its name and parameters."""
 
 def running_handlers() -> list[tuple[int, int, Any]] | None:
-    """Return the running handler calls as ``(serial, thread, object)``; None if the watchdog thread is to end."""
+    """Return the running handler calls as ``(serial, thread, object)``, or None if the watchdog thread should exit."""
 
 def reset_watchdog() -> None:
     """Forget the watchdog thread and the calls of other threads, after a fork of the process."""
@@ -703,24 +712,27 @@ def quorum_vote(incoming: Sequence[int], outgoing: Sequence[int], votes: Sequenc
 def volumes_unavailable(
     setup: Mapping[str, Any], mean: int, deadline: int, seeds: Sequence[int]
 ) -> NDArray[np.float64]:
-    """Return for each seed the nanoseconds until a volume had no copy left; nan: not by the deadline."""
+    """Return for each seed the nanoseconds until a volume had no replica left, or nan after the deadline."""
 
 def volumes_throughput(
     setup: Mapping[str, Any], load: Mapping[str, Any], seed: int
 ) -> list[NDArray[np.uint64]]:
-    """Return for each interval the number of queries and updates answered, and of volumes that lack a copy."""
+    """Return, for each interval, the numbers of completed queries and updates, and of under-replicated volumes."""
 
 _Parts: TypeAlias = tuple[list[int], list[int], list[int], list[int], bool]
 
 def membership_change(config: _Parts, how: str, changes: Sequence[tuple[str, int]]) -> _Parts:
-    """Return the configuration after ``changes`` (``"voter"``, ``"learner"``, ``"remove"``), made as ``how`` says."""
+    """Return the configuration after ``changes`` (``"voter"``, ``"learner"``, ``"remove"``) by method ``how``."""
 
 def find_races(
     logs: Sequence[tuple[NDArray[np.uint64], NDArray[np.uint32], NDArray[np.uint32], int, int]],
     variables: Sequence[int],
 ) -> list[tuple[int, list[tuple[int, str]]]]:
-    """Return each data race as the index of a variable, and two machines with their accesses. A log is its columns
-    ``at, size, kind`` and its numbers of earlier epochs and barriers; ``variables`` are ascending first addresses."""
+    """Return each data race as the index of a variable and the two machines with their accesses.
+
+    A log consists of the columns ``at, size, kind`` and its numbers of earlier epochs and barriers. ``variables`` holds
+    the first address of each variable, in ascending order.
+    """
 
 def stale_chunk_reads(
     versions: Sequence[tuple[int, int, float]],
@@ -729,25 +741,30 @@ def stale_chunk_reads(
     reads: Sequence[tuple[str, float, Sequence[tuple[int, int]]]],
     files: Callable[[list[str]], Sequence[tuple[str, float, Sequence[int]]]],
 ) -> list[int]:
-    """Return the indexes of the stale reads. The rows are ``(chunk, version, time)``, ``(copy, original, time)``,
+    """Return the indexes of the stale reads of a file system.
+
+    The rows of the arguments are ``(chunk, version, time)``, ``(copy, original, time)``,
     ``(path, new path or None, completed)`` and ``(path, invoked, [(chunk, version)])``. If the chunks of files are
-    needed, ``files`` is called once with their paths, and returns ``(path, deleted, chunks)`` of each."""
+    needed, ``files`` is called once with their paths, and returns ``(path, deleted, chunks)`` for each.
+    """
 
 def misordered_commits(commits: Sequence[tuple[int, int, int]]) -> list[tuple[int, int]]:
     """Return the pairs of commits ``(begin, end, stamp)`` that violate external consistency, by index."""
 
 def arrow_stream(columns: list[tuple[str, str, int, list[NDArray[np.uint8] | None]]], rows: int) -> object:
-    """Return a stream of one batch, as a capsule for ``__arrow_c_stream__``. Each column is its name, format, number
-    of nulls, and buffers, which are copied. Takes O(bytes)."""
+    """Return a capsule for ``__arrow_c_stream__`` with a stream of one record batch.
+
+    Each column is given as its name, format, null count and buffers. The buffers are copied.
+    """
 
 def join_words(codes: NDArray[np.uint32], words: list[bytes]) -> NDArray[np.uint8]:
-    """Join words by their indexes into one buffer; indexes past the end add nothing. Takes O(bytes)."""
+    """Concatenate ``words[code]`` for all codes into one buffer. A code that is out of range adds nothing."""
 
 def encode(value: Any) -> bytes:
-    """Encode a value. It must be plain data, as everything that a node written in Python sends, stores or answers."""
+    """Return the canonical encoding of plain data, such as the messages and state of a node written in Python."""
 
 def decode(encoding: bytes) -> Any:
-    """Return the value that was encoded."""
+    """Decode the result of ``encode``."""
 
 def save_data(kind: str, value: Any) -> bytes:
     """Encode data for a file: compressed, with a header and a checksum. ``kind`` names what it is."""
@@ -759,22 +776,22 @@ def saved_body(kind: str, saved: bytes) -> bytes:
     """Return the decompressed body of a saved file."""
 
 def known_classes() -> dict[str, type]:
-    """Return the users' classes that this process has encoded or was given, by the names that files use for them."""
+    """Return the user classes that this process has encoded or was given, keyed by their names in files."""
 
 def later_version(saved: bytes) -> str | None:
-    """Return the version that saved this, if it is a later one than this."""
+    """Return the distlab version that wrote a file if it is newer than this version, and otherwise None."""
 
 def decode_text(bytes: bytes, parameter: str = "text") -> str:
-    """Decode the text of a file, and detect its encoding; errors call it ``parameter``."""
+    """Decode the contents of a text file in UTF-8 or UTF-16. ``parameter`` is the name used in errors."""
 
 def count_words(text: str) -> list[tuple[str, int]]:
-    """Return each word of a text, and 1."""
+    """Return the pair ``(word, 1)`` for every word of a text."""
 
 def distinct_words(text: str) -> list[str]:
-    """Return the words of a text in alphabetical order, each once."""
+    """Return the distinct words of a text in sorted order."""
 
 def matching_lines(text: str, pattern: str) -> list[str]:
-    """Return the lines of a text that contain another text."""
+    """Return the lines of a text that contain ``pattern``."""
 
 def in_order(values: list[Any]) -> list[Any]:
     """Sort values by their encodings."""
@@ -795,7 +812,7 @@ def vector_next(clock: _Vector, process: int | str, message: _Vector | None) -> 
 def vector_merge(a: _Vector, b: _Vector) -> _Vector: ...
 def vector_relation(a: _Vector, b: _Vector) -> str: ...
 def round_trip(known: tuple[int, int] | None, took: int) -> tuple[tuple[int, int], int, int, int]:
-    """Update after a round trip: the estimator, the smoothed round trip time, its variation, and the timeout, in ns."""
+    """Update an RTT estimator with a sample. Return it with the smoothed RTT, its variation and the timeout, in ns."""
 
 def hybrid_next(
     clock: tuple[int, int], now: int, message: tuple[int, int] | None, bound: int | None
@@ -959,16 +976,16 @@ class Placement:
     """An assignment of keys to servers: a hash ring or another scheme."""
 
     def nodes(self) -> list[str]:
-        """The names of the servers, in the order of their numbers."""
+        """Return the names of the servers, indexed by number."""
 
     def weights(self) -> list[float]:
-        """The weights of the servers."""
+        """Return the weights of the servers."""
 
     def racks(self) -> list[str | None]:
-        """The racks of the servers."""
+        """Return the racks of the servers."""
 
     def size_bytes(self) -> int:
-        """Its size in memory, in bytes."""
+        """Return the memory footprint in bytes."""
 
     def lookup(self, key: _Key) -> str:
         """Return the server of a key."""
@@ -983,7 +1000,7 @@ class Placement:
         """Return the first ``n`` distinct servers for a key, in order of preference."""
 
     def preference_lists(self, kind: str, data: Any, width: int, n: int, racks_apart: bool) -> NDArray[np.int32]:
-        """Return the same for many keys, as numbers of servers with one row for each key."""
+        """Return the preference lists of many keys as server numbers, with one row per key."""
 
     def add(self, names: Sequence[str], weights: Sequence[float], racks: Sequence[str | None]) -> None:
         """Add servers."""
@@ -1044,11 +1061,11 @@ class Placement:
 
     def __eq__(self, other: object, /) -> bool: ...
     def save(self) -> bytes:
-        """Return it as bytes, for ``load``."""
+        """Serialize the placement, for ``load``."""
 
     @staticmethod
     def load(bytes: bytes) -> Placement:
-        """Return the object that ``save`` returned as bytes."""
+        """Load a placement from the output of ``save``."""
 
 def hash_ring(
     names: Sequence[str],
@@ -1084,7 +1101,7 @@ def transfers(
     keys: tuple[str, Any, int] | None = None,
     sizes: NDArray[np.uint64] | None = None,
 ) -> dict[str, Any]:
-    """Return the transfers between two placements as columns. Data is given as ``bytes`` in all, or as sized keys."""
+    """Return the transfers between two placements as columns. The data is a total of ``bytes``, or sized keys."""
 
 def transfer_times(
     source: NDArray[np.int32],
@@ -1109,10 +1126,10 @@ class MerkleTree:
         """Return an empty tree with the same settings."""
 
     def copy(self) -> MerkleTree:
-        """A tree of its own that is equal."""
+        """Return an independent copy."""
 
     def update(self, keys: _Given, values: _Given) -> None:
-        """Add or replace many pairs; none of them if one is not valid."""
+        """Add or replace many pairs. If one is invalid, nothing changes."""
 
     def put(self, key: Any, value: Any) -> bool:
         """Add or replace a pair. Return whether the key is new."""
@@ -1147,7 +1164,7 @@ class MerkleTree:
         """Return the first and last position of a leaf; None if it has none, or if ordered by key."""
 
     def bounds(self, leaf: int) -> tuple[Any, Any] | None:
-        """Return the keys from which and before which a leaf has keys; None if it has none, or if ordered by hash."""
+        """Return the key range (start, exclusive end) of a leaf, or None if it has none or is in hash order."""
 
     def keys(self, first: int, end: int) -> list[Any]:
         """Return the keys of the leaves from ``first`` to ``end - 1``."""
@@ -1159,11 +1176,11 @@ class MerkleTree:
         """Return a proof of a key: its leaf, the hashes before and after it there, and the siblings up to the root."""
 
     def save(self) -> bytes:
-        """Return it as bytes, for ``load``."""
+        """Serialize the tree, for ``load``."""
 
     @staticmethod
     def load(bytes: bytes) -> MerkleTree:
-        """Return the object that ``save`` returned as bytes."""
+        """Load a tree from the output of ``save``."""
 
 def merkle_hashed(
     hash: str, encoding: str, leaves: int, ring_hash: str, bits: int, first: int, last: int
@@ -1171,7 +1188,7 @@ def merkle_hashed(
     """Create a tree over the positions of a ring from ``first`` to ``last``."""
 
 def merkle_sorted(hash: str, encoding: str, splits: list[Any], width: int | None = None) -> MerkleTree:
-    """Create a tree over sorted keys, split at these. With ``width``, pairs are given by hashes of that many bytes."""
+    """Create a tree over sorted keys, with leaves divided at ``splits``. ``width`` is the size of given pair hashes."""
 
 def merkle_splits(keys: _Given, leaves: int | None = None) -> list[Any]:
     """Return the splits that distribute these keys evenly over ``leaves``; by default one leaf for each key."""
@@ -1200,14 +1217,14 @@ class Partitions:
 
     def __new__(cls, nodes: list[str], partitions: int, copies: int, hash: str, seed: int) -> Partitions: ...
     def copy(self) -> Partitions:
-        """A table of its own that is equal."""
+        """Return an independent copy."""
 
     def __eq__(self, other: object, /) -> bool: ...
     def __ne__(self, other: object, /) -> bool: ...
     __hash__: ClassVar[None]  # type: ignore[assignment]
 
     def nodes(self) -> list[str]:
-        """The names of the nodes, in the order of their numbers."""
+        """Return the names of the nodes, indexed by number."""
 
     def settings(self) -> tuple[str, int]:
         """Return the name of the hash, and the number of copies of each partition."""
@@ -1225,7 +1242,7 @@ class Partitions:
         """Return the weights of the nodes, which are all equal."""
 
     def size_bytes(self) -> int:
-        """Its size in memory, in bytes."""
+        """Return the memory footprint in bytes."""
 
     def partition(self, key: Any) -> int:
         """Return the partition of a key."""
@@ -1249,11 +1266,11 @@ class Partitions:
         """Remove a node. Return the partitions that move, with their old and new nodes."""
 
     def save(self) -> bytes:
-        """Return it as bytes, for ``load``."""
+        """Serialize the table, for ``load``."""
 
     @staticmethod
     def load(bytes: bytes) -> Partitions:
-        """Return the object that ``save`` returned as bytes."""
+        """Load a table from the output of ``save``."""
 
 def dynamo_loads(
     strategy: int, nodes: int, copies: int, tokens: int, partitions: int, rings: int, seed: int
@@ -1267,7 +1284,7 @@ def quorum_trials(
     trials: int,
     seed: int,
 ) -> list[NDArray[np.int64]]:
-    """Return for each write when a read after it is fresh, how long the write took, and the read."""
+    """Return, for each trial, the delay after the write until reads are fresh, and the write and read latencies."""
 
 # --- memory: paging ---
 
@@ -1295,7 +1312,7 @@ def paging_distinct(pages: NDArray[np.uint64], page_bits: int) -> int: ...
 # --- memory: MMU ---
 
 def memory_geometry(given: str | tuple[list[int], int, int]) -> dict[str, Any]:
-    """Return all facts of a page table geometry, from its name or (bits of each level, page bits, word bits)."""
+    """Return the derived sizes of a page table geometry, given by name or as (bits per level, page bits, word bits)."""
 
 @final
 class Mmu:
@@ -1306,7 +1323,7 @@ class Mmu:
         """Return a copy of the machine in its current state."""
 
     def translate(self, process: int, address: int, kind: int, supervisor: bool) -> dict[str, Any]:
-        """Make one access. Return everything that it did."""
+        """Simulate one memory access, and return the details of its translation."""
 
     def replay(
         self,
@@ -1318,7 +1335,7 @@ class Mmu:
         outcomes: bool,
         latencies: bool,
     ) -> tuple[dict[str, Any], NDArray[np.uint8] | None, NDArray[np.float64] | None]:
-        """Make many accesses. Return the counters and, if requested, arrays of their outcomes and latencies."""
+        """Simulate many accesses. Return the counters and, if requested, arrays of their outcomes and latencies."""
 
     def schedule(
         self,
@@ -1330,7 +1347,7 @@ class Mmu:
         """Run several processes on one processor. Return the schedule, or the access that failed."""
 
     def counters(self) -> dict[str, Any]:
-        """The counters so far, by name."""
+        """Return the event counters by name."""
 
     def reset_counters(self) -> None: ...
     def usage(self) -> dict[str, Any]:
@@ -1371,7 +1388,7 @@ _Requests: TypeAlias = tuple[NDArray[np.uint32], NDArray[np.uint64], NDArray[np.
 
 @final
 class TraceReader:
-    """Reads a trace of memory accesses from a file, in parts."""
+    """Reads a trace of memory accesses from a file, in batches."""
 
     @staticmethod
     def lackey(path: Any, page_bits: int | None, modify: str, malformed: str, fetches: bool) -> TraceReader:
@@ -1399,7 +1416,7 @@ class TraceReader:
 
 @final
 class RequestReader:
-    """Reads a trace of cache requests in libCacheSim's format, in parts."""
+    """Reads a trace of cache requests in libCacheSim's format, in batches."""
 
     def __new__(cls, path: Any) -> RequestReader: ...
     def next(self, limit: int) -> _Requests | None:
@@ -1465,7 +1482,7 @@ def mmu_compare(
     kinds: NDArray[np.uint8] | None,
     processes: NDArray[np.uint32] | None,
 ) -> list[dict[str, Any]]:
-    """Make the same accesses on a machine of each of these configurations. Return the counters."""
+    """Simulate the same accesses on one machine per configuration, and return their counters."""
 
 # --- memory: access times and allocation ---
 

@@ -1,6 +1,6 @@
-"""Check the type of an argument that may be optional or of several kinds, without converting it.
+"""Type checks for arguments that are optional or may have several types. They do not convert the values.
 
-The functions in ``units`` check and convert a value of one kind, and know its range.
+The functions in ``units`` check the range of a value of a single type, and convert it.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from .errors import ParameterError, ParameterTypeError
 
 
 class Kind(NamedTuple):
-    """A kind of value: the test for it, and its name in error messages."""
+    """A kind of value: the predicate that accepts it, and its name in error messages."""
 
     accepts: Callable[[Any], bool]
     description: str
@@ -36,7 +36,7 @@ CALLABLE = Kind(callable, "a callable")
 
 
 def instance_of(cls: type) -> Kind:
-    """Return the kind of the instances of a class."""
+    """Return the kind that accepts instances of ``cls``."""
     return Kind(lambda it: isinstance(it, cls), f"a {cls.__name__}")
 
 

@@ -1,6 +1,6 @@
-"""Old names of modules that have moved: ``distlab.history`` is now ``distlab.checkers.history``.
+"""Old names of modules that have moved. For example, ``distlab.history`` is now ``distlab.checkers.history``.
 
-Older programs import them, and older pickles contain them.
+Older programs import these names, and older pickles contain them.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from importlib.abc import Loader
 else:
-    Loader = object  # to import that one costs ten times as much as this package
+    Loader = object  # importing importlib.abc takes ten times as long as importing this package
 
 __all__ = ["MOVED", "SPLIT", "install", "keep_names", "stored_module"]
 
@@ -101,7 +101,7 @@ def keep_names(package: str) -> None:
 
 
 def stored_module(module: str) -> str:
-    """Return the name of a module as stored names and digests spell it, which stays the same when code moves.
+    """Return the module name that saves and digests store, which stays the same when code moves.
 
     Examples
     --------
@@ -128,21 +128,21 @@ def _current_name(module: str) -> str | None:
 
 
 class _Finder:
-    """Finds modules by their old names."""
+    """An import finder that resolves old module names."""
 
     def find_spec(self, name: str, path: Any = None, target: ModuleType | None = None) -> ModuleSpec | None:
         if (current := _current_name(name)) is None:
             return None
         try:
-            return ModuleSpec(name, _Same(import_module(current)))
+            return ModuleSpec(name, _AliasLoader(import_module(current)))
         except ModuleNotFoundError as error:
             if error.name != current:
                 raise
             return None
 
 
-class _Same(Loader):
-    """Gives a module that there is already."""
+class _AliasLoader(Loader):
+    """An import loader that returns an already imported module."""
 
     def __init__(self, module: ModuleType) -> None:
         self.module, self.spec = module, module.__spec__
@@ -151,11 +151,11 @@ class _Same(Loader):
         return self.module
 
     def exec_module(self, module: ModuleType) -> None:
-        module.__spec__ = self.spec  # the import system has put the one of the old name there
+        module.__spec__ = self.spec  # the import system has replaced it with the spec of the old name
 
 
 class _Package(ModuleType):
-    """The package itself: ``import distlab.explore`` finds a module, and ``distlab.explore`` stays a function."""
+    """The type of the top-level package. It keeps ``distlab.explore`` a function after ``import distlab.explore``."""
 
     def __setattr__(self, name: str, value: Any) -> None:
         if name != "explore" or not isinstance(value, ModuleType):
@@ -166,7 +166,7 @@ _finder = _Finder()
 
 
 def install() -> None:
-    """Make Python find modules by their old names too."""
+    """Register the finder for old module names."""
     if _finder not in sys.meta_path:
         sys.meta_path.insert(0, _finder)
     sys.modules[__package__].__class__ = _Package

@@ -1,4 +1,4 @@
-"""Refuse input that cannot fit into memory before anything is allocated for it."""
+"""Rejects input that cannot fit into memory, before anything is allocated for it."""
 
 from __future__ import annotations
 
@@ -12,29 +12,29 @@ from typing import Any, TypeVar
 
 from .errors import OutOfMemory, ParameterError
 
-__all__ = ["MOST_YIELDED", "collected", "fits", "range_fits"]
+__all__ = ["MAX_YIELDED", "collected", "fits", "range_fits"]
 
-MOST_YIELDED = 20_000_000
-"""The most items taken from an iterator, which may be endless. Lists and arrays may be longer."""
+MAX_YIELDED = 20_000_000
+"""The maximum number of items taken from an iterator, which may be endless. Lists and arrays may be longer."""
 
 _ALWAYS_FITS = 1 << 26
-"""A size in bytes below which the operating system is not asked."""
+"""The size in bytes up to which the memory limit is not checked."""
 
 _INTEGER_BYTES = 48
-"""The size of a Python integer, its slot in a list, and its copy in an array."""
+"""The bytes that a Python integer, its slot in a list and its copy in an array take together."""
 
 _T = TypeVar("_T")
 
 
 def fits(size: float, parameter: str, value: Any) -> None:
-    """Raise ``OutOfMemory`` if ``size`` bytes, needed because ``parameter`` is ``value``, exceed all memory."""
+    """Raise ``OutOfMemory`` if ``size`` bytes exceed the memory limit. The error names ``parameter`` and ``value``."""
     if size > _ALWAYS_FITS and size > (limit := _memory_limit()):
         needs = f"needs about {min(size, 1e30) / 1e9:,.1f} GB; this process can have {limit / 1e9:,.1f} GB"
         raise OutOfMemory(f"memory: {parameter} = {value} {needs}")
 
 
 def range_fits(values: Any, parameter: str) -> None:
-    """Raise ``OutOfMemory`` if ``values`` is a range that is too long to be made into a list or an array."""
+    """Raise ``OutOfMemory`` if ``values`` is a range that is too long to convert to a list or an array."""
     if isinstance(values, range):
         fits((values.stop - values.start) // values.step * _INTEGER_BYTES, parameter, values)
 
@@ -46,19 +46,19 @@ def collected(values: Iterable[_T], parameter: str) -> list[_T]:
         return list(values)
     items = iter(values)
     found: list[_T] = []
-    while piece := list(islice(items, 1 << 16)):  # in pieces, so that Ctrl+C is noticed
-        found += piece
-        if len(found) > MOST_YIELDED:
+    while batch := list(islice(items, 1 << 16)):  # in batches, so that Ctrl+C is handled in between
+        found += batch
+        if len(found) > MAX_YIELDED:
             raise ParameterError(
-                parameter, values, f"a list, an array, or an iterator of at most {MOST_YIELDED:,} items"
+                parameter, values, f"a list, an array, or an iterator of at most {MAX_YIELDED:,} items"
             )
     return found
 
 
 def _memory_limit() -> int:
-    """Return the least of physical memory, the container's limit and the limit on the address space, in bytes."""
+    """Return the minimum of the physical memory, the container's limit and the address-space limit, in bytes."""
     if sys.platform == "win32":
-        return 1 << 40  # Windows does not overcommit: a smaller allocation that is too large raises MemoryError
+        return 1 << 40  # Windows does not overcommit, so an allocation that does not fit raises MemoryError
     import resource
 
     limits = [os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES"), resource.getrlimit(resource.RLIMIT_AS)[0]]

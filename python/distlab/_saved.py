@@ -1,4 +1,4 @@
-"""Pickling for the classes of this package: a versioned format with a checksum and named fields."""
+"""Versioned, checksummed pickles of this package's classes, and atomic file writes."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ __all__ = [
 
 
 class Savable:
-    """The base of classes whose pickles can be read by later versions. Damaged pickles are refused.
+    """The base class of objects whose pickles later versions can read. Corrupt pickles are rejected.
 
     Examples
     --------
@@ -48,25 +48,25 @@ class Savable:
     __slots__ = ()
 
     def _parts(self) -> dict[str, Any]:
-        """All that it is made of, by name."""
-        slots = [name for cls in type(self).__mro__ for name in _several(vars(cls).get("__slots__", ()))]
+        """Return the object's state as a dict of fields by name, without cached properties."""
+        slots = [name for cls in type(self).__mro__ for name in _slot_names(vars(cls).get("__slots__", ()))]
         parts = {name: getattr(self, name) for name in slots if hasattr(self, name)} | getattr(self, "__dict__", {})
         parts = {
             name: it for name, it in parts.items() if not isinstance(getattr(type(self), name, None), cached_property)
         }
-        held = list(self) if isinstance(self, list) else dict(dict.items(self)) if isinstance(self, dict) else None
-        return parts if held is None else {_HELD: held, **parts}
+        items = list(self) if isinstance(self, list) else dict(dict.items(self)) if isinstance(self, dict) else None
+        return parts if items is None else {_ITEMS: items, **parts}
 
     @classmethod
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
-        """One of these parts; fields that there were not yet when it was saved have their defaults."""
+        """Create an instance from its fields. Fields that were added after it was saved get their defaults."""
         parts = _defaults(cls) | dict(parts)
-        held = parts.pop(_HELD, ())
+        items = parts.pop(_ITEMS, ())
         made: Any = cls.__new__(cls) if issubclass(cls, list | dict) else object.__new__(cls)
         if isinstance(made, list):
-            list.extend(made, held)
+            list.extend(made, items)
         elif isinstance(made, dict):
-            dict.update(made, held)
+            dict.update(made, items)
         for name, part in parts.items():
             object.__setattr__(made, name, part)
         return cast("Self", made)
@@ -81,14 +81,14 @@ class Savable:
         return _reduced(_opened, type(self), self._parts())
 
 
-_HELD = ""
-"""Among the parts of a list or dict: its items."""
+_ITEMS = ""
+"""The key under which the items of a list or dict subclass are stored among its fields."""
 
 _Tuple = TypeVar("_Tuple", bound=type[tuple[Any, ...]])
 
 
 def savable(cls: _Tuple) -> _Tuple:
-    """Decorate a named tuple, which can have no other base, so that it is pickled as a :class:`Savable` is.
+    """Decorate a named tuple, which cannot inherit from :class:`Savable`, so that it is pickled in the same format.
 
     Examples
     --------
@@ -101,23 +101,23 @@ def savable(cls: _Tuple) -> _Tuple:
     def reduce(self: Any, protocol: Any) -> tuple[Any, ...]:
         return _reduced(_opened_tuple, type(self), self._asdict() | getattr(self, "__dict__", {}))
 
-    def deeply(self: Any, memo: dict[int, Any]) -> Any:
+    def deep_copy(self: Any, memo: dict[int, Any]) -> Any:
         copy = tuple.__new__(type(self), deepcopy(tuple(self), memo))
-        if hasattr(self, "__dict__"):  # what is not part of the tuple
+        if hasattr(self, "__dict__"):  # attributes that are not items of the tuple
             copy.__dict__.update(deepcopy(self.__dict__, memo))
         return copy
 
-    methods = {"__reduce_ex__": reduce, "__copy__": lambda self: self, "__deepcopy__": deeply}
+    methods = {"__reduce_ex__": reduce, "__copy__": lambda self: self, "__deepcopy__": deep_copy}
     for name, method in methods.items():
         setattr(cls, name, method)
     return cls
 
 
 def make_known() -> None:
-    """Let saved clusters find the classes of this package that their data may hold.
+    """Register the classes of this package that the data of a saved cluster may refer to.
 
-    The simulator knows a class as soon as it has encoded an instance. It looks for other classes in the modules that
-    are imported, under their stored names.
+    The native module registers a class when it first encodes an instance. It looks up other classes in the imported
+    modules, under their stored names.
     """
     for stored in {*map(stored_module, list(sys.modules))} - {*sys.modules}:
         import_module(stored)
@@ -166,26 +166,26 @@ def _is_written_in_place(path: Path) -> bool:
         return False
     if not path.is_file() or path.absolute().as_posix().startswith(("/dev/std", "/dev/fd/", "/proc/")):
         return True
-    # Opening a read-only file fails, as it should; replacing it would succeed.
+    # Opening a read-only file fails, as it should, but replacing it would succeed.
     return not (os.access(path, os.W_OK) and os.access(path.resolve().parent, os.W_OK))
 
 
 def write_whole(path: str | os.PathLike[str], content: bytes) -> None:
-    """Write a file so that an earlier one stays until the new one is complete: see :func:`replacing`."""
+    """Write ``content`` to a file atomically. See :func:`replacing`."""
     with replacing(path) as draft:
         draft.write_bytes(content)
 
 
 def written(text: str, path: str | os.PathLike[str] | None) -> str | None:
-    """Write text to a file as UTF-8 with :func:`write_whole`; without a path, return the text."""
+    """Write text to a file atomically as UTF-8. If ``path`` is None, return the text instead."""
     if path is None:
         return text
-    # A lone surrogate has no encoding; JSON, EDN and JavaScript all spell it with a backslash.
+    # A lone surrogate has no UTF-8 encoding. JSON, EDN and JavaScript all write it as a backslash escape.
     write_whole(path, text.encode("utf-8", "backslashreplace"))
     return None
 
 
-def _several(slots: str | Iterable[str]) -> Iterable[str]:
+def _slot_names(slots: str | Iterable[str]) -> Iterable[str]:
     return (slots,) if isinstance(slots, str) else slots
 
 
@@ -199,48 +199,48 @@ def _defaults(cls: type) -> dict[str, Any]:
     return found
 
 
-class _Outer(local):
-    """Whether this thread is pickling the parts of a value: the form and the checksum of that are theirs, too."""
+class _Nesting(local):
+    """Whether this thread is pickling the fields of a value. Nested values then share its header and checksum."""
 
-    is_there = False
+    is_nested = False
 
 
-_outer = _Outer()
+_nesting = _Nesting()
 
 
 def sealed(name: str, parts: Any) -> Any:
-    """Return parts as bytes of the versioned format; within another value, as they are."""
-    if _outer.is_there:
+    """Return ``parts`` as bytes in the versioned format or, if they are nested in another value, unchanged."""
+    if _nesting.is_nested:
         return parts
-    _outer.is_there = True
+    _nesting.is_nested = True
     try:
         return save_data(name, pickle.dumps(parts, protocol=5))
     finally:
-        _outer.is_there = False
+        _nesting.is_nested = False
 
 
 def unsealed(name: str, saved: Any) -> Any:
-    """Return the parts that :func:`sealed` was given."""
+    """Return the parts that were passed to :func:`sealed`."""
     return pickle.loads(load_data(name, saved)) if isinstance(saved, bytes) else saved
 
 
 def refuse_later(name: str, version: str | None, unknown: Collection[str]) -> None:
-    """Refuse what a later version saved, if it has parts that this one does not know."""
+    """Raise ``SaveFileError`` if a newer ``version`` saved the value with fields that this version does not know."""
     if version is not None and unknown:
         what = f"{', '.join(sorted(unknown))}, which this version does not know"
         raise SaveFileError(f"this saved {name} was written by distlab {version}, and has {what}")
 
 
-def _reduced(open_again: Callable[..., Any], cls: type, parts: dict[str, Any]) -> tuple[Any, ...]:
-    return open_again, (cls, sealed(cls.__name__, parts))
+def _reduced(unpickle: Callable[..., Any], cls: type, parts: dict[str, Any]) -> tuple[Any, ...]:
+    return unpickle, (cls, sealed(cls.__name__, parts))
 
 
 def _opened(cls: type[Savable], saved: Any) -> Any:
-    return _again(cls, cls._made_of, saved)
+    return _restore(cls, cls._made_of, saved)
 
 
 def _opened_tuple(cls: type[Any], saved: Any) -> Any:
-    """One of these fields; those that there were not yet when it was saved have their defaults."""
+    """Unpickle a named tuple. Fields that were added after it was saved get their defaults."""
 
     def made(parts: Mapping[str, Any]) -> Any:
         fields = cls._field_defaults | parts
@@ -249,13 +249,13 @@ def _opened_tuple(cls: type[Any], saved: Any) -> Any:
             opened.__dict__.update(fields)
         return opened
 
-    return _again(cls, made, saved)
+    return _restore(cls, made, saved)
 
 
-def _again(cls: type, make: Callable[[Any], Any], saved: Any) -> Any:
+def _restore(cls: type, make: Callable[[Any], Any], saved: Any) -> Any:
     parts = unsealed(cls.__name__, saved)
     if isinstance(saved, bytes) and (fields := getattr(cls, "__dataclass_fields__", getattr(cls, "_fields", ()))):
-        refuse_later(cls.__name__, later_version(saved), set(parts) - {*fields, *cls.__annotations__, _HELD})
+        refuse_later(cls.__name__, later_version(saved), set(parts) - {*fields, *cls.__annotations__, _ITEMS})
     try:
         return make(parts)
     except (AttributeError, KeyError, TypeError) as error:

@@ -10,7 +10,7 @@ __all__ = ["Setting"]
 
 
 class Setting(Savable):
-    """The base of classes that hold settings. Invalid values raise an error at creation, not at first use."""
+    """The base class of settings objects. Invalid values raise an error at creation, and not at first use."""
 
     __slots__ = ()
 

@@ -1,7 +1,7 @@
 """Export results as Arrow tables, which polars, pyarrow, pandas, duckdb and nanoarrow can read directly.
 
-Written by hand, because the tables are flat and need only a few of Arrow's types: pyarrow would be a dependency many
-times the size of this package, and the Arrow crates would lengthen every build.
+This module implements the interface itself, because the tables are flat and need only a few of Arrow's types. pyarrow
+would be a dependency many times the size of this package, and the Arrow crates would slow every build.
 """
 
 from __future__ import annotations
@@ -25,16 +25,16 @@ _Field: TypeAlias = tuple[str, str, int, list[NDArray[np.uint8] | None]]
 
 _NUMBERS = "int8 uint8 int16 uint16 int32 uint32 int64 uint64 float16 float32 float64 bool"
 TYPES: Mapping[str | None, str] = MappingProxyType(dict(zip("cCsSiIlLefgb", _NUMBERS.split(), strict=True)))
-"""The types of numbers, by what Arrow calls them."""
+"""The numpy type for each numeric Arrow format string."""
 
 FORMATS: Mapping[str, str] = MappingProxyType({name: it for it, name in TYPES.items() if it})
 TEXT = ("u", "U")
-"""What it calls text, with offsets of 32 and of 64 bits."""
+"""The Arrow format strings for text with 32-bit and 64-bit offsets."""
 
 
 @dataclass(frozen=True)
 class Coded:
-    """A column of indexes into a list of words. An index past its end means null."""
+    """A dictionary-encoded column: indexes into a list of words. An index that is out of range means null."""
 
     codes: NDArray[Any]
     words: Sequence[Any]
@@ -42,7 +42,7 @@ class Coded:
 
 @dataclass(frozen=True)
 class _Cells:
-    """The values of a column: which are there, and the numbers, or the text with the size of each in bytes."""
+    """The values of a column: a validity mask, and either numbers or the concatenated text with each value's size."""
 
     known: NDArray[np.bool_]
     numbers: NDArray[Any] | None = None
@@ -63,16 +63,16 @@ def stream(columns: Mapping[str, Any], rows: int, requested_schema: object = Non
     rows : int
         The number of values in each column.
     requested_schema : capsule, optional
-        The types that the reader prefers. These requests are met: integers or floats of another size, if every value
-        fits; text with 32-bit offsets; any type for a column that is all null. Others are ignored, as the interface
-        allows.
+        The types that the consumer prefers. Three kinds of request are honored: integers or floats of another width, if
+        every value fits; text with 32-bit offsets; and any type for a column that is all null. Others are ignored, as
+        the interface allows.
 
     Raises
     ------
     ParameterTypeError
         If ``requested_schema`` is not an Arrow schema.
     ParameterError
-        If it has other columns than the table.
+        If the columns of ``requested_schema`` differ from those of the table.
 
     Notes
     -----
@@ -89,10 +89,10 @@ def stream(columns: Mapping[str, Any], rows: int, requested_schema: object = Non
 
 
 def _field(name: str, cells: _Cells, wanted: str | None) -> _Field:
-    """A column as the core takes it: name, format, how many nulls, buffers."""
+    """Return a column in the form that the native module takes: name, format, null count and buffers."""
     rows, known = len(cells.known), cells.known
     nulls = rows - int(np.count_nonzero(known))
-    there = np.packbits(known, bitorder="little") if nulls else None
+    validity = np.packbits(known, bitorder="little") if nulls else None
     numbers, text = cells.numbers, cells.text
     if numbers is None and text is None:
         if wanted in TYPES:
@@ -104,12 +104,12 @@ def _field(name: str, cells: _Cells, wanted: str | None) -> _Field:
     if numbers is not None:
         numbers = _resized(numbers, known, TYPES.get(wanted))
         data = np.packbits(numbers, bitorder="little") if numbers.dtype == np.bool_ else _bytes(numbers)
-        return name, FORMATS[numbers.dtype.name], nulls, [there, data]
+        return name, FORMATS[numbers.dtype.name], nulls, [validity, data]
     assert text is not None
     short = wanted == "u" and len(text) < 2**31
     offsets = np.zeros(rows + 1, np.int32 if short else np.int64)
     offsets[1:] = np.cumsum(cells.sizes) if len(cells.sizes) else 0
-    return name, "u" if short else "U", nulls, [there, _bytes(offsets), np.frombuffer(text, np.uint8)]
+    return name, "u" if short else "U", nulls, [validity, _bytes(offsets), np.frombuffer(text, np.uint8)]
 
 
 def _cells(column: Any, rows: int) -> _Cells:
@@ -129,7 +129,7 @@ def _cells(column: Any, rows: int) -> _Cells:
 
 
 def _objects(cells: list[Any]) -> _Cells:
-    """Values that are alike."""
+    """Convert a list whose values are None or all of one type."""
     known = np.array([it is not None for it in cells], np.bool_)
     first = next((it for it in cells if it is not None), None)
     if first is None:
@@ -154,7 +154,7 @@ def _words(column: Coded) -> _Cells:
 
 
 def _encoded(text: str) -> bytes:
-    """As UTF-8; halves of characters, which it does not know, are written as in a string of Python's."""
+    """Encode text as UTF-8, with backslash escapes for lone surrogates."""
     return text.encode("utf-8", "backslashreplace")
 
 
@@ -162,11 +162,11 @@ def _bytes(array: NDArray[Any]) -> NDArray[np.uint8]:
     return np.ascontiguousarray(array, array.dtype.newbyteorder("=")).view(np.uint8)
 
 
-# --- what a reader asks for -------------------------------------------------------------------------------
+# --- requested schemas ------------------------------------------------------------------------------------
 
 
 def _resized(numbers: NDArray[Any], known: NDArray[np.bool_], wanted: str | None) -> NDArray[Any]:
-    """The same numbers in the wanted type, if it is of the same kind and holds them all; otherwise as they are."""
+    """Convert the numbers to the ``wanted`` type if it is of the same kind and loses nothing; else keep them."""
     if wanted is None or wanted == numbers.dtype.name:
         return numbers
     kind, kept = np.dtype(wanted), numbers[known]
@@ -181,7 +181,7 @@ def _resized(numbers: NDArray[Any], known: NDArray[np.bool_], wanted: str | None
 
 
 def _requested(capsule: object, names: list[str]) -> Mapping[str, str | None]:
-    """What a schema asks for, by column."""
+    """Return the requested Arrow format of each column."""
     try:
         import ctypes
     except ImportError:  # pragma: no cover (Python can be built without it; then no request can be read)
@@ -202,7 +202,7 @@ def _requested(capsule: object, names: list[str]) -> Mapping[str, str | None]:
 
 @cache
 def _schema_type() -> Any:
-    """The beginning of the struct ``ArrowSchema``."""
+    """Return a ctypes definition of the leading fields of ``ArrowSchema``."""
     import ctypes
 
     class Schema(ctypes.Structure):

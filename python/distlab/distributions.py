@@ -29,7 +29,7 @@ __all__ = [
 
 
 class Distribution(Setting):
-    """The base of all distributions of durations.
+    """The base class of all distributions of durations.
 
     Distributions are immutable: they can be compared, pickled, and used in several clusters. Wherever one is
     expected, a plain duration means :class:`Constant`, and a pair ``(low, high)`` means :class:`Uniform`. A duration is
@@ -80,7 +80,7 @@ class Normal(Distribution):
 class LogNormal(Distribution):
     """The log-normal distribution; ``sigma`` is the standard deviation of the logarithm.
 
-    Latencies of networks and disks often have this distribution.
+    It is a common model of network and disk latency.
     """
 
     median: Duration
@@ -148,9 +148,9 @@ class Mixture(Distribution):
     parts: tuple[tuple[float, Any], ...]
 
     def __init__(self, *parts: tuple[float, Any]) -> None:
-        for place, part in enumerate(parts):
+        for index, part in enumerate(parts):
             if not isinstance(part, tuple | list) or len(part) != 2:
-                raise ParameterTypeError(f"parts[{place}]", part, "a pair of a weight and a distribution")
+                raise ParameterTypeError(f"parts[{index}]", part, "a pair of a weight and a distribution")
         object.__setattr__(self, "parts", parts)
         self.__post_init__()
 

@@ -1,4 +1,4 @@
-"""Columns that pandas and polars can make a data frame of: one value for each row, and one type in each column."""
+"""Columns that convert to pandas and polars data frames, with one value per row and one type per column."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ._saved import Savable
 __all__ = ["Columns", "alike"]
 
 TABLES = ("kinds", "labels", "names")
-"""Lists of words that stand beside the columns of a trace."""
+"""The entries of a trace's columns that are lookup tables, and not one value per row."""
 
 
 def alike(values: Iterable[Any]) -> list[Any]:
@@ -49,10 +49,10 @@ def alike(values: Iterable[Any]) -> list[Any]:
 def whole_type(cells: list[int | None]) -> type[np.int64 | np.uint64] | None:
     """Return the 64-bit integer type into which all these numbers fit, or None."""
     known = [it for it in cells if it is not None]
-    least, most = min(known), max(known)
-    if least >= -(2**63) and most < 2**63:
+    low, high = min(known), max(known)
+    if low >= -(2**63) and high < 2**63:
         return np.int64
-    return np.uint64 if least >= 0 and most < 2**64 else None
+    return np.uint64 if low >= 0 and high < 2**64 else None
 
 
 def _is_exact(number: int) -> bool:
@@ -60,11 +60,11 @@ def _is_exact(number: int) -> bool:
 
 
 class Columns(Savable, dict[str, Any]):
-    """A dict of columns by name, from which pandas and polars can make a data frame.
+    """A dict of named columns that pandas and polars can convert to a data frame.
 
-    A data frame needs one value for each row in every column, and polars also needs one type. So when pandas or polars
-    iterates over the dict, the lists of words (``kinds``, ``labels``, ``names``) are left out, and for polars
-    mixed columns are converted by :func:`alike`. For all other callers it is an ordinary dict with all entries.
+    A data frame needs one value per row in every column, and polars also needs one type per column. So when pandas or
+    polars iterates over the dict, the lookup tables (``kinds``, ``labels``, ``names``) are left out, and for polars
+    mixed columns are converted by :func:`alike`. For all other callers it is an ordinary dict.
 
     Examples
     --------
@@ -81,24 +81,24 @@ class Columns(Savable, dict[str, Any]):
         return {name: column for name, column in super().items() if name not in TABLES}
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._rows()) if _asks("pandas", "polars") else super().__iter__()
+        return iter(self._rows()) if _called_from("pandas", "polars") else super().__iter__()
 
     def keys(self) -> Any:
-        return self._rows().keys() if _asks("pandas", "polars") else super().keys()
+        return self._rows().keys() if _called_from("pandas", "polars") else super().keys()
 
     def values(self) -> Any:
-        return self._rows().values() if _asks("pandas", "polars") else super().values()
+        return self._rows().values() if _called_from("pandas", "polars") else super().values()
 
     def items(self) -> Any:
-        if _asks("polars"):
+        if _called_from("polars"):
             return {name: alike(it) if isinstance(it, list) else it for name, it in self._rows().items()}.items()
-        return self._rows().items() if _asks("pandas") else super().items()
+        return self._rows().items() if _called_from("pandas") else super().items()
 
     def copy(self) -> Columns:
         return Columns(self)
 
 
-def _asks(*packages: str) -> bool:
-    """Whether the method that wants to know was called by one of these packages: they have no other way to be told."""
+def _called_from(*packages: str) -> bool:
+    """Return whether the calling method was called from one of ``packages``. They offer no hook to detect this."""
     caller = sys._getframe(2).f_globals.get("__name__", "")
     return caller.partition(".")[0] in packages

@@ -1,4 +1,4 @@
-"""Convert arguments to values for the native module: one function for each kind of value.
+"""Validate arguments and convert them for the native module, with one function for each kind of value.
 
 Numbers, bools, text and durations of numpy and pandas are accepted like those of Python. Invalid values raise an error
 that names the parameter and says what is allowed.
@@ -24,7 +24,7 @@ from ._room import collected
 from .errors import ParameterError, ParameterTypeError
 
 Duration = float | str | timedelta | np.timedelta64
-"""Seconds as a number, text such as ``"150ms"``, or a ``timedelta``, of Python, numpy or pandas."""
+"""Seconds as a number, text such as ``"150ms"``, or a timedelta of Python, numpy or pandas."""
 
 Size = int | str
 """Bytes as an integer, or text such as ``"64kB"`` or ``"1MiB"``."""
@@ -36,10 +36,10 @@ Rate = float | str
 """Events per second as a number, or text such as ``"200/s"`` or ``"30/min"``."""
 
 SECOND = 1_000_000_000
-"""A second in nanoseconds: what the core counts in."""
+"""One second in nanoseconds, the native module's unit of time."""
 
-_LONGEST = 2**63 - 1
-_FASTEST = 2.0**64 - 2_048  # the largest float that fits into 64 bits
+_MAX_INT64 = 2**63 - 1
+_MAX_BANDWIDTH = 2.0**64 - 2_048  # the largest float that fits into 64 bits
 _SIZES = {"B": 1, "kB": 10**3, "KB": 10**3, "MB": 10**6, "GB": 10**9, "TB": 10**12}
 _SIZES |= {"KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "TiB": 2**40}
 _BANDWIDTHS: dict[str, Fraction | int] = {name + per: it for name, it in _SIZES.items() for per in ("/s", "")}
@@ -60,12 +60,12 @@ T = TypeVar("T")
 
 
 def seconds(nanos: int) -> float:
-    """Return nanoseconds as float seconds."""
+    """Convert nanoseconds to seconds."""
     return nanos / SECOND
 
 
 def span(value: Duration | tuple[Duration, Duration], parameter: str) -> dict[str, int]:
-    """Return a duration, or a pair (shortest, longest), as a dict ``min, max`` of nanoseconds."""
+    """Convert a duration, or a pair (shortest, longest), to a dict ``min, max`` of nanoseconds."""
     low, high = value if isinstance(value, tuple | list) and len(value) == 2 else (value, value)
     if isinstance(low, tuple | list):
         raise ParameterTypeError(parameter, value, "a duration, or a pair (shortest, longest) of durations")
@@ -76,14 +76,14 @@ def span(value: Duration | tuple[Duration, Duration], parameter: str) -> dict[st
 
 
 def positive(value: Duration, parameter: str) -> int:
-    """Return a duration above zero in nanoseconds."""
+    """Convert a duration that must be above zero to nanoseconds."""
     if (found := nanoseconds(value, parameter)) == 0:
         raise ParameterError(parameter, value, "a duration above 0")
     return found
 
 
 def offset(value: Duration, parameter: str) -> int:
-    """Return a duration in nanoseconds. It may be negative: a number below 0, or text that begins with a minus."""
+    """Convert a duration that may be negative to nanoseconds. Text may start with a minus sign."""
     return signed_nanoseconds(value, parameter)
 
 
@@ -91,7 +91,7 @@ def offset(value: Duration, parameter: str) -> int:
 
 
 def whole(value: Any, parameter: str, allowed: str, *, least: float = 0, most: float = 2**64 - 1) -> int:
-    """Return an integer from ``least`` to ``most``."""
+    """Validate and return an integer from ``least`` to ``most``."""
     if isinstance(value, bool) or not isinstance(value, Integral):
         raise ParameterTypeError(parameter, value, allowed)
     found = int(value)
@@ -100,19 +100,19 @@ def whole(value: Any, parameter: str, allowed: str, *, least: float = 0, most: f
     return found
 
 
-def count(value: Any, parameter: str, *, least: int = 1, most: int = _LONGEST) -> int:
-    """Return a number of things: an integer from ``least`` to ``most``."""
-    bounds = f"{least} or more" if most == _LONGEST else f"from {least} to {most:,}"
+def count(value: Any, parameter: str, *, least: int = 1, most: int = _MAX_INT64) -> int:
+    """Validate and return a count: an integer from ``least`` to ``most``."""
+    bounds = f"{least} or more" if most == _MAX_INT64 else f"from {least} to {most:,}"
     return whole(value, parameter, f"a whole number, {bounds}", least=least, most=most)
 
 
 def seed(value: Any, parameter: str = "seed") -> int:
-    """Return the seed of a random number generator."""
+    """Validate and return a random seed, which is an unsigned 64-bit integer."""
     return whole(value, parameter, "a whole number from 0 to 2**64 - 1")
 
 
 def real(value: Any, parameter: str, allowed: str, *, least: float = 0.0, most: float = float("inf")) -> float:
-    """Return a float from ``least`` to ``most``; not nan."""
+    """Validate and return a float from ``least`` to ``most``. NaN is rejected."""
     if isinstance(value, bool) or not isinstance(value, Real):
         raise ParameterTypeError(parameter, value, allowed)
     try:
@@ -125,7 +125,7 @@ def real(value: Any, parameter: str, allowed: str, *, least: float = 0.0, most: 
 
 
 def number(value: Any, parameter: str, allowed: str, *, above: float = 0.0, least: float | None = None) -> float:
-    """Return a finite float greater than ``above`` or, if ``least`` is given, at least that."""
+    """Validate and return a finite float greater than ``above`` or, if ``least`` is given, at least ``least``."""
     found = real(value, parameter, allowed, least=above if least is None else least, most=sys.float_info.max)
     if least is None and found <= above:
         raise ParameterError(parameter, value, allowed)
@@ -133,16 +133,16 @@ def number(value: Any, parameter: str, allowed: str, *, above: float = 0.0, leas
 
 
 def probability(value: Any, parameter: str) -> float:
-    """Return a float from 0 to 1."""
+    """Validate and return a probability from 0 to 1."""
     return real(value, parameter, "a number from 0 to 1", most=1.0)
 
 
 # -- sizes and rates ----------------------------------------------------------------------------------------
 
 
-def size(value: Any, parameter: str, *, least: int = 1, most: int = _LONGEST) -> int:
+def size(value: Any, parameter: str, *, least: int = 1, most: int = _MAX_INT64) -> int:
     """Return a size in bytes, given as a number or as text. A fraction of a byte in text is rounded down."""
-    bounds = f"from {least} on" if most == _LONGEST else f"from {least} to {most:,}"
+    bounds = f"from {least} on" if most == _MAX_INT64 else f"from {least} to {most:,}"
     allowed = f'a number of bytes {bounds}, or text such as "500MB" or "2MiB"'
     if isinstance(value, str):
         found = int(_quantity(value, parameter, allowed, _SIZES))
@@ -150,13 +150,13 @@ def size(value: Any, parameter: str, *, least: int = 1, most: int = _LONGEST) ->
         raise ParameterTypeError(parameter, value, allowed)
     else:
         given: Any = value
-        found = int(given) if abs(given) <= most and given == int(given) else -1  # NaN is above all bounds, too
+        found = int(given) if abs(given) <= most and given == int(given) else -1  # the comparison also rejects NaN
     if not least <= found <= most:
         raise ParameterError(parameter, value, allowed)
     return found
 
 
-def bandwidth(value: Any, parameter: str, *, least: float = 1.0, most: float = _FASTEST) -> float:
+def bandwidth(value: Any, parameter: str, *, least: float = 1.0, most: float = _MAX_BANDWIDTH) -> float:
     """Return bytes per second, given as a number or as text. A size such as ``"6MB"`` means that much per second."""
     bounds = f"{least:g} or more" if least else "above 0"
     allowed = f'a finite number of bytes per second, {bounds}, or text such as "12.5MB/s", "100Mbit/s" or "1Gbps"'
@@ -173,7 +173,7 @@ def rate(value: Any, parameter: str) -> float:
 
 
 def _per_second(value: Any, parameter: str, allowed: str, factors: Mapping[str, Fraction | int]) -> float:
-    """Return a finite float above 0, given as a number or as text with one of these units."""
+    """Return a finite float above 0, given as a number or as text with one of the units in ``factors``."""
     if not isinstance(value, str):
         return number(value, parameter, allowed)
     if not (found := float(_quantity(value, parameter, allowed, factors))):
@@ -182,7 +182,7 @@ def _per_second(value: Any, parameter: str, allowed: str, factors: Mapping[str, 
 
 
 def _quantity(value: str, parameter: str, allowed: str, factors: Mapping[str, Fraction | int]) -> Fraction:
-    """Return the exact value of a decimal number that is followed by one of these units."""
+    """Return the exact value of a decimal number that is followed by one of the units in ``factors``."""
     found = _QUANTITY.fullmatch(value.strip())
     if found is None or found[2] not in factors:
         raise ParameterError(parameter, value, allowed)
@@ -193,14 +193,14 @@ def _quantity(value: str, parameter: str, allowed: str, factors: Mapping[str, Fr
 
 
 def flag(value: Any, parameter: str) -> bool:
-    """Return a bool."""
+    """Validate and return a bool of Python or numpy."""
     if not isinstance(value, bool | np.bool_):
         raise ParameterTypeError(parameter, value, "True or False")
     return bool(value)
 
 
 def text(value: Any, parameter: str, allowed: str = "text") -> str:
-    """Return text that can be encoded as UTF-8: without lone surrogates."""
+    """Validate and return a string. Lone surrogates are rejected, because they cannot be encoded as UTF-8."""
     if not isinstance(value, str):
         raise ParameterTypeError(parameter, value, allowed)
     if not value.isascii():
@@ -212,7 +212,7 @@ def text(value: Any, parameter: str, allowed: str = "text") -> str:
 
 
 def choice(value: Any, parameter: str, allowed: Sequence[str]) -> str:
-    """Return one of the allowed words."""
+    """Validate and return a string that is one of ``allowed``."""
     quoted = [repr(it) for it in allowed]
     words = " or ".join(quoted) if len(quoted) < 7 else f"one of {', '.join(quoted)}"
     if not isinstance(value, str):
@@ -223,7 +223,7 @@ def choice(value: Any, parameter: str, allowed: Sequence[str]) -> str:
 
 
 def name(value: Any, parameter: str, allowed: str = "a name") -> str:
-    """Return text that is not empty."""
+    """Validate and return a non-empty string."""
     if not (found := text(value, parameter, allowed)):
         raise ParameterError(parameter, value, f"{allowed} that is not empty")
     return found
@@ -240,7 +240,7 @@ def listed(value: Any, parameter: str, allowed: str) -> list[Any]:
 
 
 def members(value: Any, parameter: str, allowed: str) -> list[Any]:
-    """Return the items of a collection as a list; those of a set in ascending order, the same in every process."""
+    """Return the items of a collection as a list. A set is sorted, so that its order is the same in every process."""
     if not isinstance(value, set | frozenset):
         return listed(value, parameter, allowed)
     try:
@@ -250,10 +250,10 @@ def members(value: Any, parameter: str, allowed: str) -> list[Any]:
 
 
 def names(value: Any, parameter: str, prefix: str = "n") -> list[str]:
-    """Return a list of names, or for a number ``n`` the names ``prefix0`` to ``prefix(n-1)``."""
+    """Validate and return a list of distinct names. For a number ``n``, return ``prefix0`` to ``prefix(n-1)``."""
     if isinstance(value, Integral) and not isinstance(value, bool):
         return [f"{prefix}{i}" for i in range(count(value, parameter, most=MOST_NAMES))]
-    allowed = "how many there are (1 or more), or a list of distinct names"
+    allowed = "a number (1 or more), or a list of distinct names"
     found = listed(value, parameter, allowed)
     if not found or not all(isinstance(it, str) and it for it in found) or len(set(found)) != len(found):
         raise ParameterError(parameter, value, allowed)
@@ -261,21 +261,21 @@ def names(value: Any, parameter: str, prefix: str = "n") -> list[str]:
 
 
 MOST_NAMES = 1_000_000
-"""More nodes than this fit into no computer."""
+"""The maximum number of generated names. A larger cluster would not fit into memory."""
 
 
-# -- the rest -----------------------------------------------------------------------------------------------
+# -- other values -------------------------------------------------------------------------------------------
 
 
 def instance(value: Any, parameter: str, kind: type[T]) -> T:
-    """Return an instance of the class ``kind``."""
+    """Validate and return an instance of the class ``kind``."""
     if not isinstance(value, kind):
         raise ParameterTypeError(parameter, value, f"a distlab.{kind.__name__}")
     return value
 
 
 def path(value: Any, parameter: str = "path") -> Path:
-    """Return the path of a file."""
+    """Validate a file path, and return it as a ``Path``."""
     if not isinstance(value, str | os.PathLike):
         raise ParameterTypeError(parameter, value, "a path")
     try:
@@ -287,7 +287,7 @@ def path(value: Any, parameter: str = "path") -> Path:
 
 @contextmanager
 def called(parameter: str, instead_of: str) -> Iterator[None]:
-    """Rename ``instead_of`` to ``parameter`` in errors. If that is empty, only the part after it remains."""
+    """Rename the parameter ``instead_of`` to ``parameter`` in errors. An empty ``parameter`` removes that prefix."""
     try:
         yield
     except (ParameterError, ParameterTypeError) as error:

@@ -10,7 +10,7 @@ from support.tiers import FULL, TIER
 
 LEFT_OUT = pytest.StashKey[int]()
 
-# A shell that starts the tests in the background makes them ignore Ctrl-C, which some of them are about.
+# A shell that starts the tests in the background makes them ignore SIGINT, which some tests need.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
@@ -25,7 +25,7 @@ def pytest_configure():
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection():
-    """Hides the imported modules and the collected tests from the garbage collector, which would scan them all often."""
+    """Hide the imported modules and collected tests from the garbage collector, which would scan them repeatedly."""
     gc.disable()
     try:
         return (yield)
@@ -35,7 +35,7 @@ def pytest_collection():
 
 
 def is_named(item):
-    """Whether the command line has the node id of this test, with or without its parameters."""
+    """Return whether the command line names this test's node id, with or without its parameters."""
     for path, _, name in (it.partition("::") for it in item.config.args):
         own = item.nodeid.partition("::")[2]
         if name in (own, own.partition("[")[0]) and (item.config.invocation_params.dir / path).resolve() == item.path:
@@ -45,7 +45,7 @@ def is_named(item):
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
-    """Deselects slow tests, unless the full tier, ``-m`` or a node id asks for them."""
+    """Deselect slow tests, unless the full tier, ``-m`` or a node id selects them."""
     if FULL or "slow" in config.option.markexpr:
         return
     left_out = {it: None for it in items if it.get_closest_marker("slow") and not is_named(it)}

@@ -1,10 +1,10 @@
-"""Names and digests by which files recognize a user's function in another process.
+"""Names and digests that identify a user's function across processes, for use in files.
 
-Two formats are stored, and neither may change, or files that users have would no longer match their functions:
+Two formats are stored. Neither may change, or existing files would no longer match their functions:
 
-- :func:`identity_of`, in the file of a sweep. It covers all that the function holds, since a sweep must not mix the
-  rows of two experiments;
-- :func:`saved_name`, in a saved cluster. It only tells functions of the same name apart, such as lambdas.
+- :func:`identity_of` is used in the file of a sweep. It covers the code and all captured values, because a sweep must
+  not mix the rows of two experiments.
+- :func:`saved_name` is used in a saved cluster. It only distinguishes functions of the same name, such as lambdas.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ PLAIN = (type(None), bool, int, float, complex, str)
 
 
 def name_of(function: Any, separator: str = ".") -> str:
-    """Return the module and the qualified name of a function; of a callable object, those of its class."""
+    """Return the module and qualified name of a function or, for a callable object, of its class."""
     module = stored_module(str(getattr(function, "__module__", "")))
     return f"{module}{separator}{getattr(function, '__qualname__', type(function).__qualname__)}"
 
 
 def closure_of(function: FunctionType) -> dict[str, Any]:
-    """Return the variables of enclosing functions that a function uses, without those that have no value yet."""
+    """Return the closure variables of a function by name, except those that are not yet assigned."""
     found = {}
     for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
         with suppress(ValueError):
@@ -47,12 +47,12 @@ def closure_of(function: FunctionType) -> dict[str, Any]:
 
 
 def saved_name(function: Any) -> str:
-    """Return the name of a function in a saved cluster, with a checksum of its bytecode and of the data it holds."""
+    """Return the name of a function in a saved cluster, with a checksum of its bytecode and captured data."""
     if isinstance(function, partial):
         return f"{saved_name(function.func)} of {_checksum(_encoded((function.args, function.keywords)))}"
     name = name_of(function, ":")
     code = getattr(function, "__code__", None)
-    owner = getattr(function, "__self__", function if code is None else None)  # of a method, or a callable object
+    owner = getattr(function, "__self__", function if code is None else None)  # a method's object, or a callable
     state = [] if owner is None else sorted((at, _encoded(it)) for at, it in getattr(owner, "__dict__", {}).items())
     if code is None:
         return f"{name}#{_checksum(state)}" if state else name
@@ -71,7 +71,7 @@ def _bytecode(code: CodeType) -> Any:
 
 
 def _encoded(value: Any) -> Any:
-    """Return the encoding of a value, or its name if it is not data."""
+    """Return the encoding of a value, or its qualified name if it cannot be encoded."""
     if isinstance(value, list | tuple):
         return [_encoded(it) for it in value]
     try:
@@ -84,7 +84,7 @@ def _encoded(value: Any) -> Any:
 
 
 def text_of(experiment: Callable[..., Any]) -> str:
-    """Return a digest of the source text alone, by which earlier files knew an experiment."""
+    """Return a digest of only the source text. Older sweep files identify their experiment by it."""
     try:
         text = inspect.getsource(experiment)
     except (OSError, TypeError):
@@ -94,10 +94,10 @@ def text_of(experiment: Callable[..., Any]) -> str:
 
 
 def identity_of(experiment: Callable[..., Any]) -> str:
-    """Return a digest of the code and of all values that it holds: arguments, attributes, variables around it.
+    """Return a digest of an experiment's code and captured values: bound arguments, attributes and closure variables.
 
-    It is the same in every process. What cannot be pickled, such as a lock, counts by its type. What the code finds in
-    its module does not count: much of that changes without a meaning, such as the time at which a script began.
+    The digest is the same in every process. A value that cannot be pickled, such as a lock, contributes only its type.
+    Module globals are ignored, because many of them change without affecting the result, such as a start time.
     """
     digest, seen, todo = hashlib.sha256(), dict[int, tuple[int, Any]](), list[Any]([experiment])
     while todo:
@@ -109,7 +109,7 @@ def identity_of(experiment: Callable[..., Any]) -> str:
         elif id(value) in seen:
             fact = b"again %d" % seen[id(value)][0]
         else:
-            seen[id(value)] = len(seen), value  # held, so that nothing else gets its id
+            seen[id(value)] = len(seen), value  # keep it alive, so that its id is not reused
             fact, parts = type(value).__qualname__.encode(), _parts(value)
         digest.update(b"%d %d " % (len(fact), len(parts)) + fact)
         todo += reversed(parts)
@@ -142,8 +142,8 @@ def _parts(value: Any) -> list[Any]:
 
 
 def _pickled_parts(value: Any) -> list[Any]:
-    """Return the parts that pickle would write of an object, and its methods if it is callable."""
-    if hasattr(value, "__wrapped__"):  # such as a function with a cache, which does not count
+    """Return the parts of an object that pickle would write, and its methods if it is callable."""
+    if hasattr(value, "__wrapped__"):  # a wrapper such as functools.cache, whose own state is ignored
         return [value.__wrapped__]
     methods = functions_of(type(value)).values() if callable(value) else ()
     try:
@@ -156,7 +156,7 @@ def _pickled_parts(value: Any) -> list[Any]:
 
 
 def _code(code: CodeType) -> list[Any]:
-    """Return the source of code; of a lambda the bytecode, since its lines hold other code too, such as the seeds."""
+    """Return the source text of code. For a lambda, return the bytecode, because its lines contain other code too."""
     if code.co_name != "<lambda>":
         with suppress(OSError, TypeError):
             return [inspect.getsource(code)]

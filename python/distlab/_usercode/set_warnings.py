@@ -1,8 +1,8 @@
-"""Warn of handlers whose result depends on the order of a set that they create themselves.
+"""Warns about handlers whose result depends on the iteration order of a set that they create.
 
-Sets that a node keeps, sends or reads have a fixed order (``sorted_sets.py``). A set that a handler creates and
-iterates over at once is a plain one, whose order of text differs between processes. That cannot be changed from
-outside, but it can be found in the source code: ``for name in set(cx.nodes)``.
+Sets that a node stores, sends or receives have a fixed order (``sorted_sets.py``). But a set that a handler creates and
+immediately iterates over is a plain one, in which the order of strings differs between processes. That cannot be
+intercepted at run time, so this module finds it in the source code, as in ``for name in set(cx.nodes)``.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ __all__ = ["look_at"]
 
 _OPERATORS = (ast.BitOr, ast.BitAnd, ast.Sub, ast.BitXor)
 _COMBINING = {"union", "intersection", "difference", "symmetric_difference", "copy"}
-_NO_MATTER = {"sorted", "set", "frozenset", "min", "max", "sum", "len", "any", "all"}
-"""What is made of a set by these is the same in whatever order it comes."""
-_IN_ORDER = {
+_ORDER_FREE = {"sorted", "set", "frozenset", "min", "max", "sum", "len", "any", "all"}
+"""Functions whose result does not depend on the order of their argument."""
+_ORDER_SENSITIVE = {
     "list",
     "tuple",
     "iter",
@@ -38,12 +38,12 @@ _IN_ORDER = {
     "extend",
     "choice",
 }
-_STILL = {"add", "discard", "get"}
-"""Methods that a loop may call without its order being seen afterwards."""
+_COMMUTATIVE = {"add", "discard", "get"}
+"""Methods that a loop may call without making its iteration order observable."""
 
 
-class Place(NamedTuple):
-    """A place in the source code that iterates over a new set."""
+class Location(NamedTuple):
+    """A source location that iterates over a newly created set."""
 
     file: str
     line: int
@@ -55,14 +55,14 @@ _KNOWN: set[type] = set()
 
 
 def look_at(owner: type) -> None:
-    """Warn of every such place in the methods of a class, once for each class; and of lists that its objects share."""
+    """Warn about order-dependent uses of sets and about mutated class attributes in a class, once per class."""
     shared_lists.look_at(owner)
     if owner in _KNOWN or not _hashes_differ():
         return
     for place in places(owner):
         warnings.warn_explicit(
-            f"{place.function} iterates over {place.expression}, a set that it has just made: strings in a set "
-            "have another order in each process, so the same seed may give another run. Iterate over "
+            f"{place.function} iterates over {place.expression}, a set that it has just created. Strings in a set "
+            "have a different order in each process, so the same seed may give a different run. Iterate over "
             "sorted(...) of it, or start Python with PYTHONHASHSEED=0",
             RuntimeWarning,
             place.file,
@@ -72,25 +72,25 @@ def look_at(owner: type) -> None:
 
 
 def _hashes_differ() -> bool:
-    """Whether text has other hashes in the next process."""
+    """Return whether string hashes are randomized, and so differ between processes."""
     fixed = not sys.flags.ignore_environment and os.environ.get("PYTHONHASHSEED", "").isdigit()
     return bool(sys.flags.hash_randomization) and not fixed
 
 
-def places(owner: type) -> list[Place]:
-    """Return every such place in the methods of a class, as far as their source code is available."""
+def places(owner: type) -> list[Location]:
+    """Return the order-dependent uses of new sets in the methods of a class whose source code is available."""
     methods = {name: found for name, it in functions_of(owner).items() if (found := _Method.read(it, owner))}
     here = [place for name, method in methods.items() if name != "__init__" for place in method.places]
     for name, method in methods.items():
-        # Attributes are given an order when a handler is done: those that it calls meanwhile see them as they are.
+        # Sets in attributes are sorted only after the handler returns, so the methods it calls see plain sets.
         if name != "__init__":
             for called in _reached(name, methods):
-                here += [place for path, place in called.uses if path in method.made and path.startswith("self.")]
+                here += [place for path, place in called.uses if path in method.plain_sets and path.startswith("self.")]
     return list(dict.fromkeys(here))
 
 
 def _reached(name: str, methods: dict[str, _Method]) -> Iterator[_Method]:
-    """The methods that one calls on itself, and those that these call."""
+    """Yield the methods that the method ``name`` calls on ``self``, directly or indirectly."""
     waiting, seen = [*methods[name].calls], {name}
     while waiting:
         called = waiting.pop()
@@ -101,22 +101,22 @@ def _reached(name: str, methods: dict[str, _Method]) -> Iterator[_Method]:
 
 
 class _Method(ast.NodeVisitor):
-    """Goes through a method in the order in which it is written."""
+    """Scans one method in source order for order-dependent uses of sets."""
 
     def __init__(self, function: FunctionType, owner: type, first_line: int) -> None:
         self.file, self.first_line = function.__code__.co_filename, first_line
         self.name = f"{owner.__name__}.{function.__name__}"
-        self.places: list[Place] = []
-        self.made: dict[str, None] = {}
-        """Names and attributes that hold plain sets by now."""
-        self.uses: list[tuple[str, Place]] = []
-        """Attributes that are gone through where nobody knows what they hold."""
+        self.places: list[Location] = []
+        self.plain_sets: dict[str, None] = {}
+        """The names and attributes that hold plain sets at this point."""
+        self.uses: list[tuple[str, Location]] = []
+        """The iterations over attributes whose contents are unknown in this method."""
         self.calls: dict[str, None] = {}
-        self.free: list[ast.AST] = []
+        self.order_free: list[ast.AST] = []
 
     @classmethod
     def read(cls, function: FunctionType, owner: type) -> _Method | None:
-        """The method, gone through; None where there is no source."""
+        """Scan a method and return the result, or None if its source code is not available."""
         if (code := parsed(function)) is None:
             return None
         method = cls(function, owner, code[1])
@@ -124,8 +124,8 @@ class _Method(ast.NodeVisitor):
             method.visit(it)
         return method
 
-    def is_made(self, it: ast.AST) -> bool:
-        """Whether an expression is a plain set, which may have text in it."""
+    def is_plain_set(self, it: ast.AST) -> bool:
+        """Return whether an expression is a plain set that may contain strings."""
         match it:
             case ast.Set(elts=elements):
                 return not all(isinstance(each, ast.Constant) and not isinstance(each.value, str) for each in elements)
@@ -134,31 +134,33 @@ class _Method(ast.NodeVisitor):
             case ast.Call(func=ast.Name(id="set" | "frozenset"), args=arguments):
                 return not (arguments and _is_call_of(arguments[0], {"range"}))
             case ast.Call(func=ast.Attribute(value=value, attr=name)) if name in _COMBINING:
-                return self.is_made(value)
+                return self.is_plain_set(value)
             case ast.BinOp(left=left, op=operator, right=right) if isinstance(operator, _OPERATORS):
-                return _is_call_of(left, {"keys", "items"}) or (self.is_made(left) and self.is_made(right))
+                return _is_call_of(left, {"keys", "items"}) or (self.is_plain_set(left) and self.is_plain_set(right))
             case ast.IfExp(body=body, orelse=other):
-                return self.is_made(body) or self.is_made(other)
+                return self.is_plain_set(body) or self.is_plain_set(other)
             case ast.NamedExpr(value=value):
-                return self.is_made(value)
+                return self.is_plain_set(value)
             case ast.Name() | ast.Attribute():
-                return ast.unparse(it) in self.made
+                return ast.unparse(it) in self.plain_sets
         return False
 
     def use(self, it: ast.AST, *, whole: ast.AST | None = None) -> None:
-        """An expression is gone through in its order."""
-        if any(free is it or free is whole for free in self.free) or (isinstance(it, ast.Set) and len(it.elts) == 1):
+        """Record that an expression is iterated over in a way that depends on its order."""
+        if any(order_free is it or order_free is whole for order_free in self.order_free) or (
+            isinstance(it, ast.Set) and len(it.elts) == 1
+        ):
             return
         line = self.first_line + getattr(it, "lineno", 1) - 1
         text = ast.unparse(it)
-        place = Place(self.file, line, self.name, text if len(text) <= 60 else f"{text[:57]}...")
-        if self.is_made(it):
+        place = Location(self.file, line, self.name, text if len(text) <= 60 else f"{text[:57]}...")
+        if self.is_plain_set(it):
             self.places.append(place)
         elif isinstance(it, ast.Attribute):
             self.uses.append((text, place))
 
     def visit_For(self, it: ast.For) -> None:
-        if not _is_still(it.body):
+        if not _is_order_free(it.body):
             self.use(it.iter)
         self.generic_visit(it)
 
@@ -175,11 +177,11 @@ class _Method(ast.NodeVisitor):
             self.assign(it.target, it.value)
 
     def assign(self, target: ast.AST, value: ast.AST) -> None:
-        """Remembers what a name holds from here on."""
+        """Record whether ``target`` holds a plain set from here on."""
         path = ast.unparse(target)
-        self.made.pop(path, None)
-        if self.is_made(value):
-            self.made[path] = None
+        self.plain_sets.pop(path, None)
+        if self.is_plain_set(value):
+            self.plain_sets[path] = None
 
     def visit_Call(self, it: ast.Call) -> None:
         name = it.func.id if isinstance(it.func, ast.Name) else getattr(it.func, "attr", "")
@@ -188,9 +190,9 @@ class _Method(ast.NodeVisitor):
                 self.calls[name] = None
             if name == "pop" and not it.args:
                 self.use(it.func.value)
-        if name in _NO_MATTER and not it.keywords:
-            self.free += it.args
-        elif name in _IN_ORDER or name in _NO_MATTER:  # with a key, ties are left in the order in which they come
+        if name in _ORDER_FREE and not it.keywords:
+            self.order_free += it.args
+        elif name in _ORDER_SENSITIVE or name in _ORDER_FREE:  # with a key, ties depend on the order
             for argument in it.args:
                 self.use(argument, whole=it)
         self.generic_visit(it)
@@ -200,7 +202,7 @@ class _Method(ast.NodeVisitor):
         self.generic_visit(it)
 
     def visit_Set(self, it: ast.Set) -> None:
-        self.free += [each.value for each in it.elts if isinstance(each, ast.Starred)]
+        self.order_free += [each.value for each in it.elts if isinstance(each, ast.Starred)]
         self.generic_visit(it)
 
     def visit_YieldFrom(self, it: ast.YieldFrom) -> None:
@@ -217,7 +219,7 @@ class _Method(ast.NodeVisitor):
         self.comprehension(it)
 
     def comprehension(self, it: ast.ListComp | ast.GeneratorExp | ast.DictComp) -> None:
-        """One whose result has the order of what it goes through."""
+        """Record the iterations of a comprehension whose result keeps their order."""
         for part in it.generators:
             self.use(part.iter, whole=it)
         self.generic_visit(it)
@@ -229,10 +231,10 @@ def _is_call_of(it: ast.AST, names: set[str]) -> bool:
     return (it.func.id if isinstance(it.func, ast.Name) else getattr(it.func, "attr", "")) in names
 
 
-def _is_still(body: list[ast.stmt]) -> bool:
-    """Whether a loop does the same in whatever order: it counts, and puts things into sets."""
+def _is_order_free(body: list[ast.stmt]) -> bool:
+    """Return whether a loop body is independent of the iteration order: it only counts and adds to sets."""
     seen: tuple[Any, ...] = (ast.Return, ast.Break, ast.Yield, ast.YieldFrom, ast.Assign, ast.AnnAssign, ast.Delete)
     for it in (each for statement in body for each in ast.walk(statement)):
-        if isinstance(it, seen) or (isinstance(it, ast.Call) and not _is_call_of(it, _STILL | _NO_MATTER)):
+        if isinstance(it, seen) or (isinstance(it, ast.Call) and not _is_call_of(it, _COMMUTATIVE | _ORDER_FREE)):
             return False
     return True

@@ -1,6 +1,7 @@
-"""Warn of lists and the like that belong to a class, and that its methods change in place: ``self.log.append(1)``.
+"""Warns about mutable class attributes that methods change in place, as in ``self.log.append(1)``.
 
-All objects of the class share them, so replicas of a state machine would change each other's. Nor are they saved.
+All instances share such an attribute, so replicas of a state machine would change each other's state. It is also not
+saved.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from .syntax import parse
 
 __all__ = ["changes", "functions_of", "look_at", "parsed"]
 
-_CHANGING = {
+_MUTATING_METHODS = {
     *("add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem", "popleft", "remove"),
     *("reverse", "setdefault", "sort", "update"),
 }
@@ -26,7 +27,7 @@ _KNOWN: set[type] = set()
 
 
 def look_at(owner: type) -> None:
-    """Warn of every such attribute, once for each class."""
+    """Warn about each mutable class attribute that a method changes in place, once per class."""
     if owner in _KNOWN or getattr(owner, "_copies_lists", False):
         return
     _KNOWN.add(owner)
@@ -41,12 +42,12 @@ def look_at(owner: type) -> None:
 
 
 def changes(owner: type) -> dict[str, tuple[FunctionType, int]]:
-    """Return every such attribute by name, with the method and the line that change it."""
-    names = {name for name in dir(owner) if not name.startswith("__") and _is_changeable(owner, name)}
+    """Return the mutable class attributes that are changed in place, each with the method and line that change it."""
+    names = {name for name in dir(owner) if not name.startswith("__") and _is_mutable(owner, name)}
     found: dict[str, tuple[FunctionType, int]] = {}
     if not names:
         return found
-    own: set[str] = set()  # each object has one of its own
+    own: set[str] = set()  # attributes that are assigned per instance
     for function in functions_of(owner).values():
         if (code := parsed(function)) is None or not code[0].args.args:
             continue
@@ -55,27 +56,27 @@ def changes(owner: type) -> dict[str, tuple[FunctionType, int]]:
             if isinstance(it, ast.Assign | ast.AnnAssign):
                 targets = it.targets if isinstance(it, ast.Assign) else [it.target]
                 own |= {name for target in targets if (name := _attribute(target, this))}
-            for changed in _changed(it):
+            for changed in _mutated(it):
                 if (name := _attribute(changed, this)) in names:
                     found.setdefault(name, (function, code[1] + getattr(it, "lineno", 1) - 1))
     by_line = sorted(found.items(), key=lambda it: it[1][1])
     return {name: place for name, place in by_line if name not in own}
 
 
-def _is_changeable(owner: type, name: str) -> bool:
+def _is_mutable(owner: type, name: str) -> bool:
     return type(inspect.getattr_static(owner, name, None)).__hash__ is None
 
 
 def _attribute(it: ast.AST, this: str) -> str:
-    """The name, if an expression is an attribute of the object itself."""
+    """Return the attribute name if an expression has the form ``self.name``, and otherwise an empty string."""
     is_own = isinstance(it, ast.Attribute) and isinstance(it.value, ast.Name) and it.value.id == this
     return it.attr if is_own and isinstance(it, ast.Attribute) else ""
 
 
-def _changed(it: ast.AST) -> Iterator[ast.AST]:
-    """What a part of the code changes in place."""
+def _mutated(it: ast.AST) -> Iterator[ast.AST]:
+    """Yield the expressions that a syntax node mutates in place."""
     match it:
-        case ast.Call(func=ast.Attribute(value=value, attr=name)) if name in _CHANGING:
+        case ast.Call(func=ast.Attribute(value=value, attr=name)) if name in _MUTATING_METHODS:
             yield value
         case ast.AugAssign(target=target):
             yield target.value if isinstance(target, ast.Subscript) else target
@@ -84,7 +85,7 @@ def _changed(it: ast.AST) -> Iterator[ast.AST]:
 
 
 def functions_of(owner: type) -> dict[str, FunctionType]:
-    """Return the methods of a class that are its user's."""
+    """Return the methods of a class that the user defined, without those inherited from distlab or builtins."""
     found: dict[str, Any] = {}
     for base in reversed(owner.__mro__):
         if base.__module__.partition(".")[0] not in ("builtins", "distlab", "typing", "abc"):
@@ -93,7 +94,7 @@ def functions_of(owner: type) -> dict[str, FunctionType]:
 
 
 def parsed(function: FunctionType) -> tuple[ast.FunctionDef, int] | None:
-    """Return the code of a function and its first line; None where there is no source."""
+    """Return the syntax tree of a function and its first line number, or None if its source is not available."""
     try:
         lines, first_line = inspect.getsourcelines(function)
         tree = parse(textwrap.dedent("".join(lines)))

@@ -1,8 +1,8 @@
 """Sets that iterate in the same order in every process.
 
-A plain set of text has a different order in each process, because the hashes of text differ. So sets that nodes, state
-machines and specifications keep, send and store are converted to these. They behave like other sets, but iterate in
-ascending order (text and integers) or in the order of their encoding (everything else).
+A plain set of strings has a different order in each process, because string hashes are randomized. The sets that nodes,
+state machines and specifications store or send are therefore converted to these classes. They behave like other sets,
+but iterate in ascending order (strings, bytes and integers) or in the order of their encodings.
 """
 
 from __future__ import annotations
@@ -32,11 +32,11 @@ def sorted_elements(elements: Collection[Any]) -> list[Any]:
     try:
         return in_order(items)
     except SerializationError:
-        return _as_they_say(items)
+        return _by_own_ordering(items)
 
 
-def _as_they_say(items: list[Any]) -> list[Any]:
-    """Objects that are no data: in the order that they have, if they have one."""
+def _by_own_ordering(items: list[Any]) -> list[Any]:
+    """Sort objects that cannot be encoded by their own ordering. Warn and keep their order if they have none."""
     try:
         return sorted(items)
     except TypeError:
@@ -51,7 +51,7 @@ def _as_they_say(items: list[Any]) -> list[Any]:
 
 
 class _Sorted:
-    """What both kinds share. The order is worked out when somebody asks for it, and kept until the set changes."""
+    """The methods that both classes share. The order is computed on demand, and cached until the set changes."""
 
     __slots__ = ()
 
@@ -66,7 +66,7 @@ class _Sorted:
     __copy__ = copy
 
     def __deepcopy__(self, memo: dict[int, Any]) -> Any:
-        elements = _Bare(self, frozenset if isinstance(self, frozenset) else set)
+        elements = _Unsorted(self, frozenset if isinstance(self, frozenset) else set)
         return type(self)(deepcopy(list(elements), memo))
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -85,11 +85,11 @@ class SortedSet(_Sorted, set[Any]):
 
     def __iter__(self) -> Iterator[Any]:
         if self._order is None:
-            self._order = deque(sorted_elements(_Bare(self, set)))
+            self._order = deque(sorted_elements(_Unsorted(self, set)))
         return iter(self._order)
 
     def _changed(self) -> None:
-        # A deque that is emptied stops whoever goes through it with an error, as a set does.
+        # Clearing the deque makes running iterators raise an error, as they do when a set changes.
         if self._order is not None:
             self._order.clear()
             self._order = None
@@ -132,15 +132,15 @@ class SortedFrozenSet(_Sorted, frozenset[Any]):
         try:
             return iter(self._order)
         except AttributeError:
-            self._order = tuple(sorted_elements(_Bare(self, frozenset)))
+            self._order = tuple(sorted_elements(_Unsorted(self, frozenset)))
             return iter(self._order)
 
     def __repr__(self) -> str:
         return f"frozenset({{{', '.join(map(repr, self))}}})" if self else "frozenset()"
 
 
-class _Bare:
-    """The elements of a set as the builtin type gives them."""
+class _Unsorted:
+    """A view of a set that uses the built-in type's iterator, and so skips sorting."""
 
     __slots__ = ("kind", "of")
 
@@ -157,23 +157,23 @@ class _Bare:
         return element in self.of
 
 
-def _making(of: type, name: str) -> Callable[..., Any]:
-    """An operator that gives a new set, as one that gives a new sorted one."""
+def _sorted_operator(of: type, name: str) -> Callable[..., Any]:
+    """Wrap the binary operator ``name`` of the type ``of`` so that it returns a sorted set."""
     plain = getattr(of, name)
 
     def operation(self: Any, other: Any) -> Any:
-        made = plain(self, other)
-        if made is NotImplemented:
-            # Views of dicts would answer next, with a plain set.
-            return operation(self, set(other)) if isinstance(other, KeysView | ItemsView) else made
-        return type(self)(made)
+        result = plain(self, other)
+        if result is NotImplemented:
+            # Otherwise the reflected operator of a dict view would return a plain set.
+            return operation(self, set(other)) if isinstance(other, KeysView | ItemsView) else result
+        return type(self)(result)
 
     operation.__name__ = name
     return operation
 
 
-def _combining(of: type, name: str) -> Callable[..., Any]:
-    """The same of a method, which takes any number of others."""
+def _sorted_method(of: type, name: str) -> Callable[..., Any]:
+    """Wrap the variadic method ``name`` of the type ``of`` so that it returns a sorted set."""
     plain = getattr(of, name)
 
     def method(self: Any, *others: Any) -> Any:
@@ -183,8 +183,8 @@ def _combining(of: type, name: str) -> Callable[..., Any]:
     return method
 
 
-def _changing(name: str) -> Callable[..., Any]:
-    """An operation that changes the set."""
+def _mutating_method(name: str) -> Callable[..., Any]:
+    """Wrap the mutating method ``name`` of ``set`` so that it invalidates the cached order."""
     plain = getattr(set, name)
 
     def operation(self: SortedSet, *others: Any) -> Any:
@@ -198,12 +198,12 @@ def _changing(name: str) -> Callable[..., Any]:
 
 
 for _name in ("or", "and", "sub", "xor"):
-    for _whole in (f"__{_name}__", f"__r{_name}__"):
-        setattr(SortedSet, _whole, _making(set, _whole))
-        setattr(SortedFrozenSet, _whole, _making(frozenset, _whole))
-    setattr(SortedSet, f"__i{_name}__", _changing(f"__i{_name}__"))
+    for _dunder in (f"__{_name}__", f"__r{_name}__"):
+        setattr(SortedSet, _dunder, _sorted_operator(set, _dunder))
+        setattr(SortedFrozenSet, _dunder, _sorted_operator(frozenset, _dunder))
+    setattr(SortedSet, f"__i{_name}__", _mutating_method(f"__i{_name}__"))
 for _name in ("union", "intersection", "difference", "symmetric_difference"):
-    setattr(SortedSet, _name, _combining(set, _name))
-    setattr(SortedFrozenSet, _name, _combining(frozenset, _name))
+    setattr(SortedSet, _name, _sorted_method(set, _name))
+    setattr(SortedFrozenSet, _name, _sorted_method(frozenset, _name))
 for _name in ("clear", "update", "difference_update", "intersection_update", "symmetric_difference_update"):
-    setattr(SortedSet, _name, _changing(_name))
+    setattr(SortedSet, _name, _mutating_method(_name))

@@ -25,7 +25,7 @@ __all__ = ["explained", "start", "time_limit", "was_stopped"]
 DEFAULT_LIMIT = "5s"
 """CPU time that one call of a handler may use, unless its class sets ``handler_time_limit``."""
 
-WAITING = 4
+BLOCKING_FACTOR = 4
 """A handler that sleeps or blocks uses no CPU time. It is stopped after this many times its limit in real time."""
 
 POLL_SECONDS = 0.1
@@ -39,8 +39,8 @@ class Stop(BaseException):
 class _Call:
     """A call that the watchdog has seen running."""
 
-    cpu_seconds: float  # of its thread, when it was first seen
-    polls: int = 0  # counted instead of reading a clock, which goes on while the process is suspended
+    cpu_seconds: float  # the thread's CPU time when the call was first seen
+    polls: int = 0  # counted, because a clock would keep running while the process is suspended
 
 
 def time_limit(owner: object) -> float | None:
@@ -72,7 +72,7 @@ def _is_overdue(call: _Call, thread: int, owner: object) -> bool:
         return False
     if _cpu_seconds(thread) - call.cpu_seconds > limit:
         return True
-    return call.polls * POLL_SECONDS > WAITING * max(limit, 1.0) and not _is_debugged(thread)
+    return call.polls * POLL_SECONDS > BLOCKING_FACTOR * max(limit, 1.0) and not _is_debugged(thread)
 
 
 def _cpu_seconds(thread: int) -> float:
@@ -80,7 +80,7 @@ def _cpu_seconds(thread: int) -> float:
     native = next((it.native_id for it in threading.enumerate() if it.ident == thread), None)
     if sys.platform == "linux" and native is not None:
         try:
-            # The clock that pthread_getcpuclockid returns; that function may crash if the thread has just ended.
+            # Compute the clock id that pthread_getcpuclockid returns. That function may crash if the thread has ended.
             return time.clock_gettime((~native << 3) | 6)
         except OSError:
             return 0.0
@@ -95,16 +95,16 @@ def _is_debugged(thread: int) -> bool:
 
 
 def explained(error: BaseException, owner: Any, handler: str) -> BaseException:
-    """Return the exception to report for one that a handler raised: a :class:`LivelockError` if it was stopped."""
+    """Return the exception to report for a handler's ``error``: a :class:`LivelockError` if the watchdog stopped it."""
     if not isinstance(error, Stop):
         return error
     frames = traceback.extract_tb(error.__traceback__)
     name = f"{type(owner).__name__}.{handler}"
-    place = f" at line {frames[-1].lineno} of {frames[-1].filename}" if frames else ""
+    location = f" at line {frames[-1].lineno} of {frames[-1].filename}" if frames else ""
     detail = (
-        f"{name} did not return within {time_limit(owner):g} s, and was stopped{place}. A handler must not wait in a "
-        "loop: no message arrives and no timer fires while it runs. If it needs longer, set handler_time_limit on its "
-        "class"
+        f"{name} did not return within {time_limit(owner):g} s, and was stopped{location}. A handler must not wait "
+        "in a loop: no message arrives and no timer fires while it runs. If it needs longer, set handler_time_limit on "
+        "its class"
     )
     stopped = LivelockError(name, handler, detail, frames[-1].lineno if frames else None)
     return stopped.with_traceback(error.__traceback__)

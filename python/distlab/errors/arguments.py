@@ -1,4 +1,4 @@
-"""Exceptions about what somebody passed: arguments, names, files."""
+"""Exceptions for invalid arguments, unknown names and unreadable files."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ class _AboutParameter(DistlabError):
     value : object
         The value that was given.
     allowed : str
-        Which values are allowed, in words.
+        A description of the allowed values.
     problem : str or None
-        What is wrong, if "expected ..., got ..." does not say it.
+        A description of the problem, if "expected ..., got ..." is not enough.
     """
 
     __module__ = "distlab"
@@ -86,13 +86,13 @@ class TraceError(ParameterError):
     Attributes
     ----------
     parameter : str
-        The line or record, in words; ``"path"`` if the problem is the whole file.
+        A description of the line or record, or ``"path"`` if the problem concerns the whole file.
     value : str or None
         The text of that line or record.
     line : int or None
-        The number of the line, from 1; if the trace is truncated or damaged, that of the last line that could be read.
+        The line number, starting at 1. For a truncated or damaged trace, it is the last line that could be read.
     record : int or None
-        The same for a binary trace, which has records instead of lines.
+        The record number, for a binary trace.
 
     Examples
     --------
@@ -193,9 +193,9 @@ class TreeMismatch(DistlabError, ValueError):
     Attributes
     ----------
     what : str
-        What differs: ``"hashes"``, ``"orders"``, ``"rings"``, ``"ranges"``, ``"splits"`` or ``"sizes"``.
+        The property that differs: ``"hashes"``, ``"orders"``, ``"rings"``, ``"ranges"``, ``"splits"`` or ``"sizes"``.
     ours, theirs : str
-        What each of the two trees has instead.
+        The value of that property in each of the two trees.
 
     Examples
     --------

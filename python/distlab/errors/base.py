@@ -1,4 +1,4 @@
-"""The base of all exceptions, and how values are shown in them."""
+"""The base class of all exceptions, and helpers that format and pickle their values."""
 
 from __future__ import annotations
 
@@ -25,24 +25,24 @@ class DistlabError(Exception):
     __module__ = "distlab"
 
     def __copy__(self) -> Self:
-        return cast("Self", _again(*self.__reduce__()))
+        return cast("Self", _rebuild(*self.__reduce__()))
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
-        from .._core import save_data  # which itself needs these exceptions
+        from .._core import save_data  # imported here, because the native module needs these exceptions
 
         name = type(self).__name__
         return _opened, (name, save_data(name, pickle.dumps(self.__reduce__(), protocol=5)))
 
 
 def _opened(name: str, saved: bytes) -> Any:
-    """An exception from its pickle, which has the versioned format with a checksum."""
+    """Unpickle an exception from the versioned format with a checksum."""
     from .._core import load_data
 
-    return _again(*pickle.loads(load_data(name, saved)))
+    return _rebuild(*pickle.loads(load_data(name, saved)))
 
 
-def _again(make: Any, arguments: Any, state: Any = None) -> Any:
-    """What has this ``__reduce__``."""
+def _rebuild(make: Any, arguments: Any, state: Any = None) -> Any:
+    """Rebuild an exception from the result of its ``__reduce__``."""
     error = make(*arguments)
     if state is not None:
         error.__setstate__(state)
@@ -50,7 +50,7 @@ def _again(make: Any, arguments: Any, state: Any = None) -> Any:
 
 
 def _portable(value: Any) -> Any:
-    """The value itself, or its repr where it cannot be pickled."""
+    """Return the value if it can be pickled, and otherwise its repr."""
     try:
         pickle.dumps(value)
     except Exception:
@@ -58,11 +58,11 @@ def _portable(value: Any) -> Any:
     return value
 
 
-def _replayed(code: str | None, most: int = 25) -> str:
-    """The code that runs something again, as part of a message."""
+def _replay_suffix(code: str | None, max_lines: int = 25) -> str:
+    """Format the code that reproduces a run, for the end of an error message."""
     if not code:
         return ""
     if "\n" not in code:
         return f"\nreplay: {code}"
     lines = code.count("\n")
-    return f"\nreplay:\n{code}" if lines <= most else f"\nreplay: {lines} lines of code, in the attribute replay"
+    return f"\nreplay:\n{code}" if lines <= max_lines else f"\nreplay: {lines} lines of code, in the attribute replay"

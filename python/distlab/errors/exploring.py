@@ -1,4 +1,4 @@
-"""Exceptions about specifications and explorations."""
+"""Exceptions for specifications and model checking."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class SpecError(DistlabError, TypeError):
     spec : str
         The name of the class of the specification.
     problem : str
-        What is wrong, in words.
+        A description of the problem.
     state : object
         The state in which the problem was found; None if it does not depend on one.
     action : object
@@ -42,12 +42,12 @@ class SpecError(DistlabError, TypeError):
 
 
 class UnexplorableError(DistlabError, ValueError):
-    """A system cannot be explored, because something in it has too many outcomes or depends on a clock.
+    """A system cannot be model-checked, because part of it has too many outcomes or depends on a clock.
 
     Attributes
     ----------
     detail : str
-        What that is, where, and what to do instead.
+        The cause, its location, and a suggested remedy.
     """
 
     __module__ = "distlab"
@@ -110,7 +110,7 @@ class PropertyViolation(DistlabError, AssertionError):
 
     def __str__(self) -> str:
         if self.counterexample is None:
-            return f"{self.property}: it holds in no state"
+            return f"{self.property}: the property holds in no state"
         return str(self.counterexample)
 
     def __reduce__(self) -> tuple[Any, ...]:

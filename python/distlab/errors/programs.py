@@ -1,4 +1,4 @@
-"""Exceptions of goroutines, clocks and memory."""
+"""Exceptions for concurrent programs, clocks and memory."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ class ProgramError(DistlabError, ValueError):
     Attributes
     ----------
     problem : str
-        What is wrong, as the Go compiler says it where possible, and what is supported instead.
+        The error message, worded like the Go compiler's where possible, and any supported alternative.
     line, column : int or None
-        The place of the error, from 1; for a function written in Python, only the line.
+        The position of the error, starting at 1. For a function written in Python, only the line is known.
 
     Examples
     --------
@@ -162,9 +162,9 @@ class MemoryFault(DistlabError, ValueError):
 
     def __str__(self) -> str:
         why = {
-            "read-only": "the page may only be read",
-            "supervisor": "the page is the system's own",
-            "not-executable": "the page holds no instructions",
+            "read-only": "the page is read-only",
+            "supervisor": "the page is accessible only in supervisor mode",
+            "not-executable": "the page is not executable",
             "non-canonical": "the address is not canonical",
             "unmapped": "nothing is mapped there",
         }.get(self.reason, self.reason)
@@ -188,7 +188,7 @@ class ProtectionFault(MemoryFault):
     ...     table.translate(0x1004, kind="write")
     ... except dl.ProtectionFault as fault:
     ...     print(fault)
-    write of 0x1004 by process 0: the page may only be read
+    write of 0x1004 by process 0: the page is read-only
     """
 
     __module__ = "distlab"
@@ -208,7 +208,7 @@ class OutOfMemory(DistlabError, MemoryError):
     Attributes
     ----------
     what : str
-        What ran out, such as ``"frames"``.
+        The resource that ran out, such as ``"frames"``.
     """
 
     __module__ = "distlab"

@@ -1,10 +1,10 @@
-"""Exceptions that end or refuse the run of a cluster."""
+"""Exceptions that stop or prevent the run of a cluster."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from .base import DistlabError, _portable, _replayed, _short
+from .base import DistlabError, _portable, _replay_suffix, _short
 
 __all__ = [
     "BudgetExceeded",
@@ -26,7 +26,7 @@ __all__ = [
 class HandlerError(DistlabError, RuntimeError):
     """A node written in Python was used in a way that cannot work.
 
-    For example: a context kept and used after its handler returned, or a message for a node that has no
+    Examples are a context that is used after its handler has returned, and a message for a node that has no
     ``on_message``. An exception that a handler raises itself is passed on unchanged.
     """
 
@@ -34,14 +34,14 @@ class HandlerError(DistlabError, RuntimeError):
 
 
 class CallFailed(DistlabError, RuntimeError):
-    """A method of a :class:`distlab.Service` called another service, and that call failed or got no answer.
+    """A method of a :class:`distlab.Service` called another service, and that call failed or got no response.
 
     Attributes
     ----------
     method : str
         The method that was called.
     status : str
-        ``"fail"``: the call had no effect; ``"info"``: it is unknown whether it had one.
+        ``"fail"`` if the call had no effect, or ``"info"`` if that is unknown.
     error : str
         The reason.
 
@@ -73,13 +73,13 @@ class CallFailed(DistlabError, RuntimeError):
 
 
 class TransactionAborted(DistlabError, RuntimeError):
-    """A transaction that goes step by step was aborted. Begin a new one.
+    """An interactive transaction was aborted. Begin a new one to retry it.
 
     Attributes
     ----------
     reason : str
-        Why: ``"wounded"`` (an older transaction needed its locks), ``"lost"`` (a leader lost its locks), ``"silent"``
-        (there was no answer), ...
+        The cause, such as ``"wounded"`` (an older transaction needed its locks), ``"lost"`` (a leader lost its locks)
+        or ``"silent"`` (a request timed out).
 
     Examples
     --------
@@ -107,14 +107,14 @@ class TransactionAborted(DistlabError, RuntimeError):
 
 
 class TransactionPending(DistlabError, RuntimeError):
-    """The commit of a transaction that goes step by step got no answer: it may still take effect, or never.
+    """The commit of an interactive transaction got no response, so its outcome is unknown.
 
-    Who repeats it before he knows may do everything twice. Its locks are kept until its groups have decided.
+    Retrying it before the outcome is known may execute it twice. Its locks are held until its groups have decided.
 
     Attributes
     ----------
     transaction : str
-        Its name, such as ``"ann.1"``.
+        The name of the transaction, such as ``"ann.1"``.
 
     Examples
     --------
@@ -145,11 +145,11 @@ class MachineError(DistlabError, RuntimeError):
     Attributes
     ----------
     machine : str
-        The name of its class.
+        The name of the state machine's class.
     question : object
         The argument of ``query``.
     before, after : object
-        Its state before and after: what ``snapshot()`` returned, or its attributes.
+        The state before and after the query: the result of ``snapshot()``, or the attributes.
 
     Examples
     --------
@@ -208,13 +208,13 @@ class InvariantViolation(DistlabError, AssertionError):
     invariant : str
         The name of the invariant.
     detail : str
-        What is wrong, in words.
+        A description of the violation.
     seed : int
         The seed of the run.
     step : int
-        How many events had been handled.
+        The number of events that had been handled.
     time : float
-        When it happened, in seconds of simulated time.
+        The time of the violation, in seconds of simulated time.
     node : str or None
         The node that handled the last event.
     trace : object
@@ -222,7 +222,7 @@ class InvariantViolation(DistlabError, AssertionError):
     plan : Plan or None
         The faults of the run.
     replay : str or None
-        Code that repeats the run.
+        Code that reproduces the run.
     """
 
     __module__ = "distlab"
@@ -253,7 +253,7 @@ class InvariantViolation(DistlabError, AssertionError):
     def __str__(self) -> str:
         title = property_title(self.invariant)
         text = f"{title}: {self.detail} (seed {self.seed}, step {self.step}, t = {self.time:.9g} s)"
-        return text + _replayed(self.replay)
+        return text + _replay_suffix(self.replay)
 
     def __reduce__(self) -> tuple[Any, ...]:
         data = (self.invariant, self.detail, self.seed, self.step, self.time, self.node)
@@ -261,16 +261,18 @@ class InvariantViolation(DistlabError, AssertionError):
 
 
 class LivelockError(DistlabError, RuntimeError):
-    """Too many events happened at the same simulated time, probably because nodes answer each other without any delay.
+    """A run makes no progress: too many events happened at one simulated instant, or a handler did not return.
+
+    The usual cause of the former is that nodes respond to each other without any delay.
 
     Attributes
     ----------
     node : str
         The node that handled the last of these events; in a concurrent program, the function of the goroutine.
     event : str
-        That event, in words.
+        A description of that event.
     line : int or None
-        In a concurrent program, the line at which a goroutine loops without end.
+        The line at which a goroutine or a handler was stopped, if it is known.
     """
 
     __module__ = "distlab"
@@ -294,7 +296,7 @@ class BudgetExceeded(DistlabError, RuntimeError):
     limit : str
         The name of the limit.
     detail : str
-        What reached the limit, in words.
+        A description of the cause.
     """
 
     __module__ = "distlab"
@@ -332,7 +334,7 @@ class InternalError(DistlabError, RuntimeError):
     Attributes
     ----------
     detail : str
-        What went wrong, in words.
+        A description of the error.
     seed : int or None
         The seed of the run, to reproduce it.
     """
@@ -346,7 +348,7 @@ class InternalError(DistlabError, RuntimeError):
 
     def __str__(self) -> str:
         seed = "" if self.seed is None else f" (seed {self.seed})"
-        return f"{self.detail}{seed}; this is a defect of distlab: please report it"
+        return f"{self.detail}{seed}; this is a bug in distlab: please report it"
 
 
 class ConsistencyViolation(DistlabError):
@@ -361,7 +363,7 @@ class ConsistencyViolation(DistlabError):
     plan : Plan or None
         The faults of that run.
     replay : str or None
-        Code that repeats the run.
+        Code that reproduces the run.
     """
 
     __module__ = "distlab"
@@ -386,7 +388,7 @@ class ConsistencyViolation(DistlabError):
         part = self.verdict.counterexample
         if part is not None and len(part) <= 20:
             lines += [f"  {part[row].process}: {part.describe(row)}" for row in range(len(part))]
-        return "\n".join(lines) + (f"\nseed {self.seed}" if self.replay else "") + _replayed(self.replay)
+        return "\n".join(lines) + (f"\nseed {self.seed}" if self.replay else "") + _replay_suffix(self.replay)
 
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (self.verdict, self.seed, self.time, self.plan, self.replay)

@@ -34,9 +34,10 @@ class VacuousWarning(DistlabError, RuntimeWarning):
 
 @contextmanager
 def quietly() -> Iterator[None]:
-    """Issue no :class:`VacuousWarning` inside the block. Results still have their ``vacuous``.
+    """Suppress :class:`VacuousWarning` inside the block. Results still set their attribute ``vacuous``.
 
-    For callers that report vacuity themselves, and around predicates, which also see the empty history of early states.
+    This is for callers that report vacuity themselves, and for predicates, which also see the empty history of early
+    states.
     """
     token = _QUIET.set(True)
     try:

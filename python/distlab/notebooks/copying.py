@@ -17,14 +17,14 @@ def copy(folder: str | Path, *, force: bool = False) -> tuple[list[Path], list[P
     Parameters
     ----------
     folder : str or Path
-        Where to.
+        The destination folder.
     force : bool
-        Overwrite notebooks that were changed there. By default they are kept.
+        Whether to overwrite notebooks that were modified in the folder. By default they are kept.
 
     Returns
     -------
     copied, kept : list of Path
-        The notebooks that are as in the package now, and those that were changed and kept.
+        The notebooks that now match the package, and the modified ones that were kept.
 
     Examples
     --------
@@ -61,7 +61,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(
         prog="python -m distlab notebooks", description="Copy the notebooks into a folder."
     )
-    parser.add_argument("folder", type=Path, metavar="DIR", help="where to; it is created if needed")
+    parser.add_argument("folder", type=Path, metavar="DIR", help="destination folder, which is created if needed")
     parser.add_argument("--force", action="store_true", help="overwrite notebooks that you have changed")
     options = parser.parse_args(arguments)
     try:

@@ -1,1 +1,1 @@
-"""Data that comes with the package: real keys, for ``sample_keys``; a trace of a real program, for ``sample_trace``."""
+"""Bundled sample data: real keys for ``sample_keys``, and the memory trace of a real program for ``sample_trace``."""

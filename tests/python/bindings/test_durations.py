@@ -1,4 +1,4 @@
-"""Durations as users write them."""
+"""Tests of the parsing of durations."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def test_whole_nanoseconds_are_kept(ns: int) -> None:
 
 
 @pytest.mark.parametrize("value", ["", "5", "ms", "5 parsecs", "--5ms", "1e3s", "1.2.3s", "9" * 30 + "s"])
-def test_text_that_is_no_duration_is_refused(value: str) -> None:
+def test_invalid_duration_strings_are_rejected(value: str) -> None:
     with pytest.raises(ParameterError, match=r"heartbeat: .*150ms"):
         nanoseconds(value, "heartbeat")
 
@@ -73,7 +73,7 @@ def test_durations_out_of_range_are_refused(value: object) -> None:
         (Fraction(1, 8), 125_000_000),
     ],
 )
-def test_durations_of_numpy_are_durations(value: object, ns: int) -> None:
+def test_numpy_timedeltas_are_accepted(value: object, ns: int) -> None:
     assert nanoseconds(value) == ns
 
 
@@ -90,7 +90,7 @@ def test_an_offset_may_be_negative(value: object) -> None:
         signed_nanoseconds("-101000d")
 
 
-with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # new versions of numpy want a unit
+with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # new versions of numpy require a unit
     WITHOUT_UNIT = [np.timedelta64("NaT"), np.timedelta64(5)]
 
 NO_DURATIONS = [

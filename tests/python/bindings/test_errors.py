@@ -1,4 +1,4 @@
-"""The exceptions: one tree, readable, with data that survives a process pool."""
+"""Tests of the exceptions: their hierarchy, their messages, and their pickling across processes."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def fail(error: Exception) -> None:
 
 
 @pytest.mark.parametrize("error", EXAMPLES, ids=lambda it: type(it).__name__)
-def test_errors_survive_pickling_with_all_they_carry(error: Exception) -> None:
+def test_errors_keep_their_attributes_when_pickled(error: Exception) -> None:
     again = pickle.loads(pickle.dumps(error))
     assert type(again) is type(error)
     assert str(again) == str(error)
@@ -77,7 +77,7 @@ def test_errors_survive_a_process_pool() -> None:
     )
 
 
-def test_a_value_that_cannot_be_pickled_travels_as_its_repr() -> None:
+def test_an_unpicklable_value_is_replaced_by_its_repr() -> None:
     again = pickle.loads(pickle.dumps(errors.SerializationError("message", fail.__code__, "data")))
     assert again.value == repr(fail.__code__)
 
@@ -102,7 +102,7 @@ def test_every_error_is_exported_under_the_package_name() -> None:
         (EXAMPLES[7], "one-leader: two of them (seed 7, step 120, t = 0.25 s)\nreplay: pytest ..."),
     ],
 )
-def test_messages_say_what_would_be_right(error: Exception, text: str) -> None:
+def test_messages_name_the_allowed_values(error: Exception, text: str) -> None:
     assert str(error) == text
 
 
@@ -117,7 +117,7 @@ def test_messages_say_what_would_be_right(error: Exception, text: str) -> None:
         (errors.InvariantViolation, AssertionError),
     ],
 )
-def test_errors_are_what_python_users_catch(cls: type[Exception], builtin: type[Exception]) -> None:
+def test_errors_derive_from_the_matching_builtin(cls: type[Exception], builtin: type[Exception]) -> None:
     assert issubclass(cls, builtin)
 
 

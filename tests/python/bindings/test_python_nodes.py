@@ -1,4 +1,4 @@
-"""Nodes written in Python: handlers, context, crashes, exceptions, time travel."""
+"""Tests of nodes written in Python: handlers, the context, crashes, exceptions, forking and saving."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ SECOND = 1_000_000_000
 
 
 class Ping(dl.Node):
-    """Sends a number back and forth until it is used up."""
+    """Sends a number back and forth, decrementing it until it reaches zero."""
 
     def __init__(self) -> None:
         self.seen = 0
@@ -36,7 +36,7 @@ class Ping(dl.Node):
 
 
 class Counter(dl.Node):
-    """Keeps what it was called with on disk."""
+    """Stores the argument of each call on its disk."""
 
     def __init__(self, label: str = "") -> None:
         self.label = label
@@ -62,7 +62,7 @@ def world(nodes: dict[str, Any], **config: Any) -> World:
 
 
 def run_handler(body: Any, **config: Any) -> Any:
-    """Runs `body(cx)` inside a handler and returns what it returns."""
+    """Run `body(cx)` inside a handler, and return its result."""
     results: list[Any] = []
 
     class Probe:
@@ -80,14 +80,14 @@ def run_handler(body: Any, **config: Any) -> Any:
 RESULTS: list[Any] = []
 
 
-def test_nodes_talk() -> None:
+def test_nodes_exchange_messages() -> None:
     pair = world({"a": Ping(), "b": Ping()})
     pair.inject("a", "b", 9)
     assert pair.run_until(None) == 10
     assert (pair.state("a"), pair.state("b")) == (({"seen": 5}, None), ({"seen": 5}, None))
 
 
-def test_a_call_is_answered_with_what_is_on_disk() -> None:
+def test_a_call_can_read_the_disk() -> None:
     counter = world({"c": Counter()})
     first, second = counter.call("c", 2), counter.call("c", 40)
     assert counter.run_op(second)
@@ -148,7 +148,7 @@ def test_messages_are_copies() -> None:
     assert made.state("b")[0] == {"got": ("a", {"log": [1]})}
 
 
-def test_the_context_shows_the_world() -> None:
+def test_the_context_exposes_names_time_and_disk() -> None:
     assert run_handler(lambda cx: (cx.id, cx.now, cx.nodes, cx.disk, cx.durable)) == (
         "probe",
         0.0,
@@ -171,7 +171,7 @@ def test_choices_are_drawn_from_the_seed() -> None:
     assert run_handler(lambda cx: (cx.choose(1), cx.chance(0), cx.chance(1))) == (0, False, True)
 
 
-def test_a_clock_is_the_nodes_own() -> None:
+def test_each_node_has_its_own_clock() -> None:
     counter = world({"c": Counter()})
     counter.apply({"crash": {"node": "c"}})
     counter.apply({"clock_jump": {"node": "c", "by": -2 * SECOND}})
@@ -220,7 +220,7 @@ def test_timers_are_armed_disarmed_and_traced_by_name() -> None:
         (lambda cx: cx.reply(0, outcome="good"), dl.ParameterError, "outcome: expected 'ok'"),
     ],
 )
-def test_mistakes_in_a_handler_say_what_would_be_right(body: Any, error: type[Exception], text: str) -> None:
+def test_invalid_context_calls_name_the_allowed_values(body: Any, error: type[Exception], text: str) -> None:
     with pytest.raises(error, match=text):
         run_handler(body)
 
@@ -284,7 +284,7 @@ def test_a_handler_may_run_another_cluster() -> None:
     assert run_handler(inner) == ("probe", {"seen": 5})
 
 
-def test_a_context_is_dead_outside_its_handler() -> None:
+def test_a_context_is_invalid_outside_its_handler() -> None:
     cx = run_handler(lambda cx: cx)
     for use in (
         lambda: cx.now,
@@ -298,7 +298,7 @@ def test_a_context_is_dead_outside_its_handler() -> None:
     assert repr(cx) == "<Context, outside its handler>"
 
 
-def test_a_context_is_dead_in_another_thread() -> None:
+def test_a_context_is_invalid_in_another_thread() -> None:
     def elsewhere(cx: dl.Context) -> Any:
         caught: list[Any] = []
 
@@ -317,7 +317,7 @@ def test_a_context_is_dead_in_another_thread() -> None:
 
 
 @pytest.mark.parametrize("node", [object(), 5, Ping, dl.Node()])
-def test_what_has_no_handler_is_no_node(node: Any) -> None:
+def test_an_object_without_handlers_is_rejected(node: Any) -> None:
     made = World({})
     with pytest.raises(dl.ParameterTypeError, match="node: expected an object with on_message"):
         made.spawn({"ok": Ping(), "bad": node})
@@ -325,7 +325,7 @@ def test_what_has_no_handler_is_no_node(node: Any) -> None:
     assert made.spawn({"bad": Ping()}) == [0]
 
 
-def test_what_cannot_be_copied_is_no_node() -> None:
+def test_an_uncopyable_object_is_rejected() -> None:
     class Locked(Ping):
         def __init__(self) -> None:
             self.lock = threading.Lock()
@@ -338,7 +338,7 @@ def test_what_cannot_be_copied_is_no_node() -> None:
 @pytest.mark.parametrize(
     "send", [lambda w: w.inject("p", "t", 1), lambda w: w.call("p", 1), lambda w: w.fire("p", "x")]
 )
-def test_what_a_class_does_not_handle_is_an_error_on_arrival(send: Any) -> None:
+def test_an_input_without_a_handler_raises_on_arrival(send: Any) -> None:
     class Starter:
         def on_start(self, cx: dl.Context) -> None:
             pass
@@ -353,7 +353,7 @@ def test_what_a_class_does_not_handle_is_an_error_on_arrival(send: Any) -> None:
         run()
 
 
-def test_a_fork_goes_its_own_way() -> None:
+def test_a_fork_is_independent() -> None:
     pair = world({"a": Ping(), "b": Ping()})
     pair.inject("a", "b", 99)
     pair.run_until(10_000_000)
@@ -382,7 +382,7 @@ class Store(dl.Node):
         cx.write(self.items)
 
 
-def test_a_saved_cluster_goes_on_where_it_was() -> None:
+def test_a_saved_cluster_resumes_at_the_same_state() -> None:
     made = world({"s": Store(), "p": Ping()})
     made.post("p", "s", Item("y", 2))
     saved = made.save()
@@ -403,7 +403,7 @@ def test_loading_runs_no_code_and_needs_the_classes() -> None:
     assert World.load(saved, [local]).state("p") == ({"seen": 0}, None)
 
 
-def test_a_state_that_is_no_data_cannot_be_saved() -> None:
+def test_state_that_is_not_plain_data_cannot_be_saved() -> None:
     class Impure(Ping):
         def __init__(self) -> None:
             self.log = {"raw": [1j]}
@@ -422,7 +422,7 @@ def test_state_can_be_edited() -> None:
         made.edit("p", state=5)
 
 
-def test_nodes_of_both_kinds_talk() -> None:
+def test_python_and_builtin_nodes_exchange_messages() -> None:
     class Bridge(dl.Node):
         def on_call(self, cx: dl.Context, op: int, call: Any) -> None:
             cx.send("echo", {"echo": {"ping": call}})
@@ -515,7 +515,7 @@ def test_a_history_shows_calls_in_the_terms_of_checkers() -> None:
 
 
 @pytest.mark.slow
-def test_a_thousand_runs_leave_nothing_behind() -> None:
+def test_a_thousand_runs_leak_no_memory() -> None:
     import gc
     import tracemalloc
 
@@ -536,7 +536,7 @@ def test_a_thousand_runs_leave_nothing_behind() -> None:
         once()
     gc.collect()
     tracemalloc.start()
-    # What leaks leaks in every round; what other threads of the test runner happen to keep does not.
+    # A real leak grows in every round, while allocations of the test runner's other threads do not.
     grown = min(growth() for _ in range(3))
     tracemalloc.stop()
     assert grown < 20_000
@@ -545,7 +545,7 @@ def test_a_thousand_runs_leave_nothing_behind() -> None:
 # -- sets -------------------------------------------------------------------------------------------------
 
 
-def test_sets_of_a_node_are_sets_in_an_order_of_their_own() -> None:
+def test_sets_in_node_state_have_a_fixed_order() -> None:
     class Keeper(dl.Node):
         def __init__(self) -> None:
             self.first = self.again = {"c", "a", "b"}
@@ -566,8 +566,8 @@ def test_sets_of_a_node_are_sets_in_an_order_of_their_own() -> None:
     assert made.state("k")[0]["first"] == {"a", "b", "c"} and str(made.state("k")[0]["first"]) == "{'a', 'b', 'c'}"
 
 
-def test_sorted_sets_do_what_sets_do() -> None:
-    """Thousands of operations at random, on a set and on a sorted one; nobody can tell them apart but by the order."""
+def test_sorted_sets_behave_like_sets() -> None:
+    """Apply thousands of random operations to a set and a sorted set. Only their iteration order may differ."""
     draw = random.Random(1)
     letters = [*"abcdefgh", 1, 2, None, ("a", 1), frozenset("ab")]
     both: list[Any] = [set(), SortedSet()]
@@ -585,7 +585,7 @@ def test_sorted_sets_do_what_sets_do() -> None:
 
 
 def outcome(it: Any, kind: str, name: str, one: Any, other: Any) -> Any:
-    """What an operation on a set gives."""
+    """Return the result of an operation on a set."""
     if kind == "of one":
         try:
             return getattr(it, name)(one)
@@ -624,8 +624,8 @@ def test_sorted_sets_are_copied_shown_and_emptied_in_order() -> None:
     assert str(frozen | {"d"}) == "frozenset({'a', 'b', 'c', 'd'})" and {"d"} - frozen == {"d"}
 
 
-class Hasty:
-    """Goes through sets that it has just made: each line that ends in `!` is to be named."""
+class OrderDependent:
+    """Iterates over sets that it has just created. Each line that ends in `!` must be reported."""
 
     def __init__(self) -> None:
         self.names = list(set("ab"))
@@ -663,26 +663,26 @@ class Hasty:
         cx.reply(op, (total, len(set(call)), all(name in call for name in {sender[:9] for sender in call})))
 
 
-def test_handlers_that_go_through_their_own_sets_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    lines, start = inspect.getsourcelines(Hasty)
+def test_iteration_over_a_new_set_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    lines, start = inspect.getsourcelines(OrderDependent)
     marked = [start + at for at, line in enumerate(lines) if line.rstrip().endswith("# !")]
-    assert sorted({place.line for place in set_warnings.places(Hasty)}) == marked
+    assert sorted({place.line for place in set_warnings.places(OrderDependent)}) == marked
     monkeypatch.setattr(set_warnings, "_hashes_differ", lambda: True)
-    set_warnings._KNOWN.discard(Hasty)
+    set_warnings._KNOWN.discard(OrderDependent)
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
-        world({"a": Hasty(), "b": Hasty()})
+        world({"a": OrderDependent(), "b": OrderDependent()})
     assert sorted(it.lineno for it in caught) == marked and {it.filename for it in caught} == {__file__}
     said = [str(it.message) for it in caught]
     assert any(it.startswith("Hasty.tell iterates over self.peers, ") and "sorted(...)" in it for it in said)
-    world({"a": Hasty()})  # once is enough: a warning would be an error here
+    world({"a": OrderDependent()})  # the warning is issued only once; a second one would be an error here
     monkeypatch.setattr(set_warnings, "_hashes_differ", lambda: False)
-    set_warnings._KNOWN.discard(Hasty)
-    world({"a": Hasty()})
+    set_warnings._KNOWN.discard(OrderDependent)
+    world({"a": OrderDependent()})
 
 
 class Sharing(dl.Node):
-    """Where a line ends with ``!``, an object changes what belongs to the class."""
+    """Mutates class attributes in place, on the lines that end in ``!``."""
 
     log: ClassVar[list[Any]] = []
     counts: ClassVar[dict[str, int]] = {}
@@ -701,7 +701,7 @@ class Sharing(dl.Node):
         cx.reply(op, self.total)
 
 
-def test_lists_that_all_objects_of_a_class_share_are_named() -> None:
+def test_mutated_class_attributes_are_reported() -> None:
     lines, start = inspect.getsourcelines(Sharing)
     marked = [start + at for at, line in enumerate(lines) if line.rstrip().endswith("# !")]
     for make in (lambda: world({"a": Sharing()}), lambda: world({"a": Sharing()})):
@@ -709,11 +709,11 @@ def test_lists_that_all_objects_of_a_class_share_are_named() -> None:
             warnings.simplefilter("always")
             make()
         assert [it.lineno for it in caught] == marked
-        marked = []  # once is enough
+        marked = []  # the warning is issued only once
     assert sorted(shared_lists.changes(Sharing)) == ["counts", "log"]
 
 
-def test_objects_without_an_order_are_named() -> None:
+def test_sets_of_unordered_objects_are_reported() -> None:
     class Thing:
         pass
 

@@ -1,4 +1,4 @@
-"""Parts of what nodes know: the same as those parts of the whole, and errors that name what is wrong."""
+"""Tests of reading parts of a node's state: they match the whole state, and errors name the invalid path."""
 
 import pytest
 
@@ -27,7 +27,7 @@ def log(wanted):
     "places",
     [(None, None), (-1, None), (590, None), (0, 5), (-20, -3), (255, 258), (9, 2), (900, None), (-900, 2), (0, 0)],
 )
-def test_a_slice_of_a_log_is_that_of_the_whole(cluster, places):
+def test_a_log_slice_matches_the_whole_log(cluster, places):
     whole = cluster.excerpt(cluster.leader, {"disk": True})["disk"]["raft"]["log"]["entries"]
     assert len(whole) == 601
     found = cluster.excerpt(cluster.leader, log(slice(*places)))
@@ -44,7 +44,7 @@ def test_fields_of_a_list_are_those_of_its_items(cluster):
     assert cluster.excerpt(follower, {"state": {"raft": {"client": True}}}) == {"state": {"raft": {}}}
 
 
-def test_what_is_not_wanted_is_not_there(cluster):
+def test_unselected_parts_are_omitted(cluster):
     assert cluster.excerpt("n0", {}) == {}
     assert cluster.excerpt("n0", {"state": {"raft": {}}}) == {"state": {"raft": {}}}
     assert cluster.fork().crash("n0").excerpt("n0", {"state": True}) == {"state": None}
@@ -80,20 +80,20 @@ BAD = {
     r"parts.disk.raft.log.entries: expected True, a": (TypeError, log(slice(0, "9"))),
     r"parts.disk: expected True": (TypeError, {"disk": False}),
     r"parts: expected a name": (TypeError, {3: True}),
-    r"parts.disk.raft: a slice of what is no list": (ValueError, {"disk": {"raft": slice(3)}}),
-    r"parts: a slice of what is no list": (ValueError, slice(3)),
+    r"parts.disk.raft: only a list can be sliced": (ValueError, {"disk": {"raft": slice(3)}}),
+    r"parts: only a list can be sliced": (ValueError, slice(3)),
 }
 
 
 @pytest.mark.parametrize("message", BAD)
-def test_bad_parts_say_what_is_wrong_and_where(cluster, message):
+def test_invalid_selections_name_their_path(cluster, message):
     error, parts = BAD[message]
     with pytest.raises(error, match=message) as caught:
         cluster._world.state("n0", parts)
     assert isinstance(caught.value, dl.DistlabError)
 
 
-def test_a_leaders_log_is_read_on_from_where_it_is_known(cluster):
+def test_a_leaders_log_is_read_incrementally(cluster):
     fork, leader = cluster.fork(), cluster.leader
     known = fork.portrait(leader).log
     for before, kept in [(known, 600), (dl.LogPortrait(known.entries[:30]), 29), (dl.LogPortrait(), 0)]:

@@ -1,4 +1,4 @@
-"""Ctrl-C, threads, and what may be read while a world runs."""
+"""Tests of Ctrl-C, threads, and the values that can be read while a world runs."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ FOREVER = 2**31 - 1
 
 
 class Ping(dl.Node):
-    """Sends a number back and forth; torn if it was ever left half way through a handler."""
+    """Sends a number back and forth. `torn` stays set if a handler is interrupted before it returns."""
 
     def __init__(self) -> None:
         self.torn = False
@@ -32,7 +32,7 @@ class Ping(dl.Node):
 
 
 def busy() -> World:
-    """A world that has something to do for hours."""
+    """Return a world that would run for hours."""
     world = World({})
     world.spawn({"a": {"echo": {}}, "b": {"echo": {}}})
     world.call("a", {"echo": {"ping": {"to": "b", "count": FOREVER}}})
@@ -48,7 +48,7 @@ def busy_python() -> World:
 
 
 def interrupted(run: Callable[[], Any]) -> float:
-    """Presses Ctrl-C while `run` runs; how long it took to come back, in seconds."""
+    """Send Ctrl-C while `run` is running, and return the seconds until it returns."""
     pressed: list[float] = []
 
     def press() -> None:
@@ -90,7 +90,7 @@ def test_ctrl_c_ends_a_long_run_soon_and_leaves_the_cluster_usable(run: Callable
 
 
 @pytest.mark.parametrize("run", list(RUNS.values())[:3], ids=list(RUNS)[:3])
-def test_ctrl_c_never_leaves_a_python_node_half_way(run: Callable[[World], Any]) -> None:
+def test_ctrl_c_never_interrupts_a_python_handler(run: Callable[[World], Any]) -> None:
     world = busy_python()
     handler = signal.getsignal(signal.SIGINT)
     latencies = [interrupted(lambda: run(world)) for _ in range(3)]
@@ -101,7 +101,7 @@ def test_ctrl_c_never_leaves_a_python_node_half_way(run: Callable[[World], Any])
     assert world.run_until(world.now + 10**9) > 0
 
 
-def test_ctrl_c_ends_the_making_of_a_large_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ctrl_c_stops_the_creation_of_a_large_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     # A small machine would refuse this cluster at once. The interrupt comes before its memory is allocated.
     monkeypatch.setattr("distlab._room._memory_limit", lambda: 1 << 40)
     assert interrupted(lambda: dl.Raft(1_000_000, trace="off")) < 3
@@ -112,7 +112,7 @@ def test_a_cluster_of_20_000_servers_is_made() -> None:
     assert len(raft.nodes) == 20_000 and raft.run_for("1ms").now == 0.001
 
 
-def test_a_second_ctrl_c_ends_a_handler_that_does_not() -> None:
+def test_a_second_ctrl_c_stops_a_stuck_handler() -> None:
     class Stuck:
         def on_start(self, cx: dl.Context) -> None:
             while True:
@@ -172,7 +172,7 @@ def test_two_clusters_run_at_once() -> None:
     assert not thread.is_alive()
 
 
-def test_results_do_not_hang_on_how_threads_take_turns() -> None:
+def test_results_do_not_depend_on_thread_scheduling() -> None:
     def run(into: list[int]) -> None:
         world = busy_python()
         world.run_until(world.now + 3 * 10**9)
@@ -206,7 +206,7 @@ def test_an_exception_in_progress_or_condition_ends_the_run() -> None:
     assert world.step()
 
 
-def test_a_condition_may_look_at_the_world() -> None:
+def test_a_condition_may_inspect_the_world() -> None:
     world = busy()
     assert world.run_while(lambda: world.state("b")[0] is None or world.state("b")[0]["echo"]["heard"] < 5)
     assert world.state("b")[0]["echo"]["heard"] == 5
@@ -220,6 +220,6 @@ def wait_for(condition: Callable[[], bool]) -> None:
         time.sleep(0.001)
 
 
-def test_ctrl_c_ends_a_trial_that_has_no_end() -> None:
+def test_ctrl_c_stops_an_endless_trial() -> None:
     raft = dl.Raft(3)
     assert interrupted(lambda: raft._world.trials([1, 2], "a note that never comes", 10**18)) > 0

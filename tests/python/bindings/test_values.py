@@ -1,4 +1,4 @@
-"""Python values at rest: what users' nodes say, store and answer."""
+"""Tests of the canonical encoding of Python values, used for the messages, state and responses of Python nodes."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ values = st.recursive(
 
 
 def same(a: object, b: object) -> bool:
-    """Equal, and of equal types all the way down, which Python's == does not ask for."""
+    """Return whether two values are equal and have the same types at every level, which == does not require."""
     return a == b and repr_types(a) == repr_types(b)
 
 
@@ -78,7 +78,7 @@ def repr_types(it: object) -> object:
     if isinstance(it, list | tuple):
         return type(it), [repr_types(item) for item in it]
     if isinstance(it, set | frozenset):
-        kind = frozenset if isinstance(it, frozenset) else set  # with an order of their own or not
+        kind = frozenset if isinstance(it, frozenset) else set  # sorted or plain
         return kind, sorted(str(repr_types(item)) for item in it)
     if dataclasses.is_dataclass(it):
         return type(it), [repr_types(getattr(it, field.name)) for field in dataclasses.fields(it)]
@@ -86,7 +86,7 @@ def repr_types(it: object) -> object:
 
 
 @given(values)
-def test_values_come_back_as_they_were(value: object) -> None:
+def test_values_round_trip(value: object) -> None:
     assert same(decode(encode(value)), value)
 
 
@@ -101,7 +101,7 @@ def test_a_set_has_one_encoding_whatever_the_order(items: list[object]) -> None:
     assert encode(set(items)) == encode(set(backwards))
 
 
-def test_what_code_can_tell_apart_has_different_bytes() -> None:
+def test_distinguishable_values_have_different_encodings() -> None:
     different = [
         None,
         False,
@@ -126,7 +126,7 @@ def test_what_code_can_tell_apart_has_different_bytes() -> None:
     assert len({encode(it) for it in different}) == len(different)
 
 
-def test_nan_comes_back() -> None:
+def test_nan_round_trips() -> None:
     assert math.isnan(decode(encode(math.nan)))
     assert encode(math.nan) == encode(-math.nan)
 
@@ -154,7 +154,7 @@ def test_decoded_values_share_nothing() -> None:
         (object(), "value"),
     ],
 )
-def test_what_is_no_data_is_refused_with_its_place(value: object, path: str) -> None:
+def test_unsupported_values_are_rejected_with_their_path(value: object, path: str) -> None:
     with pytest.raises(SerializationError) as caught:
         encode(value)
     assert str(caught.value).startswith(path)
@@ -193,12 +193,12 @@ def test_size_is_bounded() -> None:
         encode(huge)
 
 
-def test_half_a_surrogate_pair_is_no_text() -> None:
+def test_a_lone_surrogate_is_rejected() -> None:
     with pytest.raises(SerializationError, match="surrogate"):
         encode(["\ud800"])
 
 
-def test_an_exception_while_reading_a_value_is_itself() -> None:
+def test_an_exception_while_encoding_is_passed_on() -> None:
     class Odd:
         term: int
 
@@ -212,14 +212,14 @@ def test_an_exception_while_reading_a_value_is_itself() -> None:
 
 
 @given(st.binary(max_size=60))
-def test_damage_is_an_error_and_nothing_else(noise: bytes) -> None:
-    # A TypeError: a list as the key of a dict.
+def test_random_bytes_raise_only_expected_errors(noise: bytes) -> None:
+    # TypeError occurs if the bytes decode to a dict with a list as a key.
     with contextlib.suppress(SaveFileError, SerializationError, TypeError):
         decode(noise)
 
 
 @given(values, st.data())
-def test_a_cut_encoding_is_damaged(value: object, data: st.DataObject) -> None:
+def test_a_truncated_encoding_is_rejected(value: object, data: st.DataObject) -> None:
     encoding = encode(value)
     if len(encoding) > 1:
         cut = data.draw(st.integers(1, len(encoding) - 1))
@@ -227,7 +227,7 @@ def test_a_cut_encoding_is_damaged(value: object, data: st.DataObject) -> None:
             decode(encoding[:cut])
 
 
-def test_a_class_nobody_has_shown_is_not_made() -> None:
+def test_an_unknown_class_is_not_instantiated() -> None:
     name = b"subprocess:Popen"
     with pytest.raises(SerializationError, match="subprocess:Popen is not known"):
         decode(b"\x0d" + bytes([len(name)]) + name + b"\x00")

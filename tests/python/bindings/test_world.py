@@ -1,4 +1,4 @@
-"""The native world: what crosses, and how mistakes are told."""
+"""Tests of the native `World`: conversion of values between Python and Rust, and error messages."""
 
 from __future__ import annotations
 
@@ -179,7 +179,7 @@ def test_names_are_text_and_not_taken(names: Any) -> None:
         echoes().spawn(names)
 
 
-def test_nodes_may_name_each_other_before_they_are_there() -> None:
+def test_nodes_spawned_together_may_refer_to_each_other() -> None:
     world = raft()
     assert world.run_while(lambda: not any(world.status(name)["role"] == "leader" for name in world.names), SECOND)
     assert world.names == ["n0", "n1", "n2"]
@@ -189,7 +189,7 @@ def test_nodes_may_name_each_other_before_they_are_there() -> None:
     assert config["voters"] == ["n0", "n1", "n2"]
 
 
-def test_every_state_crosses_both_ways() -> None:
+def test_every_state_converts_in_both_directions() -> None:
     world = raft()
     world.run_until(SECOND)
     for name in world.names:
@@ -234,7 +234,7 @@ def test_faults_by_name_and_in_time() -> None:
     ("fault", "error", "text"),
     [
         ("boom", ParameterError, "fault: expected 'crash', .* got 'boom'"),
-        ("crash", ParameterTypeError, "fault: expected {'crash': ...}, with what belongs to it, got 'crash'"),
+        ("crash", ParameterTypeError, "fault: expected {'crash': ...}, with the variant's data, got 'crash'"),
         ({"heal": 1}, ParameterTypeError, r"fault\.heal: expected no data: just 'heal', got 1"),
         ({"crash": {"node": "z"}}, UnknownNode, "no node 'z'"),
         ({"crash": {"node": "a", "tron": True}}, ParameterError, r"fault\.crash: expected only the fields"),
@@ -252,7 +252,7 @@ def test_a_wrong_fault_is_refused(fault: Any, error: type[Exception], text: str)
         echoes().apply(fault)
 
 
-def test_moving_by_hand() -> None:
+def test_manual_mode() -> None:
     world = echoes(manual=True)
     assert world.manual
     with pytest.raises(ManualModeError, match="manual mode"):
@@ -275,14 +275,14 @@ def test_moving_by_hand() -> None:
     world.discard(message["id"])
     world.deliver(copy)
     assert world.state("b")[0]["echo"]["heard"] == 1
-    with pytest.raises(ParameterError, match="id: expected the id of something pending"):
+    with pytest.raises(ParameterError, match="id: expected the id of a pending event"):
         world.deliver(copy)
     world.manual = False
     world.run_until(SECOND)
     assert world.state("a")[0]["echo"]["heard"] == 1
 
 
-def test_timers_fire_by_hand() -> None:
+def test_timers_fire_in_manual_mode() -> None:
     world = raft(manual=True)
     world.settle()
     (timer, *_) = [it for it in world.pending() if it["kind"] == "timer" and it["dst"] == "n2"]
@@ -293,7 +293,7 @@ def test_timers_fire_by_hand() -> None:
         world.fire("n2", "nonsense")
 
 
-def test_a_disk_that_syncs_by_hand() -> None:
+def test_syncs_complete_in_manual_mode() -> None:
     world = raft(manual=True, disk={"sync": {"constant": MS}})
     world.settle()
     with pytest.raises(ParameterError, match=r"n0.*no write"):
@@ -398,7 +398,7 @@ def test_histories_are_columns() -> None:
     assert len(world.history(99)["kind"]) == 0
 
 
-def test_the_same_seed_is_the_same_run_however_it_is_cut() -> None:
+def test_a_run_does_not_depend_on_how_it_is_sliced() -> None:
     straight, cut, saved = raft(), raft(), raft()
     straight.run_until(SECOND)
     for at in range(0, SECOND + 1, 50 * MS):
@@ -409,7 +409,7 @@ def test_the_same_seed_is_the_same_run_however_it_is_cut() -> None:
     assert straight.fork().fingerprint == straight.fingerprint
 
 
-def test_a_saved_world_says_what_is_wrong_with_it() -> None:
+def test_an_invalid_save_reports_the_reason() -> None:
     saved = raft().save()
     for damaged in (saved[:-1], saved + b"x", saved[:40] + bytes([saved[40] ^ 1]) + saved[41:]):
         with pytest.raises(SaveFileError, match="damaged or cut short"):
@@ -419,13 +419,13 @@ def test_a_saved_world_says_what_is_wrong_with_it() -> None:
 
 
 @given(st.binary(max_size=200), st.integers(0, 400))
-def test_no_file_can_harm(noise: bytes, at: int) -> None:
+def test_corrupt_files_raise_errors(noise: bytes, at: int) -> None:
     saved = echoes().save()
     with contextlib.suppress(SaveFileError):
         World.load(saved[:at] + noise + saved[at + len(noise) :])
 
 
-def test_an_operation_is_known_by_number() -> None:
+def test_an_operation_is_looked_up_by_id() -> None:
     world = echoes()
     for method in (world.op, world.run_op):
         with pytest.raises(ParameterError, match="op: expected the number of an operation, got 3"):
@@ -438,11 +438,11 @@ def test_a_panic_is_an_error_with_the_seed_and_halts_only_this_world() -> None:
     world.run_until(SECOND)
     fork = world.fork()
     disk = world.state("n")[1]
-    disk["raft"]["log"]["first"] = 2**64 - 1  # no run leads here, and the log's assertions say so
+    disk["raft"]["log"]["first"] = 2**64 - 1  # an unreachable state, which trips the log's assertions
     world.edit("n", disk=disk)
     world.apply({"crash": {"node": "n"}})
     world.schedule(world.now, {"recover": {"node": "n"}})
-    with pytest.raises(InternalError, match=r"\(seed 7\); this is a defect of distlab") as caught:
+    with pytest.raises(InternalError, match=r"\(seed 7\); this is a bug in distlab") as caught:
         world.run_until(5 * SECOND)
     assert caught.value.seed == 7
     for use in (world.step, world.save, world.fork, lambda: world.state("n"), lambda: world.names):

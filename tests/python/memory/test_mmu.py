@@ -554,7 +554,7 @@ def test_shared_pages_are_one_page():
     first = mmu.translate(0x5008, process=0)
     second = mmu.translate(0x9008, process=1)
     assert first.physical_address == second.physical_address and second.fault is None
-    with pytest.raises(dl.ProtectionFault, match="only be read"):
+    with pytest.raises(dl.ProtectionFault, match="is read-only"):
         mmu.translate(0x9000, "write")
     mmu.translate(0x1000)
     found = mmu.translate(0x2000)

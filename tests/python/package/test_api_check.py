@@ -1,4 +1,4 @@
-"""What a released version offered is missed when it goes: the tool behind ``make api``, on a package of two files."""
+"""Tests of the API compatibility check behind ``make api``, on a package of two files."""
 
 import os
 import subprocess
@@ -53,7 +53,7 @@ FINE = [  # file, old text, new text
     ),
     ("_base", "_hidden", "_changed"),
 ]
-BREAKING = [  # and what is said about it
+BREAKING = [  # file, old text, new text, expected report
     ("clusters", "def save", "def write", "save: public object was removed (in tiny.clusters)"),
     ("clusters", "def run", "def go", "run: public object was removed (in tiny.Cluster, tiny.clusters.Cluster)"),
     ("clusters", "self.nodes", "self.names", "nodes: public object was removed"),
@@ -94,13 +94,13 @@ def edit(folder, name, old, new):
     path.write_text(text.replace(old, new))
 
 
-def test_what_was_not_offered_may_change(released):
+def test_private_api_may_change(released):
     for change in FINE:
         edit(released, *change)
     assert run(released) == (0, "since v1: no breaking changes\n")
 
 
-def test_what_was_offered_is_missed(released):
+def test_breaking_changes_are_reported(released):
     for *change, _ in BREAKING:
         edit(released, *change)
     code, said = run(released)
@@ -109,7 +109,7 @@ def test_what_was_offered_is_missed(released):
     assert said.startswith(f"since v1: breaking changes: {said.count(chr(10)) - 1}\n")
 
 
-def test_things_may_move_where_the_old_place_still_leads_to_them(released):
+def test_names_may_move_if_the_old_path_still_works(released):
     module = released / "tiny" / "clusters.py"
     module.rename(module.with_name("_moved.py"))
     edit(released, "__init__", ".clusters", "._moved")
@@ -118,7 +118,7 @@ def test_things_may_move_where_the_old_place_still_leads_to_them(released):
     assert run(released)[0] == 0
 
 
-def test_a_correction_has_a_reason_and_is_one(released):
+def test_an_allowed_break_needs_a_reason_and_must_occur(released):
     (released / "v1" / "corrections.toml").write_text('"tiny.*.run(until)" = "it was never read"\n')
     code, said = run(released)
     assert code == 1

@@ -1,8 +1,8 @@
-"""One way in for each sort of value: every public call takes what numpy has for it, and refuses nonsense by its name.
+"""Tests that every public call accepts numpy's equivalents of its argument types, and rejects invalid values by name.
 
-All functions, classes and methods are asked that the package offers, with what the example in their documentation gives
-for the other parameters. What sort of value a parameter takes is read from its annotation, so new calls and systems are
-asked as soon as they are there. :mod:`bad_input` asks more of a call, and needs a table of what is right.
+All public functions, classes and methods are tested. Their other arguments come from the examples in their docstrings.
+The type of each parameter is read from its annotation, so new calls and systems are covered automatically.
+:mod:`bad_input` tests calls more thoroughly, but needs a table of valid arguments.
 """
 
 import inspect
@@ -25,9 +25,9 @@ import matplotlib.pyplot as plt
 from support.public_calls import Call, calls, example, instance
 
 NOTHING = type("Nothing", (), {"__repr__": lambda _: "nothing"})()
-"""What no call takes."""
+"""A value that no call accepts."""
 
-#: For each sort of value what is as good as Python's own, and what has to be refused.
+#: For each type: the values that must be accepted like Python's own, and the values that must be rejected.
 SORTS: dict[str, tuple[list[Any], list[Any]]] = {
     "bool": ([np.True_], ["no", 1.5, 2, NOTHING]),
     "Duration": ([np.timedelta64(200, "ms"), np.float32(0.25), "200 ms"], ["soon", float("nan"), np.True_, NOTHING]),
@@ -57,10 +57,10 @@ ALIASES = {
     **dict.fromkeys(("Axes", "_Cluster", "type"), "thing"),
 }
 
-#: What else a parameter may be called in a message.
+#: Other names that an error message may use for a parameter.
 NAMED = {"text": "history", "name": "node branches", "value": "hazards", "most_ppm": "step_ppm", "learners": "nodes"}
 
-#: What is right for parameters without a default where no example gives it.
+#: Valid values for required parameters that no example provides.
 RIGHT: dict[str, Any] = {
     "until": "5s",
     "time": "1s",
@@ -79,7 +79,7 @@ RIGHT: dict[str, Any] = {
     **dict.fromkeys(("value", "expect", "amount", "count", "seq", "n", "steps"), 1),
 }
 
-#: What some calls are given instead, since they would take long, or need something else beside the parameter.
+#: Argument overrides for calls that would otherwise be slow, or that need a particular combination.
 ALSO: dict[str, dict[str, Any]] = {
     "Causality.relation": {"a": 1, "b": 2},
     "CallStack.layer": {"side": "client", "layer": "stub"},
@@ -116,27 +116,27 @@ ALSO: dict[str, dict[str, Any]] = {
     "Quorum.fresh": {"write": "1ms", "trials": 100},
 }
 
-#: What people write themselves, and what only the package makes or calls.
+#: Calls that are not tested: those that users implement, and those that only the package makes.
 LEFT_OUT = {
-    *(f"Plan.{it}" for it in ("append", "extend", "insert", "sort")),  # those of list
+    *(f"Plan.{it}" for it in ("append", "extend", "insert", "sort")),  # inherited from list
     *("Compaction.of", "Relation", "WalkCache.to_data"),
     *("Content.generated", "Content.load", "Content.zeros", "Latency", "LogPortrait", "LogSnapshot.of"),
     *("LogSnapshot.to_data", "EqualPartitions.reweight", "Service.apply", "Service.call", "Geometry.of"),
     *(f"Node.{it}" for it in ("on_call", "on_down", "on_message", "on_start", "on_timer")),
 }
 
-#: Seeds that released versions accept, and so do all later ones.
+#: Calls whose seed is not validated, because released versions accepted any value.
 ANY_SEED = {"exercise", "exercises"}
 
 
 def called(call: Call) -> Any:
-    """What comes of the example of a function."""
+    """Return the result of a function's documented example."""
     _, args, options = example(call)
     return call.it(*args, **options)
 
 
 class Counting(dl.Spec):
-    """A specification of one's own."""
+    """A minimal user-defined specification."""
 
     def init(self):
         return 0
@@ -145,7 +145,7 @@ class Counting(dl.Spec):
         yield "count", (state + 1) % 3
 
 
-#: Things that no example makes.
+#: Factories for objects that no example creates.
 SUPPLIED: dict[str, Callable[[], Any]] = {
     **dict.fromkeys(("FaultVerbs", "Cluster"), lambda: dl.Cluster.of([{"echo": {}}, {"echo": {}}], seed=1)),
     "Geometry": lambda: dl.memory.Geometry.preset("x86-64"),
@@ -181,7 +181,7 @@ SUPPLIED: dict[str, Callable[[], Any]] = {
 
 
 def sorts_of(it: inspect.Parameter) -> frozenset[str]:
-    """The sorts of value that a parameter takes, None among them; none where it takes something else too."""
+    """Return the types that a parameter accepts, including None, or an empty set if it also accepts other types."""
     words = str(it.annotation)
     while (inner := re.sub(r"\[[^][]*\]", "", words)) != words:
         words = inner
@@ -191,8 +191,8 @@ def sorts_of(it: inspect.Parameter) -> frozenset[str]:
     return frozenset(found) if found <= {*SORTS, "None"} else frozenset()
 
 
-def is_way_in(call: Call) -> bool:
-    """Whether people call it: not what only the package makes."""
+def is_entry_point(call: Call) -> bool:
+    """Return whether users make this call, as opposed to only the package itself."""
     if str(call).removeprefix(f"{call.module}.") in LEFT_OUT or not any(sorts_of(it) for it in call.parameters()):
         return False
     if call.method or not isinstance(call.it, type):
@@ -201,7 +201,7 @@ def is_way_in(call: Call) -> bool:
 
 
 def prepared(call: Call) -> tuple[Any, inspect.BoundArguments]:
-    """What to call, and arguments that are right for it."""
+    """Return the callable and valid bound arguments for it."""
     shown = example(call)
     if shown is not None:
         this, args, options = shown
@@ -226,20 +226,20 @@ def prepared(call: Call) -> tuple[Any, inspect.BoundArguments]:
     return function, inspect.signature(function).bind(**given)
 
 
-def give(call: Call, parameter: inspect.Parameter, value: Any) -> Any:
-    """Calls it with this value, and with what is right for the others."""
+def call_with(call: Call, parameter: inspect.Parameter, value: Any) -> Any:
+    """Make the call with `value` for `parameter`, and valid values for all other parameters."""
     function, bound = prepared(call)
     bound.arguments.update(ALSO.get(str(call).removeprefix(f"{call.module}."), {}))
     for old in [old for old, new in call.aliases.items() if new == parameter.name]:
-        bound.arguments[old] = bound.signature.parameters[old].default  # the example may have given it by position
+        bound.arguments[old] = bound.signature.parameters[old].default  # the example may have passed it by position
     bound.arguments[parameter.name] = (value,) if parameter.kind is parameter.VAR_POSITIONAL else value
     return function(*bound.args, **bound.kwargs)
 
 
-def complaint(call: Call, parameter: inspect.Parameter, value: Any) -> str | None:
-    """What is wrong with how nonsense is refused."""
+def rejection_problem(call: Call, parameter: inspect.Parameter, value: Any) -> str | None:
+    """Return what is wrong with the way in which an invalid value is rejected, or None if nothing is."""
     try:
-        give(call, parameter, value)
+        call_with(call, parameter, value)
     except (dl.UnknownNode, dl.StepImpossible):
         return None
     except dl.DistlabError as error:
@@ -251,18 +251,18 @@ def complaint(call: Call, parameter: inspect.Parameter, value: Any) -> str | Non
     return "is accepted"
 
 
-def nonsense(sorts: frozenset[str]) -> list[Any]:
-    """What none of some sorts takes."""
+def invalid_values(sorts: frozenset[str]) -> list[Any]:
+    """Return the values that none of the given types accepts."""
     wrong = [SORTS[it][1] for it in sorts if it != "None"]
     both = set(map(repr, wrong[0])).intersection(*(map(repr, it) for it in wrong))
     return [value for value in wrong[0] if repr(value) in both]
 
 
-WAYS = [it for it in calls() if is_way_in(it)]
+WAYS = [it for it in calls() if is_entry_point(it)]
 
 
 def tiered(cases):
-    """The cases of a test that runs its calls to the end: plots and long experiments are left to the full tier."""
+    """Mark plots and long experiments as slow, for tests that run their calls to completion."""
     long = ("promises", "chain_throughput", "Quorum.simulate", "Dsm.workload")
     return [slow(it) if str(it) in long or it.module == "plot" else it for it in cases]
 
@@ -275,28 +275,28 @@ def _close():
 
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("call", WAYS, ids=str)
-def test_nonsense_is_refused_by_the_name_of_its_parameter(call):
-    asked = [(it, value) for it in call.parameters() if (sorts := sorts_of(it)) for value in nonsense(sorts)]
+def test_invalid_values_are_rejected_by_parameter_name(call):
+    asked = [(it, value) for it in call.parameters() if (sorts := sorts_of(it)) for value in invalid_values(sorts)]
     if call.owner in ANY_SEED:
         asked = [(it, value) for it, value in asked if it.name != "seed" or not isinstance(value, int)]
-    found = [f"{it.name}={value!r} {why}"[:300] for it, value in asked if (why := complaint(call, it, value))]
+    found = [f"{it.name}={value!r} {why}"[:300] for it, value in asked if (why := rejection_problem(call, it, value))]
     assert found == []
 
 
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("call", tiered(WAYS), ids=str)
-def test_what_numpy_has_is_as_good(call):
+def test_numpy_equivalents_are_accepted(call):
     for it in call.parameters():
         for value in [value for sort in sorted(sorts_of(it) - {"None"}) for value in SORTS[sort][0]]:
             try:
-                give(call, it, value)
+                call_with(call, it, value)
             except dl.ParameterTypeError as error:
                 pytest.fail(f"{it.name}={value!r}: {error}")
             except (dl.DistlabError, FileNotFoundError):
-                pass  # of the right type; whether it fits is for the call to say
+                pass  # the type was accepted, and the value may still be out of range
 
 
-#: What nobody expects, for parameters of any sort.
+#: Unexpected values, which are tried for parameters of every type.
 ODD: list[Any] = [7, "x", None, [1], {}, {"x": None}, NOTHING, np.array([1.5]), "\ud800"]
 
 WHATEVER = [
@@ -310,14 +310,14 @@ WHATEVER = [
 
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("call", tiered(WHATEVER), ids=str)
-def test_nothing_is_answered_with_an_error_of_python(call):
+def test_odd_values_raise_no_internal_errors(call):
     found = []
     for it in [it for it in call.parameters() if not sorts_of(it) and it.name != "ax"]:
         for value in ODD:
             try:
-                give(call, it, value)
+                call_with(call, it, value)
             except (dl.DistlabError, FileNotFoundError):
                 pass
-            except BaseException as error:  # what the core panics with is no Exception
+            except BaseException as error:  # a Rust panic does not derive from Exception
                 found.append(f"{it.name}={value!r} raises {type(error).__name__}: {error}"[:300])
     assert found == []

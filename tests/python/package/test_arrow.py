@@ -1,4 +1,4 @@
-"""Histories, traces and latencies through Arrow's C stream: polars, pyarrow, pandas, duckdb and nanoarrow."""
+"""Tests of the Arrow export of histories, traces and latencies, with polars, pyarrow, pandas, duckdb and nanoarrow."""
 
 import gc
 import json
@@ -18,7 +18,7 @@ pa = pytest.importorskip("pyarrow")
 
 
 class Table:
-    """Columns that know how to be a table."""
+    """Columns that implement the Arrow C stream interface."""
 
     def __init__(self, rows, **columns):
         self.rows, self.columns = rows, columns
@@ -52,7 +52,7 @@ MIXED = dl.History.from_ops(
 
 
 def rows_of(history):
-    """The operations as a table has them."""
+    """Yield the operations as the rows that their table should have."""
     for op in history:
         row = op._asdict() | {"latency": op.completed - op.invoked}
         yield {name: None if isinstance(it, float) and np.isnan(it) else it for name, it in row.items()}
@@ -89,7 +89,7 @@ def test_there_may_be_no_rows(it):
     assert pa.table(it).num_rows == 0 == pl.DataFrame(it).height
 
 
-def test_pandas_takes_them():
+def test_pandas_reads_the_stream():
     pandas = pytest.importorskip("pandas")
     if hasattr(pandas.DataFrame, "from_arrow"):
         assert pandas.DataFrame.from_arrow(MIXED)["kind"].tolist() == ["write", "cas", "write"]
@@ -97,7 +97,7 @@ def test_pandas_takes_them():
     assert pandas.DataFrame(RAFT.trace)["kind"].tolist() == [row["kind"] for row in RAFT.trace]
 
 
-def test_duckdb_takes_them():
+def test_duckdb_reads_the_stream():
     duckdb = pytest.importorskip("duckdb")
     history, trace = RAFT.history, RAFT.trace
     answered = duckdb.sql("select count(*), count(latency) from history").fetchall()
@@ -105,7 +105,7 @@ def test_duckdb_takes_them():
     assert duckdb.sql("select count(*) from trace where kind = 'deliver'").fetchall() == [(len(trace.rows("deliver")),)]
 
 
-def test_nanoarrow_takes_them():
+def test_nanoarrow_reads_the_stream():
     nanoarrow = pytest.importorskip("nanoarrow")
     assert nanoarrow.Array(MIXED).to_pylist() == pa.table(MIXED).to_pylist()
     assert nanoarrow.ArrayStream(RAFT.trace).read_all().to_pylist() == RAFT.trace.rows()
@@ -133,7 +133,7 @@ VALUES = {
 }
 
 
-def test_every_type_of_column_comes_out_as_it_went_in():
+def test_every_column_type_round_trips():
     found = pa.table(Table(3, **VALUES)).to_pydict()
     for name, given in VALUES.items():
         wanted = ["ß", "a b", None] if name == "words" else [None] * 3 if given is None else list(given)
@@ -143,7 +143,7 @@ def test_every_type_of_column_comes_out_as_it_went_in():
     pa.table(Table(3, **VALUES)).validate(full=True)
 
 
-def test_random_columns_come_out_as_they_went_in():
+def test_random_columns_round_trip():
     rng = np.random.default_rng(5)
     for _ in range(300):
         rows = int(rng.integers(0, 70))
@@ -161,15 +161,15 @@ def test_random_columns_come_out_as_they_went_in():
         assert table.to_pydict() == columns
 
 
-def test_halves_of_characters_are_written_out():
+def test_lone_surrogates_are_escaped():
     assert pa.table(Table(2, t=["\ud800", "a"])).to_pydict() == {"t": ["\\ud800", "a"]}
 
 
-# --- what a reader asks for ---------------------------------------------------------------------------------
+# --- requested schemas --------------------------------------------------------------------------------------
 
 
 def given(columns, *fields):
-    """The types of the columns if a reader asks for these."""
+    """Return the column types that a consumer gets when it requests `fields`."""
     wanted = pa.schema(fields)
     capsule = Table(2, **columns).__arrow_c_stream__(wanted.__arrow_c_schema__())
     table = pa.RecordBatchReader._import_from_c_capsule(capsule).read_all()
@@ -177,7 +177,7 @@ def given(columns, *fields):
     return [str(it) for it in table.schema.types]
 
 
-def test_other_sizes_are_had_if_every_value_fits():
+def test_a_requested_width_is_used_if_every_value_fits():
     assert given({"a": [1, None]}, ("a", pa.int8())) == ["int8"]
     assert given({"a": [1, 200]}, ("a", pa.int8())) == ["int64"]
     assert given({"a": [1, 200]}, ("a", pa.uint8())) == ["uint8"]
@@ -207,7 +207,7 @@ def test_a_schema_of_other_columns_is_refused():
 
 
 @pytest.mark.slow
-def test_memory_is_given_back_whatever_becomes_of_a_stream():
+def test_memory_is_freed_however_a_stream_is_consumed():
     big = Table(100_000, n=np.arange(100_000), t=["some text"] * 100_000)  # about 2.5 MB
 
     def used():
@@ -229,7 +229,7 @@ def test_memory_is_given_back_whatever_becomes_of_a_stream():
     before = used()
     for _ in range(60):
         take()
-    assert used() - before < 100_000  # kB; all of it would be 600 MB
+    assert used() - before < 100_000  # in kB; leaking everything would take 600 MB
 
 
 def test_a_stream_is_read_once():
@@ -249,7 +249,7 @@ def test_a_frame_does_not_change_with_its_source():
     assert frame["n"].to_list() == [0, 1, 2]
 
 
-def test_tables_may_go_in_any_thread_and_after_the_interpreter():
+def test_tables_can_be_released_in_any_thread_and_at_exit():
     tables = [pa.table(RAFT.trace) for _ in range(50)]
     threads = [threading.Thread(target=tables.clear) for _ in range(2)]
     for it in threads:

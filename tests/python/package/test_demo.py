@@ -1,4 +1,4 @@
-"""``python -m distlab``: a report for everybody, and plots for those who have matplotlib."""
+"""Tests of ``python -m distlab``: the report, and the plots if matplotlib is installed."""
 
 import os
 import sys
@@ -6,23 +6,23 @@ import sys
 import distlab.__main__ as demo
 
 
-def test_plots_are_written_where_one_says(tmp_path, capsys):
+def test_plots_are_written_to_the_given_folder(tmp_path, capsys):
     out, before = tmp_path / "new" / "out", dict(os.environ)
     assert demo.main(["--out", str(out)]) == 0
     named = capsys.readouterr().out.split("plots:\n")[1].split()
     assert len(named) == 5
     assert sorted(named) == sorted(map(str, out.iterdir()))
     assert {**os.environ, "PYTEST_CURRENT_TEST": ""} == {**before, "PYTEST_CURRENT_TEST": ""}, (
-        "notebooks plot elsewhere"
+        "the demo must not change the environment, which selects the plotting backend"
     )
 
 
-def test_without_matplotlib_there_is_the_report_and_what_the_plots_need(tmp_path, capsys, monkeypatch):
+def test_without_matplotlib_the_report_names_the_missing_extra(tmp_path, capsys, monkeypatch):
     for name in [it for it in sys.modules if it.partition(".")[0] == "matplotlib"]:
         monkeypatch.delitem(sys.modules, name)
     monkeypatch.setitem(sys.modules, "matplotlib", None)
     assert demo.main(["--out", str(tmp_path / "out")]) == 0
     report = capsys.readouterr().out
-    assert "what they saw is linearizable" in report
+    assert "the history is linearizable" in report
     assert report.endswith("plots:\n  this needs matplotlib: pip install 'distlab[plot]'\n")
     assert not (tmp_path / "out").exists()

@@ -1,4 +1,4 @@
-"""What distlab can use and does not bring: without it one is told what to install, and that brings it."""
+"""Tests that a missing optional dependency is reported with the extra that installs it."""
 
 import sys
 import tomllib
@@ -25,7 +25,7 @@ def explored(**options):
         ("tqdm", "progress", lambda: dl.Raft(3).run_for("1ms", progress=True)),
     ],
 )
-def test_what_is_missing_is_named_with_the_extra_that_brings_it(package, extra, use, monkeypatch):
+def test_a_missing_package_names_its_extra(package, extra, use, monkeypatch):
     use()
     for name in [it for it in sys.modules if it.partition(".")[0] == package]:
         monkeypatch.delitem(sys.modules, name)

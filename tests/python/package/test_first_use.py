@@ -1,4 +1,4 @@
-"""What somebody tries in the first hour, and what it said once that was wrong."""
+"""Regression tests for things that new users try first."""
 
 import pytest
 
@@ -12,7 +12,7 @@ def test_a_trace_without_messages_says_that_it_cannot_order_events() -> None:
 
 
 @pytest.mark.parametrize("system", [lambda: dl.Dsm(3, variables={"x": ("P", 0)}, seed=1), lambda: dl.TrueTime(seed=1)])
-def test_a_load_of_operations_that_take_no_time_goes_on(system) -> None:
+def test_a_workload_of_instant_operations_makes_progress(system) -> None:
     cluster = system().run_for("1s")
     load = cluster.workload(until="2s")
     assert cluster.run(until="2s").now == 2
@@ -36,7 +36,7 @@ def test_a_deadlock_names_the_lines_where_it_waits() -> None:
 
 
 @pytest.mark.parametrize("system", [dl.Raft, dl.PrimaryBackup, dl.Pbft])
-def test_who_is_down_has_no_other_role(system) -> None:
+def test_a_crashed_node_has_no_other_role(system) -> None:
     cluster = system(4, seed=1).run_for("1s").crash("n0")
     assert cluster.status("n0")["role"] == "down"
     assert cluster.status("n1")["role"] != "down"
@@ -49,7 +49,7 @@ def test_a_timeline_shows_the_whole_run_and_the_roles_of_its_system() -> None:
     assert (ax.get_xlim(), [it.get_text() for it in ax.get_yticklabels()]) == ((0, 4), ["n0", "n1", "n2"])
 
 
-def test_clocks_that_nodes_begin_with_are_no_faults() -> None:
+def test_initial_clock_settings_are_not_shown_as_faults() -> None:
     bank = dl.Spanner(seed=1)
     bank.workload(4, rate=100, until="1s")
     assert dl.plot.fault_intervals(bank.run(until="1s").trace) == []

@@ -1,4 +1,4 @@
-"""Results in the hands of numpy, pandas and polars: every object that says so behaves as an array or a data frame."""
+"""Tests that results behave as arrays and data frames in numpy, pandas and polars."""
 
 import copy
 import pickle
@@ -48,7 +48,7 @@ HISTORIES = {name: dl.History.from_ops(rows) for name, rows in OPS.items()} | {
 
 
 def frames():
-    """Every dict of columns that the package hands out."""
+    """Yield every kind of column dict that the package returns."""
     for name, history in HISTORIES.items():
         yield f"history: {name}", history.columns, len(history)
     yield "trace", RAFT.trace.columns, len(RAFT.trace)
@@ -106,7 +106,7 @@ def test_a_frame_has_the_values_of_the_history():
     assert pl.DataFrame(HISTORIES["numbers"].columns)["argument"].to_list() == [1, None]
 
 
-def test_columns_are_a_dict_with_everything_for_all_others():
+def test_columns_are_a_complete_dict_for_other_callers():
     columns = RAFT.trace.columns
     names = ["time", "kind", "node", "peer", "id", "cause", "label", "kinds", "labels", "names"]
     for it in (
@@ -188,7 +188,7 @@ def test_a_latency_is_an_array_for_numpy():
 
 
 @pytest.mark.parametrize("summary", ["mean", "median", "std", "var", "min", "max", "sum"])
-def test_what_sums_up_is_about_what_was_answered(summary):
+def test_summaries_ignore_operations_without_a_response(summary):
     assert getattr(np, summary)(LATENCY) == getattr(np, summary)(ANSWERED)
     assert summary == "median" or getattr(LATENCY, summary)() == getattr(ANSWERED, summary)()
 

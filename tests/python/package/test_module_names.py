@@ -1,4 +1,4 @@
-"""Modules, and the names that files store, stay the same for users when code moves."""
+"""Tests that module names, and the names stored in files, stay valid when code moves."""
 
 import pickle
 import subprocess
@@ -55,15 +55,15 @@ PUBLIC = {
 
 
 @pytest.mark.parametrize("name", PUBLIC)
-def test_what_a_module_offered_is_found_by_its_old_name(name):
+def test_old_module_names_export_their_old_members(name):
     module = import_module(f"distlab.{name}")
     assert getattr(dl, name) is (dl.explore if name == "explore" else module)
     assert not [it for it in PUBLIC[name].split() if not hasattr(module, it)]
 
 
 @pytest.mark.parametrize("name", ["explore", "raft_session", "records", "spec", "timekeeping"])
-def test_an_old_name_is_enough_to_begin_with(name):
-    """Nobody has to have imported the new one."""
+def test_an_old_name_works_as_the_first_import(name):
+    """The old name must work even if the new module has not been imported."""
     names = ", ".join(PUBLIC[name].split())
     script = f"""
 import distlab as dl
@@ -74,12 +74,12 @@ assert dl.explore(dl.specs.Peterson()).ok"""
 
 
 def test_pickles_open_by_old_names():
-    """Those of 3a7d38f are in tests/released."""
+    """The pickles of version 3a7d38f are tested in tests/released."""
     for name, thing in (("network", dl.Network), ("raft", dl.Raft), ("explore", dl.explore), ("portrait", dl.Portrait)):
         assert pickle.loads(f"cdistlab.{name}\n{thing.__name__}\n.".encode()) is thing
 
 
-def test_a_class_knows_its_source():
+def test_the_source_of_a_class_can_be_inspected():
     import inspect
 
     for it in (dl.Raft, dl.Snapshot, dl.Cluster, dl.explore):
@@ -114,7 +114,7 @@ def test_stored_digests_do_not_change_when_code_moves():
 
 
 def test_values_are_encoded_with_the_class_names_that_they_had():
-    """The encoding counts in fingerprints and in the size of messages."""
+    """The encoding is part of fingerprints and of message sizes."""
     assert b"\x16distlab.clocks:Lamport" in encode(dl.clocks.Lamport(1, "a"))
     assert b"!distlab.judging.history:Operation" in encode(dl.Operation("a", "read"))
 

@@ -1,4 +1,4 @@
-"""The package as its users meet it: names that are imported when they are first named, and options spelled out."""
+"""Tests of the package's interface: lazy imports, completion, and the signatures of cluster options."""
 
 import inspect
 import re
@@ -27,7 +27,7 @@ def run(script):
 
 
 def test_importing_costs_little():
-    """At most 50 ms of CPU beyond numpy's own: the least of some, for whatever else the machine does."""
+    """Importing takes at most 50 ms of CPU time beyond numpy. The best of several runs is used, to filter out noise."""
     script = """
 import numpy, sys, time
 before = time.process_time()
@@ -66,7 +66,7 @@ def test_a_name_that_is_misspelt_is_an_error_with_a_suggestion():
 )
 @pytest.mark.parametrize("jedi", [slow(True), False])
 def test_notebooks_complete(text, jedi):
-    """In a process of their own, as a notebook's kernel is: among pytest's modules jedi loses its way."""
+    """Runs in a separate process, like a notebook kernel, because jedi is confused by pytest's modules."""
     wanted = {
         "dl.Tran": "Transactions",
         "dl.Raft(se": "seed=",
@@ -97,7 +97,7 @@ def test_options_are_those_of_a_cluster():
 
 
 @pytest.mark.parametrize("facade", FACADES, ids=lambda it: it.__name__)
-def test_a_facade_shows_every_option_and_says_what_it_means(facade):
+def test_a_cluster_class_lists_and_documents_every_option(facade):
     parameters = inspect.signature(facade).parameters
     assert set(SHARED) <= set(parameters)
     assert not [it for it in parameters.values() if it.kind is it.VAR_KEYWORD]
@@ -108,27 +108,27 @@ def test_a_facade_shows_every_option_and_says_what_it_means(facade):
 
 
 @pytest.mark.parametrize("facade", FACADES, ids=lambda it: it.__name__)
-def test_an_option_that_there_is_not_is_refused_by_the_class_that_was_called(facade):
+def test_an_unknown_option_is_rejected_by_the_called_class(facade):
     given = [{}] if facade in (dl.AtomicCommit, dl.ClockCluster, dl.Cluster) else []
     with pytest.raises(TypeError, match=rf"^{facade.__name__}\(\) got an unexpected keyword argument 'sed'$"):
         facade(*given, sed=1)
 
 
-def test_a_facade_of_ones_own_shows_what_it_hands_on():
+def test_a_user_subclass_keeps_its_own_signature():
     class Small(dl.Raft):
         """Three servers."""
 
         def __init__(self, seed: int = 0, **options: object) -> None:
             super().__init__(3, seed=seed, **options)
 
-    assert list(inspect.signature(Small).parameters) == ["seed", "options"]  # who knows what becomes of them
+    assert list(inspect.signature(Small).parameters) == ["seed", "options"]  # the use of **options is unknown
     assert Small(1).nodes == ["n0", "n1", "n2"]
 
 
-# -- saved clusters find their facades ------------------------------------------------------------------------
+# -- saved clusters load as their own class -------------------------------------------------------------------
 
 
-def test_a_saved_cluster_finds_a_system_that_nobody_has_named(tmp_path):
+def test_loading_imports_the_system_of_a_saved_cluster(tmp_path):
     for kind in (dl.Raft, dl.Transactions, dl.ThreePhaseCommit, dl.Berkeley, dl.Bank, dl.MutualExclusion):
         kind().save(tmp_path / f"{kind.__name__}.save")
     script = f"""
@@ -139,7 +139,7 @@ for path in Path({str(tmp_path)!r}).iterdir():
     run(script)
 
 
-def test_a_class_of_ones_own_takes_no_others_clusters():
+def test_a_user_subclass_does_not_capture_other_saved_clusters():
     class Mine(dl.Bank):
         """A bank."""
 
@@ -148,12 +148,12 @@ def test_a_class_of_ones_own_takes_no_others_clusters():
 
 
 class Diary(dl.Node):
-    """Has on its disk what accounts have."""
+    """Writes the same data to its disk as a bank account does."""
 
     def on_start(self, cx):
         cx.write({"bank": {"balance": 5}})
 
 
-def test_a_node_of_ones_own_may_write_what_others_do():
+def test_a_user_node_may_store_data_that_looks_builtin():
     cluster = dl.Cluster.of([Diary()]).run_for("1s")
     assert type(dl.load(cluster.save(), [Diary])) is dl.Cluster

@@ -1,4 +1,4 @@
-"""What was written against a released version keeps running, and what it saved opens, whole."""
+"""Tests that programs written for released versions still run, and that their saved files load completely."""
 
 import subprocess
 import sys
@@ -18,7 +18,7 @@ def run(script):
 
 
 @pytest.mark.parametrize("version", RELEASED, ids=lambda path: path.name)
-def test_everything_saved_opens_whole(version):
+def test_saved_files_load_completely(version):
     run(version / "open.py")
 
 

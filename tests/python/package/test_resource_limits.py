@@ -21,7 +21,7 @@ import distlab as dl
 from distlab import _room, clocks, hashing, memory
 
 B = 10**9
-_room.MOST_YIELDED = 100_000
+_room.MAX_YIELDED = 100_000
 
 def go(body, before="", **options):
     return dl.Goroutines(f"{before}\\nfunc main() {{ {body} }}", **options)
@@ -114,7 +114,7 @@ LONG = [
 
 
 def outcomes(codes, *, interrupts):
-    """Returns what each piece of code evaluates to, or its exception, as text."""
+    """Return the value or the exception of each piece of code, as text."""
     cases = [(code, interrupts) for code in codes]
     environment = os.environ | {"OPENBLAS_NUM_THREADS": "1", "RAYON_NUM_THREADS": "2", "MPLBACKEND": "agg"}
     command = [sys.executable, "-c", RUNNER]
@@ -123,7 +123,7 @@ def outcomes(codes, *, interrupts):
 
 
 AT_ONCE = [code for code, error in TOO_LARGE.items() if error in (NO_ROOM, ENDLESS)]
-"""Refused before the work starts. The others run until they reach a limit."""
+"""The cases that are rejected before any work starts. The others run until they reach a limit."""
 
 
 @pytest.mark.parametrize("codes", [AT_ONCE, slow([it for it in TOO_LARGE if it not in AT_ONCE])], ids=["early", "late"])

@@ -1,4 +1,4 @@
-"""Numbers as users have them: of Python and of numpy alike."""
+"""Tests of the parsing of numbers, sizes and rates from Python and numpy."""
 
 import random
 from fractions import Fraction
@@ -11,7 +11,7 @@ from distlab import units
 
 
 @pytest.mark.parametrize("kind", [int, np.int8, np.int64, np.uint32])
-def test_whole_numbers_of_numpy_count(kind):
+def test_numpy_integers_are_accepted(kind):
     assert dl.Raft(kind(3), seed=1).nodes == dl.Raft(3, seed=1).nodes
     found = units.count(kind(3), "n")
     assert found == 3 and type(found) is int
@@ -19,7 +19,7 @@ def test_whole_numbers_of_numpy_count(kind):
 
 
 @pytest.mark.parametrize("kind", [float, np.float32, np.float64])
-def test_numbers_of_numpy_are_numbers(kind):
+def test_numpy_numbers_are_accepted(kind):
     assert units.probability(kind(0.5), "p") == 0.5
     assert units.number(kind(2), "x", "above 0") == 2
     assert units.size(kind(100), "size") == 100
@@ -33,7 +33,7 @@ def test_sizes_with_units():
             units.size(text, "size")
 
 
-def test_what_is_no_number_is_still_refused():
+def test_non_numbers_are_rejected():
     for value in (True, np.True_, "3", 3.0, None, 3j, np.array([3])):
         with pytest.raises(dl.ParameterTypeError, match="^n: "):
             units.count(value, "n")

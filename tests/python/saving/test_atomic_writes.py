@@ -117,7 +117,7 @@ def kept_sweep(path):
 
 
 @pytest.mark.parametrize("size", [0, 30, 400])
-def test_a_sweep_goes_on_after_a_full_disk(size, tmp_path):
+def test_a_sweep_resumes_after_a_full_disk(size, tmp_path):
     with pytest.raises(OSError, match="too large"), disk_full_at(size):
         kept_sweep(tmp_path / "runs")
     assert kept_sweep(tmp_path / "runs") == [it * it for it in range(20)]
@@ -153,7 +153,7 @@ DIRECT = {
 
 
 def direct_writes(node):
-    """Yields the calls that write a file outside of a `with replacing(...)` block."""
+    """Yield the calls that write a file outside of a `with replacing(...)` block."""
     if isinstance(node, ast.With) and any(ast.unparse(it).startswith("replacing(") for it in node.items):
         return
     if isinstance(node, ast.Call):

@@ -1,4 +1,4 @@
-"""A loaded cluster says and does what the one does that was saved: every system, also with all of its nodes down."""
+"""Tests that a loaded cluster behaves like the saved one, for every system, and also with all nodes down."""
 
 import re
 import subprocess
@@ -30,7 +30,7 @@ class Tally:
 
 
 def busy(kind, **options):
-    """A cluster in the middle of what it promises to do."""
+    """Return a cluster in the middle of its standard workload."""
     cluster = kind(seed=3, **options)
     cluster._put_clients(0.0, 1.0)
     return cluster.run_for("300ms")
@@ -88,23 +88,23 @@ MADE = {
 }
 
 WITHOUT = {
-    *("again", "run", "explore", "every_lie", "save", "fork", "step", "settle"),  # what runs, long or without an end
+    *("again", "run", "explore", "every_lie", "save", "fork", "step", "settle"),  # methods that run the cluster
     *("fingerprint_of", "load_from", "unpack"),
 }
 
 BESIDE = {"_world", "_kin", "_made", "_deeds", "_planned", "_is_between", "_is_writing", "_is_inside", "_jobs"}
-"""Attributes that are of the process, or that a loaded cluster makes anew."""
+"""Attributes that are specific to the process, or that a loaded cluster recreates."""
 
 
 def ordered(value):
-    """With the entries of dicts in one order."""
+    """Return the value with the entries of all dicts sorted."""
     if isinstance(value, dict):
         return sorted(((key, ordered(it)) for key, it in value.items()), key=repr)
     return [ordered(it) for it in value] if type(value) in (list, tuple) else value
 
 
-def said(act):
-    """What comes of a call, as text."""
+def result_of(act):
+    """Return the result or the exception of a call, as text."""
     try:
         return re.sub(r" at 0x[0-9a-f]+", "", repr(ordered(act())))
     except Exception as error:
@@ -112,21 +112,21 @@ def said(act):
 
 
 def everything(cluster):
-    """What all properties and all methods that need no arguments, or just a node, say."""
+    """Return the results of all properties, and of all methods that take no argument or only a node."""
     names = [it for it in dir(type(cluster)) if not it.startswith(("_", "plot")) and it not in WITHOUT]
     found = {}
     for name in names:
         if not callable(getattr(type(cluster), name)):
-            found[name] = said(lambda: getattr(cluster, name))  # noqa: B023
+            found[name] = result_of(lambda: getattr(cluster, name))  # noqa: B023
             continue
         for given in ((), cluster.nodes[:1], cluster._world.names[-1:]):
-            found[name, *given] = said(lambda: getattr(cluster.fork(), name)(*given))  # noqa: B023
+            found[name, *given] = result_of(lambda: getattr(cluster.fork(), name)(*given))  # noqa: B023
     return found
 
 
 @pytest.mark.parametrize("down", [False, True], ids=["up", "down"])
 @pytest.mark.parametrize("make", MADE.values(), ids=MADE)
-def test_what_is_loaded_is_what_was_saved(make, down):
+def test_a_loaded_cluster_equals_the_saved_one(make, down):
     cluster = make()
     for name in cluster._world.names if down else ():
         cluster.crash(name)
@@ -142,13 +142,13 @@ def test_what_is_loaded_is_what_was_saved(make, down):
 
 
 @pytest.mark.parametrize("kind", [it for it in _facades.values() if it.tolerance.hazards], ids=lambda it: it.__name__)
-def test_what_is_loaded_endures_the_same(kind):
+def test_a_loaded_cluster_runs_fault_plans_identically(kind):
     cluster = busy(kind)
     runs = [dl.endure(it, until="1s", invariants=False) for it in (dl.load(cluster.save()), cluster)]
     assert runs[0].fingerprint == runs[1].fingerprint
 
 
-def test_what_one_promises_oneself_is_kept(tmp_path):
+def test_a_custom_fault_model_is_saved(tmp_path):
     cluster = dl.Raft(3, seed=1)
     cluster.tolerance = dl.Tolerance(("crash",), load={"clients": 2, "keys": dl.Zipf(9)}, amid=dl.Raft.tolerance.amid)
     cluster.save(tmp_path / "raft")
@@ -167,7 +167,7 @@ def test_loaded_generals_prove_nothing_false():
 
 
 class Scribe(dl.Node):
-    """Writes on its disk what nodes of some system have there."""
+    """Writes data to its disk that looks like that of a built-in system."""
 
     def __init__(self, word):
         self.word = word
@@ -177,7 +177,7 @@ class Scribe(dl.Node):
 
 
 @pytest.mark.parametrize("word", _facades)
-def test_nodes_of_ones_own_stay_so(word):
+def test_user_nodes_load_as_a_plain_cluster(word):
     cluster = dl.Cluster.of([Scribe(word), Scribe(word)]).run_for("1s").crash("n0")
     for _ in range(2):
         loaded = dl.load(cluster.save(), nodes=[Scribe])

@@ -14,7 +14,7 @@ import distlab as dl
 from support import public_calls
 
 NOT_RESULTS = (dl.memory.Mmu, dl.memory.PageTable)
-"""Machines that refuse to be pickled, and say so."""
+"""Classes that cannot be pickled, and raise an error that says so."""
 
 CLASSES = [
     call
@@ -32,7 +32,7 @@ def shown(value):
 
 
 def test_the_objects_of_all_documented_examples_can_be_pickled(monkeypatch):
-    """One object of each class: those that the examples of classes make, and their public attributes."""
+    """Pickles one object of each class that the documented examples create, including their public attributes."""
     seen = set()
     for call in CLASSES:
         names = public_calls.run(public_calls.examples(call.it))
@@ -55,7 +55,7 @@ def test_the_objects_of_all_documented_examples_can_be_pickled(monkeypatch):
     assert {dl.Load, dl.Op, dl.Raft, dl.Latency, dl.History, dl.Trace, dl.Sweep} <= seen
 
 
-def test_a_load_and_its_operations_keep_one_cluster_that_goes_on():
+def test_a_workload_and_its_operations_share_one_unpickled_cluster():
     raft = dl.Raft(3, seed=1)
     load, op = raft.workload(2, rate=50, until="1s"), raft.client("ann").put("x", 1)
     raft.note = "mine"
@@ -67,20 +67,20 @@ def test_a_load_and_its_operations_keep_one_cluster_that_goes_on():
     assert copy.deepcopy(load).counts() == load.counts()
 
 
-def test_the_causal_order_of_a_trace_comes_back():
+def test_the_causal_order_of_a_trace_round_trips():
     order = dl.causality(dl.Raft(3, seed=1, trace="full").run_for("0.4s").trace)
     rows = order.send[order.send >= 0]
     again = pickle.loads(pickle.dumps(order))
     assert again.happens_before(rows[0], rows).tolist() == order.happens_before(rows[0], rows).tolist()
 
 
-def test_a_snapshot_comes_back_and_restores_the_same_cluster():
+def test_an_unpickled_snapshot_restores_the_same_cluster():
     snapshot = dl.Raft(3, seed=1, network=dl.Network(fifo=True)).run_for("0.4s").snapshot().wait()
     again = pickle.loads(pickle.dumps(snapshot))
     assert again.restore().run_for("1s").fingerprint == snapshot.restore().run_for("1s").fingerprint
 
 
-def test_an_operation_of_a_local_class_of_nodes_comes_back():
+def test_an_operation_of_a_local_node_class_round_trips():
     class Echo(dl.Node):
         def on_call(self, cx, op, call):
             cx.reply(op, call)

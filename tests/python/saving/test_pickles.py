@@ -1,4 +1,4 @@
-"""Every exported class that can be pickled has the versioned form with a checksum: no damaged pickle loads as a value."""
+"""Every picklable exported class uses the versioned format with a checksum, so that no corrupt pickle loads."""
 
 import copy
 import doctest
@@ -16,11 +16,11 @@ from support.paths import RELEASES
 from support.pickles import body
 
 TO_DERIVE_FROM = (dl.Node, dl.Service, dl.Spec, dl.FaultVerbs, dl.hashing.Placement)
-"""What one's own classes derive from is pickled as they say."""
+"""Base classes for users' own classes, which control their own pickling."""
 
 
 def exported():
-    """All classes of the reference, by name."""
+    """Return all documented classes by name."""
     found = {}
     for namespace in NAMESPACES:
         module = importlib.import_module(f"distlab.{namespace}".rstrip("."))
@@ -32,7 +32,7 @@ def exported():
 
 
 def is_of_a_run(kind):
-    """Whether it belongs to a running cluster, which cannot be pickled; or only the simulator can make one."""
+    """Return whether a class belongs to a running cluster, or can only be created by the simulator."""
     if issubclass(kind, BaseException):
         return False
     if issubclass(kind, dl.Cluster) or "cluster" in inspect.signature(kind).parameters:
@@ -44,7 +44,7 @@ def is_of_a_run(kind):
 
 
 def held(value, found, depth=0):
-    """Notes the first instance of each class."""
+    """Record the first instance of each class that is reachable from `value`."""
     found.setdefault(type(value), value)
     parts = []
     if depth < 5:
@@ -55,7 +55,7 @@ def held(value, found, depth=0):
 
 
 def instances():
-    """What people have pickled, by class."""
+    """Return objects from the pickles of released versions, by class."""
     found = {}
     for release in sorted(RELEASES.iterdir()):
         sys.path.insert(0, str(release))  # each release has its own module of users' classes
@@ -69,7 +69,7 @@ def instances():
 
 
 def made(kind):
-    """An instance: without its parts, of simple arguments, or as the examples in its documentation make one."""
+    """Return an instance: with empty fields, from simple arguments, or from the examples in its documentation."""
     parts = getattr(kind, "_fields", ())
     for make in (
         lambda: tuple.__new__(kind, [None] * len(parts)) if parts else kind._made_of({}),
@@ -99,14 +99,14 @@ def test_no_flipped_bit_of_a_pickle_loads(kind):
         return
     value = RELEASED_ONES.get(kind)
     value = made(kind) if value is None else value
-    assert value is not None, "nobody has made one: give its documentation an example"
+    assert value is not None, "no instance was created: add an example to the documentation of this class"
     try:
         whole = pickle.dumps(value)
     except dl.SerializationError:
-        return  # it says why not
+        return  # the class refuses pickling with an explanation
     assert issubclass(kind, type(pickle.loads(whole)))
     if isinstance(value.__reduce_ex__(4), str):
-        return  # a name
+        return  # pickled by name only
     inside = body(value)
     begin = whole.index(inside)
     assert len(whole) - len(inside) < 150, "the rest has no checksum"
@@ -127,7 +127,7 @@ def test_copies_are_equal_and_independent():
     assert copy.copy(stamp) == copy.deepcopy(stamp) == pickle.loads(pickle.dumps(stamp)) == stamp
 
 
-def test_what_is_not_part_of_a_tuple_is_kept_too():
+def test_extra_attributes_of_a_tuple_are_kept():
     segments = dl.Tcp().run().segments
     assert segments[0].dst == "b" and segments[0].window == 10_000 and segments[0].arrived == 0.05
     for again in (copy.deepcopy(segments), pickle.loads(pickle.dumps(segments))):
@@ -138,13 +138,13 @@ def test_what_is_not_part_of_a_tuple_is_kept_too():
     assert entry.session and pickle.loads(pickle.dumps(entry)).session == copy.deepcopy(entry).session == entry.session
 
 
-def test_parts_of_a_value_have_no_form_of_their_own():
+def test_nested_values_have_no_header_of_their_own():
     history = [dl.clocks.Lamport(it, "a") for it in range(100)]
     assert pickle.dumps(dl.Portrait(facts={"stamps": history})).count(b"distlab save") == 1
     assert pickle.loads(pickle.dumps(dl.Portrait(facts={"stamps": history}))).facts["stamps"] == history
 
 
-def test_latencies_come_back():
+def test_latencies_round_trip():
     latency = dl.Latency(np.array([0.1, np.nan]))
     again = pickle.loads(pickle.dumps(latency))
     np.testing.assert_array_equal(again.values, latency.values)

@@ -1,4 +1,4 @@
-"""What is saved: again, over an earlier file, by a later version, and with all that objects hold."""
+"""Tests of saving again: over an existing file, across versions, and with all attributes of user objects."""
 
 import importlib.util
 import pickle
@@ -18,7 +18,9 @@ RELEASED = sorted(RELEASES.glob("*/files/saves/*.distlab"))
 
 @pytest.mark.parametrize("path", RELEASED, ids=lambda path: path.stem)
 def test_clusters_of_released_versions_are_saved_again(path, monkeypatch):
-    spec = importlib.util.spec_from_file_location("mine", path.parents[2] / "mine.py")  # each release has its own
+    spec = importlib.util.spec_from_file_location(
+        "mine", path.parents[2] / "mine.py"
+    )  # each release has its own module
     mine = importlib.util.module_from_spec(spec)
     monkeypatch.setitem(sys.modules, "mine", mine)
     spec.loader.exec_module(mine)
@@ -32,7 +34,7 @@ def test_clusters_of_released_versions_are_saved_again(path, monkeypatch):
 
 
 class Jobs:
-    """Has one thing in two places."""
+    """A state machine whose state refers to one object twice."""
 
     def __init__(self):
         self.all, self.last = [], None
@@ -46,7 +48,7 @@ class Jobs:
         return [it["ticks"] for it in self.all]
 
 
-def test_a_fork_changes_nothing_where_a_state_holds_something_twice():
+def test_a_fork_preserves_aliasing_in_a_state_machine():
     def ticks(look):
         raft = dl.Raft(3, seed=1, machine=Jobs)
         raft.run_until(raft.client("ann").apply("new"))
@@ -60,7 +62,7 @@ def test_a_fork_changes_nothing_where_a_state_holds_something_twice():
 @dataclass
 class Stats:
     sent: int = 0
-    lost = 0  # without an annotation, this is no field
+    lost = 0  # not a dataclass field, because it has no annotation
 
 
 class Counter(dl.Node):
@@ -73,7 +75,7 @@ class Counter(dl.Node):
         cx.reply(op, [self.stats.sent, self.stats.lost])
 
 
-def test_attributes_that_are_no_fields_are_saved_too():
+def test_attributes_that_are_not_fields_are_saved():
     cluster = dl.Cluster.of([Counter()], seed=1)
     cluster.run_until(cluster.call("n0", "count"))
     for it in (dl.load(cluster.save(), nodes=[Counter]), cluster):
@@ -101,7 +103,7 @@ assert open(path, "rb").read() == before
     assert [it.name for it in tmp_path.iterdir()] == ["kept.distlab"]
 
 
-def test_a_file_is_replaced_where_none_may_be_made_beside_it(tmp_path, monkeypatch):
+def test_a_file_in_a_read_only_folder_is_written_in_place(tmp_path, monkeypatch):
     path = tmp_path / "kept.distlab"
     dl.Raft(3, seed=1).save(path)
     monkeypatch.setattr("os.access", lambda *_: False)
@@ -110,7 +112,7 @@ def test_a_file_is_replaced_where_none_may_be_made_beside_it(tmp_path, monkeypat
     assert path.read_bytes() == saved
 
 
-def test_a_plan_is_equal_to_what_its_file_says(tmp_path):
+def test_a_plan_round_trips_through_its_file(tmp_path):
     plan = dl.Raft(3, seed=1).nemesis("crash", until="3s")
     assert dl.Plan.load(plan.save(tmp_path / "plan.json")) == plan != dl.Plan()
 
@@ -139,7 +141,7 @@ open("found.pickle", "wb").write(pickle.dumps(found.violation))
         subprocess.run([sys.executable, "-c", script], cwd=tmp_path, check=True)
 
 
-def test_what_a_later_version_knows_more_is_not_dropped(monkeypatch):
+def test_unknown_fields_of_a_newer_version_are_not_dropped(monkeypatch):
     later = sealed("Network", dl.Network(loss=0.1)._parts() | {"jitter": "5ms"})
     open_again, (cls, _) = dl.Network().__reduce_ex__(5)
     monkeypatch.setattr("distlab._saved.later_version", lambda saved: "9.0.0")

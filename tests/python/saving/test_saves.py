@@ -1,4 +1,4 @@
-"""What is saved comes back as it was, or says why not: never as something else."""
+"""Tests that a saved object loads unchanged or raises an error, and never loads as a different value."""
 
 import copy
 import pickle
@@ -28,7 +28,7 @@ SAVED = {
 
 
 @pytest.mark.parametrize("make", SAVED.values(), ids=SAVED)
-def test_no_flipped_bit_of_what_is_pickled_loads(make):
+def test_a_pickle_with_a_flipped_bit_is_rejected(make):
     value = make()
     whole = pickle.dumps(value)
     assert pickle.loads(whole) == value
@@ -41,7 +41,7 @@ def test_no_flipped_bit_of_what_is_pickled_loads(make):
             pickle.loads(bytes(flipped))
 
 
-def test_a_saved_cluster_goes_on_as_it_would_have(tmp_path):
+def test_a_loaded_cluster_continues_identically(tmp_path):
     cluster = raft()
     cluster.client("ann").put("x", ["a", 1, None, True])
     cluster.save(tmp_path / "raft.distlab")
@@ -52,20 +52,20 @@ def test_a_saved_cluster_goes_on_as_it_would_have(tmp_path):
 
 
 @pytest.mark.parametrize("cut", [0, 1, 12, 40, -1])
-def test_a_damaged_cluster_says_so(cut):
+def test_a_corrupt_cluster_is_reported(cut):
     saved = raft().save()
     with pytest.raises(dl.SaveFileError):
         dl.load(saved[:cut])
 
 
-def test_a_method_called_on_the_class_says_what_opens_a_saved_cluster():
+def test_calling_load_on_the_class_names_the_right_function():
     with pytest.raises(
         dl.ParameterTypeError, match=r"cluster\.load\(\.\.\.\); use dl\.load\(\.\.\.\) to open a saved cluster"
     ):
         dl.Raft.load(b"saved")
 
 
-def test_something_else_and_something_newer_say_what_they_are():
+def test_other_kinds_and_newer_formats_are_reported():
     with pytest.raises(dl.SaveFileError, match="a saved placement, not a saved cluster"):
         dl.load(body(SAVED["ring"]()))
     with pytest.raises(dl.SaveFileError, match="no saved cluster"):
@@ -108,7 +108,7 @@ def test_a_value_that_was_saved_without_a_field_has_its_default():
     assert dl.Network._made_of(parts) == dl.Network(loss=0.25)
 
 
-def test_clients_that_come_later_read_as_the_cluster_says():
+def test_clients_added_after_loading_use_the_clusters_read_mode():
     cluster = dl.load(dl.Raft(3, seed=1, read_mode="read_index").save())
     cluster.run_until(cluster.has_leader)
     cluster.client("late").get("x")
@@ -139,7 +139,7 @@ class Counter(dl.Node):
 
 
 def test_a_node_class_that_moved_is_found_by_its_name(tmp_path):
-    """From a notebook into a module: the process that loads has never seen it where it was."""
+    """The class moves from a notebook to a module, and the loading process has never seen it in its old place."""
     (tmp_path / "notebook.py").write_text(
         f"{NODE}\ncluster = dl.Cluster.of({{'n': Counter()}}, seed=1)\n"
         "cluster.run_until(cluster.call('n', 'count'))\ncluster.save('saved')\n"
@@ -155,7 +155,7 @@ def test_a_node_class_that_moved_is_found_by_its_name(tmp_path):
     assert ran.stdout == "2\n"
 
 
-def test_a_damaged_counterexample_says_so(tmp_path):
+def test_a_corrupt_counterexample_is_reported(tmp_path):
     bank = dl.TwoPhaseCommit(participants=2)
     always = {"db0 stays up": lambda view: view.up("db0")}
     found = bank.explore(faults=dl.Budget(crashes=1), crashable=["db0"], always=always)
@@ -172,14 +172,14 @@ SERVER = "import distlab as dl\nclass Server(dl.Node):\n  def on_call(self, cx, 
 
 
 def server(monkeypatch, module, answer):
-    """A class `Server` of a module of its own."""
+    """Return a class `Server` that is defined in a new module."""
     home = types.ModuleType(module)
     monkeypatch.setitem(sys.modules, module, home)
     exec(SERVER.format(answer), vars(home))
     return home.Server
 
 
-def test_a_class_that_is_given_comes_before_those_that_are_known(monkeypatch):
+def test_a_given_class_takes_precedence_over_registered_ones(monkeypatch):
     def asked(cluster):
         op = cluster.call("n0", "who?")
         cluster.run_until(op)
@@ -193,9 +193,9 @@ def test_a_class_that_is_given_comes_before_those_that_are_known(monkeypatch):
 
 
 def by_a_later_version(saved, **names):
-    """The same file as a later version writes it, which has other names for some things."""
+    """Return the file as a newer version would write it, with some names replaced."""
     for old, new in names.items():
-        assert old.encode() in saved and len(old) == len(new), old  # compression leaves new words as they are
+        assert old.encode() in saved and len(old) == len(new), old  # compression stores new words literally
         saved = saved.replace(old.encode(), new.encode())
     line, rest = saved.split(b"\n", 1)
     line = line.rsplit(b" ", 1)[0] + b" 99.0.0\n"
@@ -203,7 +203,7 @@ def by_a_later_version(saved, **names):
     return line + checksum.to_bytes(8, "little") + rest[8:]
 
 
-def test_a_later_version_is_named_where_it_knows_more():
+def test_unknown_data_of_a_newer_version_names_that_version():
     saved = dl.Raft(3, seed=1).fates("n0", "n1", ["lost"]).save()
     assert dl.load(by_a_later_version(saved)).fingerprint == dl.load(saved).fingerprint
     for names in ({"voters": "electo"}, {"told": "tald"}):

@@ -285,6 +285,6 @@ def as_content(data: Any, parameter: str = "data") -> Content:
     if isinstance(data, Content):
         return data
     if isinstance(data, str | Sequence) and not isinstance(data, bytes | bytearray | memoryview):
-        raise ParameterTypeError(parameter, data, "bytes, something with a buffer of them, or a distlab.Content")
+        raise ParameterTypeError(parameter, data, "bytes, a bytes-like object, or a distlab.Content")
     with units.called(parameter, "source"):
         return Content(data)
