@@ -130,7 +130,7 @@ impl<T: Clone> From<Vec<T>> for Chunked<T> {
 
 impl<T: Clone + Serialize> Serialize for Chunked<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // A length known beforehand, which formats that do not describe themselves insist on.
+        // Pass the length up front, because formats that are not self-describing require it.
         use serde::ser::SerializeSeq;
         let mut list = serializer.serialize_seq(Some(self.len()))?;
         self.iter().try_for_each(|item| list.serialize_element(item))?;

@@ -15,10 +15,10 @@ use super::rng::{Probability, Purpose, Rng};
 /// A generator of random fault plans: it specifies which faults occur, how often and for how long.
 ///
 /// ```
-/// use distlab_sim::{Distribution, Hazard, Nemesis, NodeId, Scope, Strike};
+/// use distlab_sim::{Distribution, FaultKind, Hazard, Nemesis, NodeId, Scope};
 /// let second = 1_000_000_000;
 /// let crashes = Hazard {
-///     strike: Strike::Crash { torn: 0.5.try_into().unwrap() },
+///     strike: FaultKind::Crash { torn: 0.5.try_into().unwrap() },
 ///     scope: Scope::Each,
 ///     every: Distribution::Exponential { mean: 20 * second }, // mean time between failures
 ///     lasts: Distribution::Exponential { mean: second },      // mean time to repair

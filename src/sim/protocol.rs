@@ -153,9 +153,9 @@ impl<T: Data + Default> Storage for Whole<T> {
 ///     type Reply = ();
 ///     type Disk = ();
 ///     type Monitor = ();
-///     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, left: u32) {
+///     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, remaining: u32) {
 ///         self.received += 1;
-///         if left > 0 { cx.send(from, left - 1); }
+///         if remaining > 0 { cx.send(from, remaining - 1); }
 ///     }
 /// }
 ///

@@ -1,4 +1,5 @@
-//! Tracks the running calls of users' handlers, so that a thread in `distlab._usercode.watchdog` can stop one that never returns.
+//! Tracks the running calls of users' handlers, so that a thread in `distlab._usercode.watchdog` can stop
+//! a call that never returns.
 use std::cell::Cell;
 
 use parking_lot::Mutex;

@@ -4,8 +4,9 @@
 //! They exist to reduce build time: a map is compiled separately for each of about two hundred entry types,
 //! and [`BTreeMap`](std::collections::BTreeMap) made up nearly a fifth of the native code.
 //!
-//! They compare, hash, print and are saved like `BTreeMap` and `BTreeSet`, and offer their usual methods, so a protocol may use
-//! either. Cloning a [`SortedMap`] copies its entries; clones of a [`SharedMap`] share them.
+//! They are compared, hashed, printed and serialized like `BTreeMap` and `BTreeSet`, and have the usual
+//! methods, so a protocol may use either. Cloning a [`SortedMap`] copies its entries, whereas clones of a
+//! [`SharedMap`] share them.
 //!
 //! ```
 //! use distlab_sim::SortedMap;

@@ -13,8 +13,8 @@ impl<P: Protocol> World<P> {
     /// Injects `fault` at the current time.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`] or [`Error::Parameter`] if the fault is invalid, in which case nothing changes.
-    /// [`Error::Invariant`] if the fault causes a violation.
+    /// Returns [`Error::UnknownNode`] or [`Error::Parameter`] if the fault is invalid, in which case nothing
+    /// changes. Returns [`Error::Invariant`] if the fault causes a violation.
     pub fn apply(&mut self, fault: &Fault) -> Result<(), Error> {
         self.check(fault)?;
         self.apply_fault(fault)
@@ -23,9 +23,9 @@ impl<P: Protocol> World<P> {
     /// Schedules `fault` for world time `at`, and returns the id of its event.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`] or [`Error::Parameter`] if the fault is invalid or `at` is in the past. It is
-    /// not an error if the fault does not apply at that time, such as a recovery of a running node: it then
-    /// has no effect.
+    /// Returns [`Error::UnknownNode`] or [`Error::Parameter`] if the fault is invalid or `at` is in the past.
+    /// It is not an error if the fault does not apply at that time, such as a recovery of a running node: it
+    /// then has no effect.
     pub fn schedule(&mut self, at: Time, fault: Fault) -> Result<u64, Error> {
         self.check(&fault)?;
         if at < self.core.now {

@@ -32,8 +32,8 @@ impl<P: Protocol> World<P> {
     /// Checks the selected invariants now and after every later step. A violation stops the world.
     ///
     /// # Errors
-    /// [`Error::Parameter`] for an unknown invariant name; [`Error::Invariant`] if an invariant is already
-    /// violated.
+    /// Returns [`Error::Parameter`] for an unknown invariant name, and [`Error::Invariant`] if an invariant
+    /// is already violated.
     pub fn watch(&mut self, which: Invariants) -> Result<(), Error> {
         if let Invariants::Named(names) = &which {
             let unknown = names.iter().find(|&name| !P::Monitor::INVARIANTS.contains(&name.as_str()));

@@ -105,7 +105,8 @@ impl<P: Protocol> World<P> {
     /// that is in the future.
     ///
     /// # Errors
-    /// [`Error::NotPending`]; [`Error::Invariant`]; [`Error::Budget`].
+    /// Returns [`Error::NotPending`] if no pending event has this id, [`Error::Invariant`] if an invariant is
+    /// violated, and [`Error::Budget`] if a resource limit is exceeded.
     pub fn deliver(&mut self, id: u64) -> Result<(), Error> {
         let (at, event) = self.core.queue.remove(id).ok_or(Error::NotPending { id })?;
         match event {
@@ -131,7 +132,7 @@ impl<P: Protocol> World<P> {
     /// timer is cancelled.
     ///
     /// # Errors
-    /// [`Error::NotPending`].
+    /// Returns [`Error::NotPending`] if no pending event has this id.
     pub fn discard(&mut self, id: u64) -> Result<(), Error> {
         let event = self.core.queue.remove(id).ok_or(Error::NotPending { id })?.1;
         if let Event::Transit { transit, .. } = event {
@@ -155,7 +156,7 @@ impl<P: Protocol> World<P> {
     /// Replaces the content of a message in flight, as a Byzantine sender could.
     ///
     /// # Errors
-    /// [`Error::NotPending`] if `id` is not a message in flight.
+    /// Returns [`Error::NotPending`] if `id` is not a message in flight.
     pub fn replace(&mut self, id: u64, replacement: P::Msg) -> Result<(), Error> {
         let message = self.core.queue.get_mut(id);
         let Some(Event::Arrive { msg, .. } | Event::Transit { msg, .. }) = message else {
@@ -169,7 +170,7 @@ impl<P: Protocol> World<P> {
     /// Duplicates a message in flight, and returns the id of the duplicate.
     ///
     /// # Errors
-    /// [`Error::NotPending`] if `id` is not a message in flight.
+    /// Returns [`Error::NotPending`] if `id` is not a message in flight.
     pub fn duplicate(&mut self, id: u64) -> Result<u64, Error> {
         let (at, mut copy) = match self.core.queue.get(id) {
             Some((at, event @ (Event::Arrive { .. } | Event::Transit { .. }))) => (at, event.clone()),
@@ -195,7 +196,8 @@ impl<P: Protocol> World<P> {
     /// Starts all nodes whose first start is still pending, in the order in which they were added.
     ///
     /// # Errors
-    /// [`Error::Invariant`]; [`Error::Budget`].
+    /// Returns [`Error::Invariant`] if an invariant is violated, and [`Error::Budget`] if a resource limit is
+    /// exceeded.
     pub fn start_nodes(&mut self) -> Result<(), Error> {
         for index in 0..self.nodes.len() {
             if let Some(event) = self.nodes[index].machine.first_start.take() {
@@ -209,7 +211,8 @@ impl<P: Protocol> World<P> {
     /// Fires a timer now, whether or not it is armed.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`]; [`Error::Node`] if the node is down; [`Error::Invariant`].
+    /// Returns [`Error::UnknownNode`] if a node does not exist, [`Error::Node`] if the node is down, and
+    /// [`Error::Invariant`] if an invariant is violated.
     pub fn fire(&mut self, node: NodeId, timer: &P::Timer) -> Result<(), Error> {
         self.check_node(node)?;
         self.ensure_up(node)?;
@@ -224,7 +227,7 @@ impl<P: Protocol> World<P> {
     /// Arms a timer as if the node had called [`Cx::arm`](crate::Cx::arm).
     ///
     /// # Errors
-    /// [`Error::UnknownNode`]; [`Error::Node`] if the node is down.
+    /// Returns [`Error::UnknownNode`] if a node does not exist, and [`Error::Node`] if the node is down.
     pub fn arm(&mut self, id: NodeId, timer: P::Timer, span: Span) -> Result<(), Error> {
         self.check_node(id)?;
         self.ensure_up(id)?;
@@ -237,7 +240,7 @@ impl<P: Protocol> World<P> {
     /// Cancels a timer if it is armed.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`]; [`Error::Node`] if the node is down.
+    /// Returns [`Error::UnknownNode`] if a node does not exist, and [`Error::Node`] if the node is down.
     pub fn disarm(&mut self, id: NodeId, timer: &P::Timer) -> Result<(), Error> {
         self.check_node(id)?;
         self.ensure_up(id)?;
@@ -248,7 +251,8 @@ impl<P: Protocol> World<P> {
     /// Completes the disk sync that is in progress at `node`.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`]; [`Error::Node`] if no sync is in progress.
+    /// Returns [`Error::UnknownNode`] if a node does not exist, and [`Error::Node`] if no sync is in
+    /// progress.
     pub fn complete_write(&mut self, node: NodeId) -> Result<(), Error> {
         self.check_node(node)?;
         let disk = &self.nodes[node.index()].machine.disk; // syncs from before a power loss are ignored
@@ -308,7 +312,8 @@ impl<P: Protocol> World<P> {
     /// Lets `change` modify a node's state and disk directly. All writes so far become durable.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`]; [`Error::Node`] if the node is down; [`Error::Invariant`].
+    /// Returns [`Error::UnknownNode`] if a node does not exist, [`Error::Node`] if the node is down, and
+    /// [`Error::Invariant`] if an invariant is violated.
     pub fn edit(&mut self, id: NodeId, change: impl FnOnce(&mut P, &mut P::Disk)) -> Result<(), Error> {
         self.check_node(id)?;
         self.ensure_up(id)?;

@@ -256,7 +256,7 @@ impl<P: Protocol> World<P> {
     /// Adds a node and returns its id. Its start is scheduled for the current time.
     ///
     /// # Errors
-    /// [`Error::Parameter`] if the name is empty or taken.
+    /// Returns [`Error::Parameter`] if the name is empty or taken.
     pub fn spawn(&mut self, name: &str, node: P) -> Result<NodeId, Error> {
         if name.is_empty() || self.find(name).is_some() {
             return Err(Error::parameter(
@@ -282,7 +282,7 @@ impl<P: Protocol> World<P> {
     /// from [`op`](Self::op).
     ///
     /// # Errors
-    /// [`Error::UnknownNode`].
+    /// Returns [`Error::UnknownNode`] if a node does not exist.
     pub fn call(&mut self, node: NodeId, call: P::Call) -> Result<OpId, Error> {
         self.check_node(node)?;
         let id = self.core.invoke(Op::new(node, NO_LOAD, self.core.now, call));
@@ -294,7 +294,7 @@ impl<P: Protocol> World<P> {
     /// the id of its event.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`].
+    /// Returns [`Error::UnknownNode`] if a node does not exist.
     pub fn inject(&mut self, from: NodeId, to: NodeId, msg: P::Msg) -> Result<u64, Error> {
         self.check_node(from)?;
         self.check_node(to)?;
@@ -304,7 +304,7 @@ impl<P: Protocol> World<P> {
     /// Sends a message over the network as if `from` had sent it.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`].
+    /// Returns [`Error::UnknownNode`] if a node does not exist.
     pub fn post(&mut self, from: NodeId, to: NodeId, msg: P::Msg) -> Result<(), Error> {
         self.check_node(from)?;
         self.check_node(to)?;
@@ -338,7 +338,7 @@ impl<P: Protocol> World<P> {
     /// value if these nodes handled the same inputs at the same times, regardless of the other nodes.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`].
+    /// Returns [`Error::UnknownNode`] if a node does not exist.
     pub fn fingerprint_of(&self, nodes: &[NodeId]) -> Result<u64, Error> {
         nodes.iter().try_for_each(|&node| self.check_node(node))?;
         let own: SortedMap<_, _> = nodes.iter().map(|&node| (node, self.node(node).fingerprint)).collect();
@@ -350,7 +350,8 @@ impl<P: Protocol> World<P> {
     /// does not use up an outcome.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`]; [`Error::Parameter`] if both are the same node.
+    /// Returns [`Error::UnknownNode`] if a node does not exist, and [`Error::Parameter`] if both are the same
+    /// node.
     pub fn script_fates(&mut self, from: NodeId, to: NodeId, fates: Vec<ScriptedFate>) -> Result<(), Error> {
         self.check_node(from)?;
         self.check_node(to)?;

@@ -90,8 +90,8 @@ impl<P: Protocol> World<P> {
     /// clock wander are dropped. Clocks, links and the history are unchanged. The invariant monitor is reset.
     ///
     /// # Errors
-    /// [`Error::Parameter`] unless there is exactly one state per node; [`Error::UnknownNode`];
-    /// [`Error::Invariant`].
+    /// Returns [`Error::Parameter`] unless there is exactly one state per node, [`Error::UnknownNode`] if a
+    /// node does not exist, and [`Error::Invariant`] if an invariant is violated.
     pub fn restore(
         &mut self,
         nodes: Vec<Restored<P>>,

@@ -16,8 +16,9 @@ impl<P: Protocol> World<P> {
     /// Executes the next event, advancing time to it. Returns `false` if there is none.
     ///
     /// # Errors
-    /// [`Error::Manual`] in manual mode; [`Error::Invariant`] for a new or earlier violation;
-    /// [`Error::Livelock`]; [`Error::Budget`].
+    /// Returns [`Error::Manual`] in manual mode, [`Error::Invariant`] for a new or earlier violation,
+    /// [`Error::Livelock`] if simulated time stops advancing, and [`Error::Budget`] if a resource limit is
+    /// exceeded.
     pub fn step(&mut self) -> Result<bool, Error> {
         self.ensure_runnable()?;
         while let Some((at, number, event)) = self.core.queue.pop() {
@@ -273,7 +274,8 @@ impl<P: Protocol> World<P> {
         if self.watch.is_some() { self.check_invariants(id, StepKind::Handler) } else { Ok(()) }
     }
 
-    /// Re-queues an input that is due in the instant of a resume, so that it does not overtake those that have waited.
+    /// Re-queues an input that is due at the instant when its node resumes, so that it does not overtake the
+    /// inputs that were held during the pause.
     #[cold]
     fn queue_behind_backlog(&mut self, node: NodeId, input: Input<P>) {
         let incarnation = self.nodes[node.index()].machine.incarnation;

@@ -35,7 +35,8 @@ impl<P: Protocol> World<P> {
     /// applies: node and kind, then node, then kind, then the default.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`]; [`Error::Parameter`].
+    /// Returns [`Error::UnknownNode`] if a node does not exist, and [`Error::Parameter`] if a parameter is
+    /// invalid.
     pub fn set_service(&mut self, service: Service) -> Result<(), Error> {
         service.node.map_or(Ok(()), |node| self.check_node(node))?;
         service.takes.check().map_err(|it| it.within("service"))?;

@@ -82,10 +82,10 @@ impl<P: Protocol> World<P> {
     /// Returns the current state as the starting point for model checking.
     ///
     /// # Errors
-    /// [`Error::Parameter`] or [`Error::Node`] if a random or timed process is active, which the model
-    /// checker cannot represent: a workload, scheduled faults, link faults, omission or Byzantine faults, a
-    /// paused node, a faulty or full disk, or a frozen or wandering clock. The error names the cause and the
-    /// remedy.
+    /// Returns [`Error::Parameter`] or [`Error::Node`] if a random or timed process is active, which the
+    /// model checker cannot represent: a workload, scheduled faults, link faults, omission or Byzantine
+    /// faults, a paused node, a faulty or full disk, or a frozen or wandering clock. The error names the
+    /// cause and the remedy.
     pub fn snapshot(&self) -> Result<WorldSnapshot<P>, Error> {
         if self.core.links.has_weather() {
             let allowed =

@@ -10,8 +10,8 @@ impl<P: Protocol> World<P> {
     /// Starts a workload. Returns its index, which its operations carry in the history.
     ///
     /// # Errors
-    /// [`Error::UnknownNode`]; [`Error::Parameter`] if the workload is invalid or a client does not support
-    /// its requests.
+    /// Returns [`Error::UnknownNode`] if a node does not exist, and [`Error::Parameter`] if the workload is
+    /// invalid or a client does not support its requests.
     pub fn load(&mut self, mut workload: Workload) -> Result<u32, Error> {
         workload.clients.iter().try_for_each(|&client| self.check_node(client))?;
         workload.from = workload.from.max(self.core.now);
