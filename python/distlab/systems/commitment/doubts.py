@@ -18,7 +18,7 @@ Key = tuple[str, int]
 def doubts(rows: Iterable[Mapping[str, Any]], lasting: Collection[Key]) -> list[list[Any]]:
     """Return ``[node, transaction, start, end, outcome]`` for each in-doubt interval.
 
-    ``rows`` are the notes and crashes key the trace, and ``lasting`` the transactions that are in doubt now. The trace
+    ``rows`` are the notes and crashes of the trace, and ``lasting`` the transactions that are in doubt now. The trace
     does not record which writes a crash lost. That is inferred from whether the participant votes or decides again, or
     else from ``lasting``.
     """

@@ -390,7 +390,7 @@ class ReplicatedCluster(StoreCluster):
         Returns
         -------
         dict of str to numpy array
-            ``node``, and three times in seconds: ``crash``; ``configs``, when the configuration service learned of the
+            ``node``, and three times in seconds: ``crash``; ``told``, when the configuration service learned of the
             crash from its detector or from the server's request to rejoin; and ``served``, when a client received the
             new configuration or, if clients are not affected, when another server did. An event that has not happened
             is nan. ``served`` is also nan for a server that was not a member when it crashed. Both are nan without

@@ -66,8 +66,8 @@ def _rows(trace: Trace) -> list[Row]:
     return rows
 
 
-def _first(rows: Iterable[Row], event_kind: Collection[str], node: str | None = None) -> Row | None:
-    return next((it for it in rows if it.event_kind in event_kind and node in (None, it.node)), None)
+def _first(rows: Iterable[Row], kinds: Collection[str], node: str | None = None) -> Row | None:
+    return next((it for it in rows if it.event_kind in kinds and node in (None, it.node)), None)
 
 
 def _detection(rows: Sequence[Row], crash: Row, notice_ns: int) -> Row | None:
