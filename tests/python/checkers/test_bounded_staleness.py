@@ -75,7 +75,7 @@ def test_quorum_cases() -> None:
 
 
 @pytest.mark.parametrize(
-    ("ask", "parameter"),
+    ("call", "parameter"),
     [
         (lambda: dl.Quorum(0), "n"),
         (lambda: dl.Quorum(1_001), "n"),
