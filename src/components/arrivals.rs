@@ -1,4 +1,4 @@
-//! How regularly something arrives: the latest intervals, with their mean and deviation in whole numbers.
+//! A sliding window of inter-arrival times, with their mean and standard deviation in integer arithmetic.
 //!
 //! ```
 //! use distlab_components::arrivals::Arrivals;
@@ -11,13 +11,17 @@ use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
 
-/// An interval counts as no longer than this many nanoseconds, 13 days: so no sum of squares is too large.
-const LONGEST: u64 = 1 << 50;
+/// Longest interval that is recorded, in nanoseconds (13 days). Longer ones are clamped, so that the sum of
+/// squares cannot overflow.
+const MAX_INTERVAL: u64 = 1 << 50;
 
-/// The most intervals that may be kept.
-pub const WIDEST: u32 = 10_000;
+/// Maximum number of intervals in the window.
+pub const MAX_WINDOW: u32 = 10_000;
+#[doc(hidden)]
+pub use MAX_WINDOW as WIDEST;
 
-/// The latest intervals between arrivals. Sums are exact, so the deviation of equal intervals is 0 and never less.
+/// The most recent intervals between arrivals. The sums are exact, so the variance of equal intervals is 0
+/// and is never negative.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Arrivals {
     intervals: VecDeque<u64>,
@@ -26,39 +30,39 @@ pub struct Arrivals {
 }
 
 impl Arrivals {
-    /// One more interval; of the earlier ones so many are kept that there are at most `window`.
+    /// Adds an interval, and drops the oldest ones until at most `window` remain.
     pub fn add(&mut self, interval: u64, window: u32) {
         let square = |it: u64| u128::from(it) * u128::from(it);
-        let interval = interval.min(LONGEST);
+        let interval = interval.min(MAX_INTERVAL);
         self.intervals.push_back(interval);
         self.sum += interval;
         self.squares += square(interval);
-        while self.intervals.len() > window.clamp(1, WIDEST) as usize {
+        while self.intervals.len() > window.clamp(1, MAX_WINDOW) as usize {
             let Some(oldest) = self.intervals.pop_front() else { break };
             self.sum -= oldest;
             self.squares -= square(oldest);
         }
     }
 
-    /// How many intervals are kept.
+    /// Returns the number of intervals in the window.
     pub fn len(&self) -> usize {
         self.intervals.len()
     }
 
-    /// Whether there is none yet.
+    /// Returns `true` if the window is empty.
     pub fn is_empty(&self) -> bool {
         self.intervals.is_empty()
     }
 
-    /// Their mean, rounded down; 0 if there are none.
+    /// Returns the mean of the intervals, rounded down, or 0 if there are none.
     pub fn mean(&self) -> u64 {
         self.sum.checked_div(self.intervals.len() as u64).unwrap_or(0)
     }
 
-    /// Their standard deviation, rounded down: that of these intervals, not an estimate for others.
+    /// Returns the population standard deviation of the intervals, rounded down.
     pub fn deviation(&self) -> u64 {
         let (count, sum) = (self.intervals.len() as u128, u128::from(self.sum));
-        // By the inequality of Cauchy and Schwarz this is not below 0.
+        // The difference is not negative, by the Cauchy-Schwarz inequality.
         let spread = (count * self.squares - sum * sum).isqrt();
         spread.checked_div(count).unwrap_or(0) as u64
     }
@@ -71,13 +75,13 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// Against the definition, over the last intervals alone.
+        /// Compares the running sums with the mean and variance computed directly from the window.
         #[test]
-        fn sums_are_those_of_the_window(intervals in prop::collection::vec(any::<u64>(), 1..60), window in 1_u32..20) {
+        fn mean_and_deviation_cover_only_the_window(intervals in prop::collection::vec(any::<u64>(), 1..60), window in 1_u32..20) {
             let mut arrivals = Arrivals::default();
             intervals.iter().for_each(|it| arrivals.add(*it, window));
             let kept: Vec<f64> =
-                intervals.iter().rev().take(window as usize).map(|it| *it.min(&LONGEST) as f64).collect();
+                intervals.iter().rev().take(window as usize).map(|it| *it.min(&MAX_INTERVAL) as f64).collect();
             let mean = kept.iter().sum::<f64>() / kept.len() as f64;
             let variance = kept.iter().map(|it| (it - mean).powi(2)).sum::<f64>() / kept.len() as f64;
             prop_assert_eq!(arrivals.len(), kept.len());
@@ -91,6 +95,9 @@ mod tests {
         let mut arrivals = Arrivals::default();
         assert_eq!((arrivals.mean(), arrivals.deviation(), arrivals.is_empty()), (0, 0, true));
         (0..20_000).for_each(|_| arrivals.add(u64::MAX, u32::MAX));
-        assert_eq!((arrivals.mean(), arrivals.deviation(), arrivals.len()), (LONGEST, 0, WIDEST as usize));
+        assert_eq!(
+            (arrivals.mean(), arrivals.deviation(), arrivals.len()),
+            (MAX_INTERVAL, 0, MAX_WINDOW as usize)
+        );
     }
 }

@@ -8,19 +8,20 @@ use std::sync::{Arc, OnceLock};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Time, Value};
 
-/// Where a program runs.
+/// The machine on which a program runs, and the size of its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Here {
-    /// On which machine.
+    /// The ID of this machine.
     pub machine: NodeId,
-    /// Of how many.
+    /// Number of machines that run the program.
     pub machines: u32,
-    /// Whether it only sees what others write after a lock or a barrier.
+    /// Whether writes of other machines become visible only at a lock or a barrier.
     pub is_blind: bool,
 }
 
 impl Here {
-    /// This machine's part of so many things that are divided: the first, and the one behind the last.
+    /// Divides `count` items evenly among the machines, and returns this machine's range as `(start, end)`,
+    /// with `end` exclusive.
     pub fn share(self, count: u64) -> (u64, u64) {
         let (each, more) = (count / u64::from(self.machines), count % u64::from(self.machines));
         let first = |machine: u64| machine * each + machine.min(more);
@@ -28,64 +29,69 @@ impl Here {
     }
 }
 
-/// What a program needs before it can go on.
+/// The reason why a program yields: the action that its machine must perform before the program continues.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Next {
-    /// These bytes, to read or to write.
+    /// A page fault: the program needs access to a range of bytes.
     Fault {
-        /// From which on.
+        /// Address of the first byte.
         at: u64,
-        /// How many.
+        /// Number of bytes.
         len: u64,
-        /// Whether to write.
+        /// `true` for write access, `false` for read access.
         write: bool,
     },
-    /// A lock.
+    /// Acquire this lock.
     Lock(u32),
-    /// To give a lock back.
+    /// Release this lock.
     Unlock(u32),
-    /// All other machines at this place.
+    /// Wait until all machines have arrived at the barrier.
     Barrier,
-    /// Time to compute.
+    /// Compute for this many nanoseconds.
     Work(Time),
-    /// Something that others do: it looks again when they have changed something here, or else after so long.
+    /// Wait until another machine changes the local memory, or until this time has passed. Used by spin
+    /// loops.
     Pause(Time),
-    /// Nothing: it has ended, and returns this.
+    /// The program has finished with this result.
     Done(Value),
-    /// Nothing: it cannot go on, and this is why.
+    /// The program has failed with this message.
     Fail(Arc<str>),
 }
 
-/// The memory, as a program sees it.
+/// A program's access to the shared memory.
 pub trait Shared {
-    /// Reads bytes. False: some of them are not here, and none were read.
+    /// Reads bytes into `to`. Returns `false`, and reads nothing, if any of them is not available locally.
     fn get(&mut self, at: u64, to: &mut [u8]) -> bool;
-    /// Writes bytes. False: some of them cannot be written, and none were.
+    /// Writes bytes. Returns `false`, and writes nothing, if any of them is not writable locally.
     fn put(&mut self, at: u64, bytes: &[u8]) -> bool;
 }
 
-/// A program that runs.
+/// A running instance of a program.
 pub trait Behavior: Send + Sync {
-    /// Carries on until something is needed. If that is bytes, it tries the same again when it is called next.
+    /// Runs until the program yields. After a [`Next::Fault`], the next call retries the same access.
     fn run(&mut self, memory: &mut dyn Shared) -> Next;
 }
 
-/// Where such programs come from.
+/// Callbacks that create external programs and report errors about them.
 #[derive(Clone, Copy)]
 pub struct Origin {
-    /// A program of a kind at its beginning, given these data. `None`: nobody knows the kind.
+    /// Creates a new instance of the program `kind` with the arguments `given`. Returns `None` if the kind is
+    /// unknown.
     pub make: fn(kind: &str, given: &str, here: Here) -> Option<Box<dyn Behavior>>,
-    /// Says that a program that runs cannot be copied, since it was told more than so many bytes.
+    /// Reports that a running program cannot be copied, because its recorded inputs exceeded `limit` bytes.
     pub refuse: fn(kind: &str, limit: u64),
 }
 
 static ORIGIN: OnceLock<Origin> = OnceLock::new();
 
 /// Registers the constructor of programs for this process. Returns `false`, and changes nothing, if one is registered.
-pub fn come_from(origin: Origin) -> bool {
+pub fn register(origin: Origin) -> bool {
     ORIGIN.set(origin).is_ok()
 }
+
+#[doc(hidden)]
+pub use register as come_from;
 
 /// Returns the registered constructor.
 pub fn origin() -> Option<&'static Origin> {

@@ -1,8 +1,8 @@
-//! What a transaction does, and its private copy of what it has seen.
+//! Transaction programs: their operations, and their execution on a private copy of the data.
 //!
-//! "The system reads the transaction request and creates a temporary copy of the state. The transaction modifies
-//! the temporary state" (notes, Definition 6.3). A [`Run`] is a transaction under way: it goes on by itself as
-//! far as its copy reaches, and says what it needs next.
+//! "The system reads the transaction request and creates a temporary copy of the state. The transaction
+//! modifies the temporary state" (notes, Definition 6.3). A [`Run`] is a transaction in progress. It executes
+//! operations until one needs a key that is not in its private copy, and then returns a request for that key.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -21,24 +21,24 @@ pub enum Op {
     Put {
         /// The key.
         key: Arc<str>,
-        /// Its new value.
+        /// The new value.
         value: Value,
     },
-    /// Adds to a number; null counts as 0.
+    /// Adds to an integer. Null counts as 0.
     Add {
         /// The key.
         key: Arc<str>,
-        /// How much.
+        /// The amount to add.
         by: i64,
     },
-    /// Takes from a number, and rolls everything back if less than 0 would be left.
+    /// Subtracts from an integer, and rolls the transaction back if the result would be negative.
     Take {
         /// The key.
         key: Arc<str>,
-        /// How much.
+        /// The amount to subtract.
         by: i64,
     },
-    /// Puts an element at the end of a list; null counts as the empty one.
+    /// Appends an element to a list. Null counts as the empty list.
     Append {
         /// The key.
         key: Arc<str>,
@@ -48,7 +48,7 @@ pub enum Op {
 }
 
 impl Op {
-    /// The key that it is about.
+    /// Returns the key that the operation accesses.
     pub fn key(&self) -> &Arc<str> {
         match self {
             Self::Get { key } | Self::Put { key, .. } | Self::Add { key, .. } => key,
@@ -56,18 +56,20 @@ impl Op {
         }
     }
 
-    /// How a history shows it while nothing is known of what was read.
+    /// Returns the operation as a history records it at invocation, with null for a value that is yet to be
+    /// read.
     pub fn planned(&self) -> Value {
         match self {
             Self::Get { key } | Self::Add { key, .. } | Self::Take { key, .. } => {
-                shown("r", key, Value::Null)
+                history_access("r", key, Value::Null)
             }
-            Self::Put { key, value } => shown("w", key, value.clone()),
-            Self::Append { key, value } => shown("append", key, value.clone()),
+            Self::Put { key, value } => history_access("w", key, value.clone()),
+            Self::Append { key, value } => history_access("append", key, value.clone()),
         }
     }
 
-    /// The transaction that a workload's request means. `None`: there is none.
+    /// Converts a workload request into a transaction. Returns `None` if the request has no transactional
+    /// form, such as a scan.
     pub fn compose(request: &Request) -> Option<Vec<Self>> {
         let keys = || [&request.key].into_iter().chain(request.others.iter()).cloned();
         let put = |key| Self::Put { key, value: request.value.clone() };
@@ -85,41 +87,42 @@ impl Op {
     }
 }
 
-/// Why a transaction was aborted.
+/// The reason why a transaction was aborted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reason {
-    /// Something it had read was overwritten before it was validated.
+    /// A value in its read set was overwritten before validation.
     Stale,
-    /// It was on a cycle with others that were validated with it.
+    /// It was part of a dependency cycle among the transactions that were validated together.
     Cycle,
-    /// It came too late for its timestamp, or met one whose outcome was open.
+    /// Timestamp ordering: an access came too late for its timestamp, or met an undecided transaction.
     Timestamp,
-    /// An older one was in need of its lock.
+    /// Wound-wait: an older transaction requested one of its locks.
     Wounded,
-    /// It would have had to wait for an older one.
+    /// Wait-die: it would have had to wait for an older transaction.
     Died,
-    /// It was chosen to break a deadlock.
+    /// It was chosen as the victim of a deadlock.
     Deadlock,
-    /// It waited too long for a lock.
+    /// A lock request timed out.
     Timeout,
-    /// A server lost its locks.
+    /// A server lost the transaction's locks.
     Lost,
     /// A server did not vote.
     Silent,
-    /// It took more than there was.
+    /// An [`Op::Take`] would have made a value negative.
     Rollback,
-    /// It added to what is no number, or appended to what is no list.
+    /// It added to a value that is not an integer, overflowed an integer, or appended to a value that is not
+    /// a list.
     WrongType,
 }
 
 impl Reason {
-    /// Whether another attempt may end otherwise.
-    pub fn may_pass(self) -> bool {
+    /// Returns `true` if a retry may succeed.
+    pub fn is_retryable(self) -> bool {
         !matches!(self, Self::Rollback | Self::WrongType)
     }
 
-    /// What is noted when it happens.
+    /// Returns the label under which the abort appears in traces.
     pub fn label(self) -> &'static str {
         match self {
             Self::Stale => "abort: stale",
@@ -137,61 +140,61 @@ impl Reason {
     }
 }
 
-/// How a transaction gets at what it needs.
+/// The way in which a transaction accesses keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
-    /// By looking, and writing into a private copy.
+    /// Reads without locks, and writes to a private copy.
     Copied,
-    /// By taking locks, and writing into a private copy.
+    /// Takes locks, and writes to a private copy.
     Locked,
-    /// By looking and writing where it is.
+    /// Reads and writes the store directly, without a private copy.
     Direct,
 }
 
-/// What a transaction needs of a key.
+/// The access to a key that a transaction requests.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Need {
-    /// To see it.
+    /// A read without a lock.
     Look,
-    /// To see it, and nobody may change it.
+    /// A read under a shared lock.
     Share,
-    /// To have it alone.
+    /// An exclusive lock, and the current value.
     Own,
-    /// To write it at once.
+    /// An immediate write of this value.
     Write(Arc<Value>),
 }
 
-/// What comes next in a transaction.
+/// The result of advancing a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// It needs something of a key.
+    /// The transaction needs this access to this key before it can continue.
     Fetch(Arc<str>, Need),
-    /// It is through.
+    /// All operations have been executed.
     Done,
-    /// It cannot go on.
+    /// The transaction must abort.
     Failed(Reason),
 }
 
 /// A version of a key.
 pub type Version = u64;
 
-/// A transaction under way.
+/// The execution state of a transaction in progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Run {
-    /// How many operations are done.
+    /// Number of operations that have been executed.
     pub done: u32,
     copy: SortedMap<Arc<str>, Cell>,
-    /// What the operation under way will write, once that is known.
+    /// With [`Style::Direct`], the value that the current operation will write, once it is known.
     half: Option<Value>,
-    /// What was done, for the history.
+    /// The reads and writes so far, in the format of a history.
     accesses: Vec<Value>,
 }
 
-/// A key in the private copy.
+/// An entry of the private copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Cell {
-    /// The version that was read; none: the value is all its own.
+    /// The version that was read, or `None` if the transaction wrote the key without reading it.
     seen: Option<Version>,
     value: Value,
     written: bool,
@@ -199,7 +202,7 @@ struct Cell {
 }
 
 impl Run {
-    /// Goes on as far as the private copy reaches.
+    /// Executes operations until one needs an access to the store, or until the transaction ends.
     pub fn advance(&mut self, program: &[Op], style: Style, skip_upgrade: bool) -> Next {
         while let Some(op) = program.get(self.done as usize) {
             let need = match style {
@@ -211,7 +214,7 @@ impl Run {
             if let Some(need) = need {
                 return Next::Fetch(op.key().clone(), need);
             }
-            if let Err(reason) = self.carry_out(op) {
+            if let Err(reason) = self.execute(op) {
                 return Next::Failed(reason);
             }
         }
@@ -234,8 +237,9 @@ impl Run {
         Some(self.half.clone().map_or(Need::Look, |value| Need::Write(value.into())))
     }
 
-    /// Takes what was needed of a key.
-    pub fn take(
+    /// Supplies the value and version that [`advance`](Self::advance) requested, and executes the waiting
+    /// operation.
+    pub fn supply(
         &mut self,
         program: &[Op],
         style: Style,
@@ -244,7 +248,7 @@ impl Run {
     ) -> Result<(), Reason> {
         let Some(op) = program.get(self.done as usize) else { return Ok(()) };
         if style == Style::Direct {
-            return self.take_directly(op, value);
+            return self.supply_directly(op, value);
         }
         let is_put = matches!(op, Op::Put { .. });
         let cell = self.copy.entry(op.key().clone()).or_insert_with(|| Cell {
@@ -253,21 +257,23 @@ impl Run {
             ..Cell::default()
         });
         cell.alone |= style == Style::Locked && !matches!(op, Op::Get { .. });
-        self.carry_out(op)
+        self.execute(op)
     }
 
-    /// Without a copy, an operation that reads and writes takes two steps.
-    fn take_directly(&mut self, op: &Op, value: &Value) -> Result<(), Reason> {
+    /// Completes one access of [`Style::Direct`], where a read-modify-write takes two accesses.
+    fn supply_directly(&mut self, op: &Op, value: &Value) -> Result<(), Reason> {
         let key = op.key();
         match (self.half.take(), op) {
-            (Some(_), Op::Append { value, .. }) => self.accesses.push(shown("append", key, value.clone())),
-            (Some(written), _) => self.accesses.push(shown("w", key, written)),
-            (None, Op::Get { .. }) => self.accesses.push(shown("r", key, value.clone())),
+            (Some(_), Op::Append { value, .. }) => {
+                self.accesses.push(history_access("append", key, value.clone()))
+            }
+            (Some(written), _) => self.accesses.push(history_access("w", key, written)),
+            (None, Op::Get { .. }) => self.accesses.push(history_access("r", key, value.clone())),
             (None, _) => {
                 if !matches!(op, Op::Append { .. }) {
-                    self.accesses.push(shown("r", key, value.clone()));
+                    self.accesses.push(history_access("r", key, value.clone()));
                 }
-                self.half = Some(changed(op, value)?);
+                self.half = Some(value_after(op, value)?);
                 return Ok(());
             }
         }
@@ -275,34 +281,36 @@ impl Run {
         Ok(())
     }
 
-    /// Carries out an operation on the private copy.
-    fn carry_out(&mut self, op: &Op) -> Result<(), Reason> {
+    /// Executes an operation on the private copy.
+    fn execute(&mut self, op: &Op) -> Result<(), Reason> {
         let key = op.key();
         let cell = self.copy.entry(key.clone()).or_default();
         match op {
-            Op::Get { .. } => self.accesses.push(shown("r", key, cell.value.clone())),
-            Op::Append { value, .. } => self.accesses.push(shown("append", key, value.clone())),
-            Op::Put { value, .. } => self.accesses.push(shown("w", key, value.clone())),
-            Op::Add { .. } | Op::Take { .. } => self.accesses.push(shown("r", key, cell.value.clone())),
+            Op::Get { .. } => self.accesses.push(history_access("r", key, cell.value.clone())),
+            Op::Append { value, .. } => self.accesses.push(history_access("append", key, value.clone())),
+            Op::Put { value, .. } => self.accesses.push(history_access("w", key, value.clone())),
+            Op::Add { .. } | Op::Take { .. } => {
+                self.accesses.push(history_access("r", key, cell.value.clone()))
+            }
         }
         if !matches!(op, Op::Get { .. }) {
-            cell.value = changed(op, &cell.value)?;
+            cell.value = value_after(op, &cell.value)?;
             cell.written = true;
         }
         if matches!(op, Op::Add { .. } | Op::Take { .. }) {
-            self.accesses.push(shown("w", key, cell.value.clone()));
+            self.accesses.push(history_access("w", key, cell.value.clone()));
         }
         self.done += 1;
         Ok(())
     }
 
-    /// Begins anew, with all that it has read.
-    pub fn again(&mut self) {
+    /// Restarts from the first operation, and keeps the private copy.
+    pub fn restart(&mut self) {
         (self.done, self.half) = (0, None);
         self.accesses.clear();
     }
 
-    /// What was read last.
+    /// Returns the value of the most recent access, or null if there was none.
     pub fn last_read(&self) -> Value {
         match self.accesses.last() {
             Some(Value::List(access)) => access.last().cloned().unwrap_or_default(),
@@ -310,39 +318,39 @@ impl Run {
         }
     }
 
-    /// Which versions it read.
+    /// Returns the read set: each key with the version that was read.
     pub fn reads(&self) -> Vec<(Arc<str>, Version)> {
         self.copy.iter().filter_map(|(key, cell)| Some((key.clone(), cell.seen?))).collect()
     }
 
-    /// What it would write.
+    /// Returns the write set: each key with its new value.
     pub fn writes(&self) -> Vec<(Arc<str>, Value)> {
         let written = self.copy.iter().filter(|(_, cell)| cell.written);
         written.map(|(key, cell)| (key.clone(), cell.value.clone())).collect()
     }
 
-    /// What was done, as a history shows it.
+    /// Returns the reads and writes so far, in the format of a history.
     pub fn accesses(&self) -> Value {
         self.accesses.iter().cloned().collect()
     }
 }
 
-/// What a key holds after an operation that writes.
-fn changed(op: &Op, held: &Value) -> Result<Value, Reason> {
-    let number = || match held {
+/// Returns the value of a key after `op` is applied to `current`.
+fn value_after(op: &Op, current: &Value) -> Result<Value, Reason> {
+    let number = || match current {
         Value::Null => Ok(0),
         Value::Int(it) => Ok(*it),
         _ => Err(Reason::WrongType),
     };
     match op {
-        Op::Get { .. } => Ok(held.clone()),
+        Op::Get { .. } => Ok(current.clone()),
         Op::Put { value, .. } => Ok(value.clone()),
         Op::Add { by, .. } => number()?.checked_add(*by).map(Value::Int).ok_or(Reason::WrongType),
         Op::Take { by, .. } => match number()?.checked_sub(*by).ok_or(Reason::WrongType)? {
             ..0 => Err(Reason::Rollback),
             left => Ok(Value::Int(left)),
         },
-        Op::Append { value, .. } => match held {
+        Op::Append { value, .. } => match current {
             Value::Null => Ok([value.clone()].into_iter().collect()),
             Value::List(items) => Ok(items.iter().chain([value]).cloned().collect()),
             _ => Err(Reason::WrongType),
@@ -350,7 +358,32 @@ fn changed(op: &Op, held: &Value) -> Result<Value, Reason> {
     }
 }
 
-/// An access as a history shows it.
-fn shown(what: &str, key: &Arc<str>, value: Value) -> Value {
-    [what.into(), key.clone().into(), value].into_iter().collect()
+/// Formats an access as the list `[kind, key, value]` that histories use.
+fn history_access(kind: &str, key: &Arc<str>, value: Value) -> Value {
+    [kind.into(), key.clone().into(), value].into_iter().collect()
+}
+
+// Former names of public methods, which forward to the current ones.
+#[doc(hidden)]
+impl Reason {
+    pub fn may_pass(self) -> bool {
+        self.is_retryable()
+    }
+}
+
+#[doc(hidden)]
+impl Run {
+    pub fn take(
+        &mut self,
+        program: &[Op],
+        style: Style,
+        value: &Value,
+        version: Version,
+    ) -> Result<(), Reason> {
+        self.supply(program, style, value, version)
+    }
+
+    pub fn again(&mut self) {
+        self.restart();
+    }
 }

@@ -54,18 +54,18 @@ fn invalid_input_and_an_exceeded_budget_are_errors() {
 #[test]
 fn logs_that_no_run_can_produce_do_not_panic() {
     for seed in 0..500 {
-        let chance = &mut Rng::new(seed);
+        let rng = &mut Rng::new(seed);
         let mut log = || Log {
-            earlier_epochs: [0, 1, u32::MAX][chance.below(3) as usize],
-            earlier_barriers: [0, 1, u32::MAX][chance.below(3) as usize],
+            earlier_epochs: [0, 1, u32::MAX][rng.below(3) as usize],
+            earlier_barriers: [0, 1, u32::MAX][rng.below(3) as usize],
             events: (0..12)
-                .map(|_| match chance.below(6) {
+                .map(|_| match rng.below(6) {
                     0 => Arrive,
                     1 => Depart,
                     2 => Release,
-                    3 => Event::Acquire { machine: chance.below(2) as usize, epoch: chance.below(3) },
-                    4 => access(Write, u64::MAX - chance.below(9), u32::MAX),
-                    _ => access(Read, chance.below(9), chance.below(9) as u32),
+                    3 => Event::Acquire { machine: rng.below(2) as usize, epoch: rng.below(3) },
+                    4 => access(Write, u64::MAX - rng.below(9), u32::MAX),
+                    _ => access(Read, rng.below(9), rng.below(9) as u32),
                 })
                 .collect(),
         };
@@ -85,10 +85,10 @@ fn ends_epoch(event: Event) -> bool {
     matches!(event, Release | Arrive)
 }
 
-fn random_run(chance: &mut Rng, machines: usize) -> Vec<Step> {
+fn random_run(rng: &mut Rng, machines: usize) -> Vec<Step> {
     let mut run: Vec<Step> = Vec::new();
     for _ in 0..60 {
-        let machine = chance.below(machines as u64) as usize;
+        let machine = rng.below(machines as u64) as usize;
         let own = |of: usize| (0..run.len()).filter(|it| run[*it].machine == of).collect::<Vec<_>>();
         let only =
             |of: usize, event| own(of).into_iter().filter(|it| run[*it].event == event).collect::<Vec<_>>();
@@ -100,8 +100,8 @@ fn random_run(chance: &mut Rng, machines: usize) -> Vec<Step> {
             causes.extend(arrivals);
             Depart
         } else {
-            let from = chance.below(machines as u64) as usize;
-            match (chance.below(10), only(from, Release).last()) {
+            let from = rng.below(machines as u64) as usize;
+            match (rng.below(10), only(from, Release).last()) {
                 (0 | 1, _) => Arrive,
                 (2 | 3, _) => Release,
                 (4..=6, Some(release)) => {
@@ -110,9 +110,7 @@ fn random_run(chance: &mut Rng, machines: usize) -> Vec<Step> {
                         own(from).into_iter().filter(|it| it < release && ends_epoch(run[*it].event));
                     Event::Acquire { machine: from, epoch: earlier.count() as u64 }
                 }
-                _ => {
-                    access([Read, Write][chance.below(2) as usize], chance.below(20), chance.below(9) as u32)
-                }
+                _ => access([Read, Write][rng.below(2) as usize], rng.below(20), rng.below(9) as u32),
             }
         };
         let past = causes.iter().flat_map(|it| run[*it].past.iter().chain([it])).copied().collect();
@@ -145,10 +143,10 @@ fn races_by_definition(run: &[Step], first: usize) -> Vec<Race> {
 fn random_runs_have_the_races_of_the_definition_from_any_starting_point() {
     let mut racy = 0;
     for seed in 0..400 {
-        let chance = &mut Rng::new(seed);
-        let machines = 2 + chance.below(3) as usize;
-        let run = random_run(chance, machines);
-        let first = if chance.percent(50) { 0 } else { chance.below(run.len() as u64) as usize };
+        let rng = &mut Rng::new(seed);
+        let machines = 2 + rng.below(3) as usize;
+        let run = random_run(rng, machines);
+        let first = if rng.percent(50) { 0 } else { rng.below(run.len() as u64) as usize };
         let mut logs = vec![Log::default(); machines];
         for step in &run[..first] {
             logs[step.machine].earlier_epochs += u32::from(ends_epoch(step.event));

@@ -89,19 +89,19 @@ fn is_stale(run: &Run, files: &[File], read: &Read) -> bool {
     files_changed && (was_moved || !files.is_empty()) && read.chunks.iter().any(|it| !current.contains(&it.0))
 }
 
-fn random_run(chance: &mut Rng) -> (Run, Vec<File>) {
+fn random_run(rng: &mut Rng) -> (Run, Vec<File>) {
     const PATHS: [&str; 6] = ["/a", "/a/a", "/a/é", "/aa", "/é", "/é/a"];
     let (mut run, mut files) = (Run::default(), Vec::new());
-    for _ in 0..chance.below(40) {
-        let [path, to] = [(); 2].map(|()| PATHS[chance.below(6) as usize].to_owned());
-        let (time, chunk, number) = (chance.below(8) as f64, chance.below(5), chance.below(3));
-        match chance.below(10) {
+    for _ in 0..rng.below(40) {
+        let [path, to] = [(); 2].map(|()| PATHS[rng.below(6) as usize].to_owned());
+        let (time, chunk, number) = (rng.below(8) as f64, rng.below(5), rng.below(3));
+        match rng.below(10) {
             0 => run.versions.push(Version { chunk, number, time }),
             1 => run.replacements.push(Replacement { copy: chunk + 1 + number, original: chunk, time }),
-            2 | 3 => run.moves.push(Move { path, to: chance.percent(70).then_some(to), completed: time }),
-            4..=6 => files.push(File { path, deleted: 2.0 * time, chunks: vec![chunk, chance.below(7)] }),
+            2 | 3 => run.moves.push(Move { path, to: rng.percent(70).then_some(to), completed: time }),
+            4..=6 => files.push(File { path, deleted: 2.0 * time, chunks: vec![chunk, rng.below(7)] }),
             _ => {
-                let chunks = (chunk..chunk + chance.below(3)).map(|it| (it, number)).collect();
+                let chunks = (chunk..chunk + rng.below(3)).map(|it| (it, number)).collect();
                 run.reads.push(Read { path, invoked: time, chunks });
             }
         }

@@ -1,15 +1,17 @@
-//! Digests that add up: that of two runs of bytes, one behind the other, follows from theirs, and so does that of a part.
+//! Composable checksums: the digest of a concatenation, or of a suffix, is computed from the digests of the
+//! parts.
 //!
-//! Bytes are the digits of a number to the base 1/256, modulo a prime of 63 bits: `sum = b[0] / 256^n + ... + b[n-1] / 256`.
-//! With this base eight bytes are taken at a time, by Montgomery's reduction. Not for adversaries; but bytes that differ in
-//! nothing but a burst of up to seven never have equal digests.
+//! The digest is a polynomial hash with base 1/256, modulo a 63-bit prime:
+//! `sum = b[0] / 256^n + ... + b[n-1] / 256`. This base lets one Montgomery reduction process eight bytes.
+//! The hash is not cryptographic, but it detects every burst error of up to seven bytes.
 
 /// The largest prime below 2^63 divided by the golden ratio.
 const PRIME: u64 = 0x4f1b_bcdc_bfa5_3e09;
 /// -1 / `PRIME`, modulo 2^64.
 const FACTOR: u64 = 0xa60e_fd0c_5f28_4fc7;
 
-/// The weight of bytes that have 2^i bytes behind them, times 2^64.
+/// Entry `i` is the weight of a byte that is followed by 2^i more bytes, in Montgomery form (multiplied by
+/// 2^64).
 const WEIGHTS: [u64; 64] = {
     let mut weights = [1 << 56; 64];
     let mut i = 1;
@@ -19,10 +21,11 @@ const WEIGHTS: [u64; 64] = {
     }
     weights
 };
-/// The weight of bytes that have none behind them, times 2^64.
+/// The number 1 in Montgomery form (multiplied by 2^64).
 const ONE: u64 = ((1_u128 << 64) % PRIME as u128) as u64;
 
-/// `one * other / 2^64`, modulo the prime; one of them at most a little above it.
+/// Montgomery multiplication: returns `one * other / 2^64` modulo the prime. One factor may slightly exceed
+/// the prime.
 #[inline]
 const fn times(one: u64, other: u64) -> u64 {
     let product = one as u128 * other as u128;
@@ -32,7 +35,8 @@ const fn times(one: u64, other: u64) -> u64 {
     if sum >= PRIME { sum - PRIME } else { sum }
 }
 
-/// `(sum + word) / 2^64`, modulo the prime or one or two above it: eight more bytes.
+/// Appends eight bytes to a sum: returns `(sum + word) / 2^64` modulo the prime. The result may exceed the
+/// prime by up to 2.
 #[inline]
 const fn push_word(sum: u64, word: u64) -> u64 {
     let (low, carry) = sum.overflowing_add(word);
@@ -45,14 +49,14 @@ const fn plus(one: u64, other: u64) -> u64 {
     if sum >= PRIME { sum - PRIME } else { sum }
 }
 
-/// What there is to know of a run of bytes without looking at them.
+/// The length and checksum of a byte string.
 #[derive(Clone, Copy, Debug)]
 pub struct Digest {
-    /// How many there are.
+    /// Length in bytes.
     pub len: u64,
-    /// Their number, modulo the prime.
+    /// The polynomial hash, modulo the prime.
     pub sum: u64,
-    /// What they do to the number of those before them, times 2^64.
+    /// The factor by which appending these bytes multiplies the sum of a prefix, in Montgomery form.
     weight: u64,
 }
 
@@ -62,13 +66,13 @@ impl PartialEq for Digest {
     }
 }
 
-/// How many bytes are taken at once by [`block`], and of what is left then.
+/// Number of bytes that [`block`] processes at once. The remainder is processed in blocks of `SMALL` bytes.
 pub const BLOCK: usize = 4096;
 const SMALL: usize = 256;
-/// In so many lanes, so that a processor works on several.
+/// Number of independent sums per block, for instruction-level parallelism.
 const LANES: usize = 4;
 
-/// The number of bytes with those of a block behind them.
+/// Returns the sum of a prefix whose sum is `before`, followed by one block.
 #[inline]
 fn block<const SIZE: usize>(before: u64, bytes: &[u8; SIZE]) -> u64 {
     let (words, lane_words) = (bytes.as_chunks::<8>().0, SIZE / LANES / 8);
@@ -83,10 +87,10 @@ fn block<const SIZE: usize>(before: u64, bytes: &[u8; SIZE]) -> u64 {
 }
 
 impl Digest {
-    /// Of no bytes.
+    /// The digest of the empty string.
     pub const NOTHING: Self = Self::zeros(0);
 
-    /// Of so many zeros.
+    /// Returns the digest of `len` zeros.
     pub const fn zeros(len: u64) -> Self {
         let (mut weight, mut left) = (ONE, len);
         while left != 0 {
@@ -96,16 +100,16 @@ impl Digest {
         Self { len, sum: 0, weight }
     }
 
-    /// Of some bytes.
+    /// Computes the digest of `bytes`.
     pub fn of(bytes: &[u8]) -> Self {
         let (blocks, rest) = bytes.as_chunks::<BLOCK>();
         let (small, rest) = rest.as_chunks::<SMALL>();
         let sum = small.iter().fold(blocks.iter().fold(0, block), block);
-        Self { sum, ..Self::zeros((bytes.len() - rest.len()) as u64) }.and(rest)
+        Self { sum, ..Self::zeros((bytes.len() - rest.len()) as u64) }.append(rest)
     }
 
-    /// Of these and a few more.
-    fn and(self, bytes: &[u8]) -> Self {
+    /// Returns the digest after appending a few bytes.
+    fn append(self, bytes: &[u8]) -> Self {
         let (words, rest) = bytes.as_chunks::<8>();
         let sum = words.iter().fold(self.sum, |sum, word| push_word(sum, u64::from_le_bytes(*word))) % PRIME;
         let sum = rest.iter().fold(sum, |sum, byte| times(sum + u64::from(*byte), WEIGHTS[0]));
@@ -113,7 +117,7 @@ impl Digest {
         Self { len: self.len + more.len, sum, weight: times(self.weight, more.weight) }
     }
 
-    /// Of these bytes and others behind them.
+    /// Returns the digest of the concatenation of both byte strings.
     pub fn then(self, other: Self) -> Self {
         Self {
             len: self.len + other.len,
@@ -122,14 +126,14 @@ impl Digest {
         }
     }
 
-    /// Of these bytes without those that they begin with.
-    pub fn without(self, beginning: Self) -> Self {
-        let rest = Self::zeros(self.len - beginning.len);
-        let before = times(beginning.sum, rest.weight);
+    /// Returns the digest of the suffix that remains after removing `prefix`.
+    pub fn without(self, prefix: Self) -> Self {
+        let rest = Self::zeros(self.len - prefix.len);
+        let before = times(prefix.sum, rest.weight);
         Self { sum: plus(self.sum, PRIME - before), ..rest }
     }
 
-    /// Of these bytes so many times.
+    /// Returns the digest of the bytes repeated `times` times.
     pub fn repeated(self, times: u64) -> Self {
         let (mut all, mut power, mut left) = (Self::NOTHING, self, times);
         while left != 0 {
@@ -151,8 +155,8 @@ mod tests {
 
     use super::*;
 
-    /// As the head of this file has it, a byte at a time.
-    fn plainly(bytes: &[u8]) -> u64 {
+    /// Computes the sum one byte at a time, by the formula in the module documentation.
+    fn sum_by_definition(bytes: &[u8]) -> u64 {
         let per_256 =
             (0..8).fold(1_u128, |it, _| if it % 2 == 0 { it / 2 } else { (it + u128::from(PRIME)) / 2 });
         bytes.iter().fold(0, |sum, byte| (sum + u128::from(*byte)) * per_256 % u128::from(PRIME)) as u64
@@ -164,11 +168,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_whole_is_the_sum_of_its_parts(len in 0usize..20_000, cut in 0.0f64..1.0, again in 0u64..9, seed: u64) {
+        fn digests_of_parts_compose(len in 0usize..20_000, cut in 0.0f64..1.0, again in 0u64..9, seed: u64) {
             let all = bytes(len, seed);
             let (one, other) = all.split_at((len as f64 * cut) as usize);
             let whole = Digest::of(&all);
-            prop_assert_eq!((whole.len, whole.sum), (len as u64, plainly(&all)));
+            prop_assert_eq!((whole.len, whole.sum), (len as u64, sum_by_definition(&all)));
             let both = Digest::of(one).then(Digest::of(other));
             prop_assert_eq!(both, whole);
             prop_assert_eq!(both.weight, whole.weight);
@@ -177,7 +181,7 @@ mod tests {
         }
 
         #[test]
-        fn a_damaged_byte_shows(mut all in prop::collection::vec(any::<u8>(), 1..500), at: prop::sample::Index, by in 1u8..) {
+        fn a_changed_byte_changes_the_digest(mut all in prop::collection::vec(any::<u8>(), 1..500), at: prop::sample::Index, by in 1u8..) {
             let before = Digest::of(&all);
             let at = at.index(all.len());
             all[at] = all[at].wrapping_add(by);
@@ -188,7 +192,7 @@ mod tests {
     #[test]
     fn extremes_stay_within_bounds() {
         let full = vec![255; 3 * BLOCK + 15];
-        assert_eq!(Digest::of(&full).sum, plainly(&full));
+        assert_eq!(Digest::of(&full).sum, sum_by_definition(&full));
         assert_eq!(Digest::zeros(77), Digest::of(&[0; 77]));
         assert!(Digest::zeros(u64::MAX).weight < PRIME);
     }

@@ -1,5 +1,8 @@
-//! How contents are written down: run after run, with pieces that several share once. Where they only pass by, as on their
-//! way to Python, a number stands for each (`distlab_data::aside`).
+//! Serialization of contents.
+//!
+//! A content is serialized as a list of runs, and a piece that several contents share is stored once. If the
+//! value is only being converted, for example to Python, each content is replaced by an index into a side
+//! table (`distlab_data::aside`).
 use std::sync::Arc;
 
 use distlab_data::aside;
@@ -9,16 +12,16 @@ use serde::{Deserializer, Serializer};
 
 use super::piece::Piece;
 use super::tree::Source;
-use super::{Content, MOST, PERIOD};
+use super::{Content, MAX_LEN, PERIOD};
 
-/// The name by which whoever keeps contents aside knows them.
+/// The newtype name by which a serializer recognizes the side-table index of a content.
 pub const NAME: &str = "distlab::Content";
 
-/// A run as it is written down.
+/// The serialized form of a run.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Run", rename_all = "snake_case")]
 enum Saved {
-    /// A part of shared bytes.
+    /// A range of a shared piece.
     Bytes {
         #[serde(with = "distlab_data::shared")]
         piece: Arc<Piece>,
@@ -48,12 +51,15 @@ impl Serialize for Content {
 impl<'de> Deserialize<'de> for Content {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         if aside::is_open() {
-            return deserializer.deserialize_newtype_struct(NAME, Aside);
+            return deserializer.deserialize_newtype_struct(NAME, SideTableVisitor);
         }
         let mut content = Self::default();
         for run in Vec::<Saved>::deserialize(deserializer)? {
-            let fits = |it: &Self| content.len() + it.len() <= MOST;
-            let run = run.content().filter(fits).ok_or_else(|| D::Error::custom("no such bytes"))?;
+            let fits = |it: &Self| content.len() + it.len() <= MAX_LEN;
+            let run = run
+                .content()
+                .filter(fits)
+                .ok_or_else(|| D::Error::custom("a run of a content has an invalid offset or length"))?;
             content = content.then(&run);
         }
         Ok(content)
@@ -61,7 +67,7 @@ impl<'de> Deserialize<'de> for Content {
 }
 
 impl Saved {
-    /// `None`: it says what cannot be.
+    /// Converts the run into a content. Returns `None` if its offset or length is out of range.
     fn content(self) -> Option<Content> {
         let (source, len) = match self {
             Self::Bytes { piece, from, len } => {
@@ -71,14 +77,14 @@ impl Saved {
             Self::Zeros(len) => (Source::Zeros, len),
             Self::Generated { from, len } => (Source::Generated(Some(from).filter(|it| *it < PERIOD)?), len),
         };
-        (len <= MOST).then(|| Content::run(source, len))
+        (len <= MAX_LEN).then(|| Content::run(source, len))
     }
 }
 
-/// A content that was kept aside.
-struct Aside;
+/// Deserializes a content from its index in the side table.
+struct SideTableVisitor;
 
-impl<'de> Visitor<'de> for Aside {
+impl<'de> Visitor<'de> for SideTableVisitor {
     type Value = Content;
 
     fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -86,6 +92,8 @@ impl<'de> Visitor<'de> for Aside {
     }
     fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<Content, D::Error> {
         let known = aside::get(u64::deserialize(deserializer)?).and_then(|it| it.downcast::<Content>().ok());
-        known.map(|it| (*it).clone()).ok_or_else(|| D::Error::custom("no such content"))
+        known
+            .map(|it| (*it).clone())
+            .ok_or_else(|| D::Error::custom("the side table has no content with this index"))
     }
 }

@@ -1,10 +1,10 @@
-//! Contents against plain bytes.
+//! Tests that compare contents with plain byte vectors.
 use distlab_data::{Deserialize, Serialize};
 use proptest::prelude::*;
 
 use super::*;
 
-/// What may be done to a content.
+/// An operation on a content.
 #[derive(Clone, Debug)]
 enum Step {
     Append(Vec<u8>),
@@ -30,7 +30,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..40)
 }
 
-fn go(content: &mut Content, plain: &mut Vec<u8>, step: &Step) {
+fn apply(content: &mut Content, plain: &mut Vec<u8>, step: &Step) {
     let place = |share: f64| (plain.len() as f64 * share) as usize;
     match step {
         Step::Append(bytes) => {
@@ -67,15 +67,15 @@ fn go(content: &mut Content, plain: &mut Vec<u8>, step: &Step) {
 
 proptest! {
     #[test]
-    fn a_content_is_its_bytes(steps in steps()) {
+    fn content_behaves_like_a_byte_vector(steps in steps()) {
         let (mut content, mut plain) = (Content::default(), Vec::new());
         for step in &steps {
             let before = content.clone();
             let bytes = before.to_vec();
-            go(&mut content, &mut plain, step);
+            apply(&mut content, &mut plain, step);
             prop_assert_eq!(content.len(), plain.len() as u64);
-            prop_assert_eq!(&content, &Content::from(&plain[..]), "however it is cut");
-            prop_assert_eq!(before.to_vec(), bytes, "copies stay as they are");
+            prop_assert_eq!(&content, &Content::from(&plain[..]), "equality does not depend on the runs");
+            prop_assert_eq!(before.to_vec(), bytes, "clones are unaffected");
             if let Some(tree) = &content.0 {
                 tree::check(tree);
             }
@@ -102,7 +102,7 @@ fn many_small_records_make_a_tree_of_few_runs() {
 }
 
 #[test]
-fn what_is_shared_is_saved_once() {
+fn shared_pieces_are_saved_once() {
     #[derive(Serialize, Deserialize)]
     struct Replicas(Vec<Content>);
     let noise: Vec<u8> = Content::generated(1, 100_000).to_vec();
@@ -118,7 +118,7 @@ fn what_is_shared_is_saved_once() {
 }
 
 #[test]
-fn descriptions_cost_nothing_however_long_they_are() {
+fn generated_contents_of_any_length_take_no_memory() {
     let all = Content::generated(3, 320_000_000_000);
     let chunks: Vec<Content> =
         (0..5_000).map(|at| all.slice(at * 64_000_000..(at + 1) * 64_000_000)).collect();
@@ -132,7 +132,7 @@ fn descriptions_cost_nothing_however_long_they_are() {
 }
 
 #[test]
-fn what_is_damaged_is_refused() {
+fn invalid_runs_fail_to_deserialize() {
     for runs in [
         r#"[{"bytes":{"piece":[1,2],"from":1,"len":2}}]"#,
         r#"[{"bytes":{"piece":[1,2],"from":1,"len":18446744073709551615}}]"#,
@@ -144,7 +144,7 @@ fn what_is_damaged_is_refused() {
 }
 
 #[test]
-fn aside_a_number_stands_for_it() {
+fn side_table_replaces_a_content_by_an_index() {
     let content = Content::zeros(1 << 40);
     distlab_data::aside::with(|| {
         let json = serde_json::to_string(&[&content, &content]).unwrap();

@@ -1,49 +1,50 @@
-//! From one configuration to the next.
+//! Transitions from one configuration to the next.
 use distlab_data::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::Membership;
 
-/// One change of who belongs to a group.
+/// A change to the role of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Change<N> {
-    /// It gets a vote.
+    /// Adds the node as a voter, or promotes a learner.
     Voter(N),
-    /// It receives the log and has no vote; a voter loses it.
+    /// Adds the node as a learner, or demotes a voter.
     Learner(N),
-    /// It leaves.
+    /// Removes the node from the group.
     Remove(N),
 }
 
-/// Why a configuration cannot change so.
+/// The reason why a configuration change is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Refused {
-    /// Two sets of voters would become three.
+    /// The configuration is already joint, and there cannot be a third set of voters.
     #[error("config is already joint")]
     AlreadyJoint,
-    /// One who is nobody cannot agree to anything.
+    /// A configuration without voters cannot become joint.
     #[error("can't make a zero-voter config joint")]
     NoVoters,
-    /// There is no second set of voters to leave.
+    /// The configuration is not joint, so there is no joint configuration to leave.
     #[error("can't leave a non-joint config")]
     NotJoint,
-    /// A simple change beside one in two steps.
+    /// A simple change was requested during joint consensus.
     #[error("can't apply simple config change in joint config")]
     SimpleWhileJoint,
-    /// Two majorities of sets that differ by more need not meet.
+    /// A simple change affects more than one voter, so the old and new majorities might not intersect.
     #[error("more than one voter changed without entering joint config")]
     MoreThanOne,
-    /// Nobody would be left to decide.
+    /// The change would leave no voters.
     #[error("removed all voters")]
     RemovedAll,
 }
 
 impl<N: Copy + Ord> Membership<N> {
-    /// The configuration after changes that add or remove one voter at most; learners are free.
+    /// Returns the configuration after changes that add or remove at most one voter. Any number of learners
+    /// may change.
     ///
     /// # Errors
-    /// [`Refused`]: this one is joint, more than one voter would change, or none would be left.
+    /// [`Refused`] if the configuration is joint, more than one voter would change, or no voter would remain.
     pub fn simple(&self, changes: &[Change<N>]) -> Result<Self, Refused> {
         if self.is_joint() {
             return Err(Refused::SimpleWhileJoint);
@@ -57,11 +58,11 @@ impl<N: Copy + Ord> Membership<N> {
         Ok(next)
     }
 
-    /// The joint configuration that begins changes of any number of voters; `auto_leave`: it is left as soon as
-    /// it is committed.
+    /// Returns the joint configuration that starts a change of any number of voters. With `auto_leave`, the
+    /// group leaves the joint configuration as soon as it is committed.
     ///
     /// # Errors
-    /// [`Refused`]: this one is joint or has no voters, or none would be left.
+    /// [`Refused`] if the configuration is already joint or has no voters, or if no voter would remain.
     pub fn enter_joint(&self, auto_leave: bool, changes: &[Change<N>]) -> Result<Self, Refused> {
         if self.is_joint() {
             return Err(Refused::AlreadyJoint);
@@ -73,7 +74,7 @@ impl<N: Copy + Ord> Membership<N> {
         Ok(Self { auto_leave, ..joint.apply(changes)? })
     }
 
-    /// The configuration that ends a change: the outgoing voters have no say any more.
+    /// Returns the configuration that ends joint consensus, in which the outgoing voters no longer vote.
     ///
     /// # Errors
     /// [`Refused::NotJoint`].
@@ -88,14 +89,14 @@ impl<N: Copy + Ord> Membership<N> {
         Ok(next)
     }
 
-    /// The changes that lead from this configuration to one of these voters and learners.
+    /// Returns the changes that turn this configuration into one with the given voters and learners.
     pub fn changes_to(&self, voters: &[N], learners: &[N]) -> Vec<Change<N>> {
-        let gone =
+        let removed =
             self.iter().filter(|it| !voters.contains(it) && !learners.contains(it)).map(Change::Remove);
         let new = voters.iter().filter(|it| !self.voters.contains(it)).map(|it| Change::Voter(*it));
         let learns = |it: &&N| !self.learners.contains(it) && !voters.contains(it);
-        let listening = learners.iter().filter(learns).map(|it| Change::Learner(*it));
-        new.chain(listening).chain(gone).collect()
+        let new_learners = learners.iter().filter(learns).map(|it| Change::Learner(*it));
+        new.chain(new_learners).chain(removed).collect()
     }
 
     fn apply(&self, changes: &[Change<N>]) -> Result<Self, Refused> {
@@ -109,7 +110,7 @@ impl<N: Copy + Ord> Membership<N> {
                 }
                 Change::Learner(it) => {
                     remove(&mut next.voters, it);
-                    // One who still votes in the outgoing set cannot be a learner before that is gone.
+                    // An outgoing voter becomes a learner only when the joint configuration is left.
                     let votes = next.outgoing.contains(&it);
                     insert(if votes { &mut next.learners_next } else { &mut next.learners }, it);
                 }
@@ -138,7 +139,7 @@ fn remove<N: Ord>(list: &mut Vec<N>, it: N) {
 mod tests {
     use super::*;
 
-    /// The words of a script: `v1` a voter, `l2` a learner, `r3` removed.
+    /// Parses a list of changes: `v1` adds a voter, `l2` adds a learner, `r3` removes a node.
     fn changes(text: &str) -> Vec<Change<u64>> {
         let one = |word: &str| {
             let id = word[1..].parse().unwrap();
@@ -176,9 +177,9 @@ mod tests {
         }
     }
 
-    /// Scenario M19, as etcd's scripts go: what each step makes of the configuration, or why it cannot be done.
+    /// Scenario M19, in the style of etcd's scripts: each step with the resulting configuration or error.
     #[test]
-    fn one_voter_at_a_time() {
+    fn simple_changes_affect_one_voter_at_a_time() {
         check(&[
             ("simple l1", "removed all voters"),
             ("simple v1", "voters=(1)"),
@@ -198,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn any_number_in_two_steps() {
+    fn joint_consensus_changes_any_number_of_voters() {
         check(&[
             ("enter", "can't make a zero-voter config joint"),
             ("enter v1", "can't make a zero-voter config joint"),
@@ -234,9 +235,9 @@ mod tests {
         ]);
     }
 
-    /// Whatever may be asked for: a joint configuration that is left is the one that was wanted.
+    /// For every pair of configurations, entering and leaving joint consensus yields the target.
     #[test]
-    fn two_steps_lead_anywhere() {
+    fn joint_consensus_reaches_any_configuration() {
         let set = |bits: u64| (0..4).filter(|id| bits >> id & 1 == 1).collect::<Vec<u64>>();
         for (from, learners) in (1..16).flat_map(|a| (0..16).map(move |b| (a, b & !a))) {
             let start = Membership { learners: set(learners), ..Membership::of(set(from)) };

@@ -1,13 +1,14 @@
-//! Who belongs to a replicated group, and how that may change.
+//! Membership of a replicated group, and the rules for changing it.
 //!
-//! Ongaro's thesis, chapter 4. A configuration has voters, and learners who receive the log and do not count. It
-//! changes by one voter at a time ([`Membership::simple`]), or by any number in two steps: between
-//! [`Membership::enter_joint`] and [`Membership::leave_joint`] two sets of voters decide together.
+//! Follows Ongaro's thesis, chapter 4. A configuration has voters, and learners, which receive the log but do
+//! not vote. It changes either by one voter at a time ([`Membership::simple`]) or by joint consensus: between
+//! [`Membership::enter_joint`] and [`Membership::leave_joint`], each decision needs a majority of both the
+//! old and the new voters.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `quorum.rs` | the arithmetic of one majority, and of two |
-//! | `change.rs` | from one configuration to the next, and why not |
+//! | `quorum.rs` | vote counting and commit indices for simple and joint majorities |
+//! | `change.rs` | transitions between configurations, and the reasons to refuse one |
 mod change;
 pub mod quorum;
 
@@ -17,7 +18,7 @@ pub use change::{Change, Refused};
 use distlab_data::{Deserialize, Serialize};
 use quorum::Voters;
 
-/// A configuration. All lists are sorted, nobody is in one of them twice.
+/// A group configuration. Every list is sorted and has no duplicates.
 ///
 /// ```
 /// use distlab_components::membership::{Change, Membership};
@@ -29,15 +30,15 @@ use quorum::Voters;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Membership<N> {
-    /// Those whose votes and copies count.
+    /// The members whose votes and acknowledgments count toward a quorum.
     pub voters: Vec<N>,
-    /// Those who voted before, and still do while the configuration is joint; nobody otherwise.
+    /// The voters of the old configuration during joint consensus; empty otherwise.
     #[serde(default = "Vec::new")]
     pub outgoing: Vec<N>,
-    /// Those who receive the log and do not count.
+    /// The members that receive the log but do not vote.
     #[serde(default = "Vec::new")]
     pub learners: Vec<N>,
-    /// Outgoing voters who will be learners: until then they still vote.
+    /// Outgoing voters that become learners when the joint configuration is left. Until then they still vote.
     #[serde(default = "Vec::new")]
     pub learners_next: Vec<N>,
     /// Whether the joint configuration is left as soon as it is committed.
@@ -53,7 +54,7 @@ impl<N> Default for Membership<N> {
 }
 
 impl<N: Copy + Ord> Membership<N> {
-    /// These voters and nobody else.
+    /// Creates a configuration with these voters and no learners.
     pub fn of(voters: impl IntoIterator<Item = N>) -> Self {
         let mut voters: Vec<N> = voters.into_iter().collect();
         voters.sort_unstable();
@@ -61,28 +62,28 @@ impl<N: Copy + Ord> Membership<N> {
         Self { voters, ..Self::default() }
     }
 
-    /// Whether two sets of voters decide together.
+    /// Returns `true` during joint consensus.
     pub fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }
 
-    /// Those who decide.
+    /// Returns the incoming and outgoing voters, for quorum calculations.
     pub fn deciding(&self) -> Voters<'_, N> {
         Voters { incoming: &self.voters, outgoing: &self.outgoing }
     }
 
-    /// Whether `it` belongs to the group, with a vote or without.
+    /// Returns `true` if `it` is a voter or a learner.
     pub fn contains(&self, it: N) -> bool {
         self.deciding().contains(it) || self.learners.contains(&it)
     }
 
-    /// Everybody who belongs to it, once: voters, outgoing ones, learners.
+    /// Iterates over all members without duplicates: voters, then outgoing voters, then learners.
     pub fn iter(&self) -> impl Iterator<Item = N> + '_ {
         self.deciding().iter().chain(self.learners.iter().copied())
     }
 }
 
-/// As etcd writes it: `voters=(2 3)&&(1) learners=(4)`.
+/// Uses the format of etcd: `voters=(2 3)&&(1) learners=(4)`.
 impl<N: Display> Display for Membership<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let set = |list: &[N]| format!("({})", list.iter().map(N::to_string).collect::<Vec<_>>().join(" "));

@@ -1,25 +1,25 @@
-//! The arithmetic of majorities, and of two majorities at once.
+//! Vote counting and commit indices for simple and joint majorities.
 //!
-//! Ongaro's thesis, section 4.3: while one set of voters gives way to another, whatever is decided (an election, a
-//! commit) is decided by a majority of either set. One who is in both counts in both.
+//! Follows Ongaro's thesis, section 4.3: during joint consensus, an election or a commit needs a majority of
+//! the old voters and a majority of the new voters. A node that is in both sets counts in both.
 
-/// How many of `voters` are a majority.
+/// Returns the size of a majority of `voters` nodes.
 pub fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// How an election stands.
+/// The state of an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tally {
-    /// Enough have granted their vote.
+    /// A quorum has granted its vote.
     Won,
-    /// So many have refused that not enough are left.
+    /// Too many voters have refused for a quorum to be possible.
     Lost,
-    /// It is open.
+    /// The result depends on outstanding votes.
     Open,
 }
 
-/// How an election stands when `quorum` votes are needed; `None` is a vote not yet heard.
+/// Returns the state of an election that needs `quorum` votes. `None` stands for an outstanding vote.
 pub fn tally(votes: &[Option<bool>], quorum: usize) -> Tally {
     let count = |what| votes.iter().filter(|vote| **vote == what).count();
     let (granted, open) = (count(Some(true)), count(None));
@@ -30,43 +30,47 @@ pub fn tally(votes: &[Option<bool>], quorum: usize) -> Tally {
     }
 }
 
-/// The greatest number that `quorum` of `reached` have reached: of log indices, the one to commit.
+/// Returns the highest value that at least `quorum` of the values have reached. For match indices, this is
+/// the commit index.
 pub fn reached_by(quorum: usize, reached: impl Iterator<Item = u64>) -> u64 {
     let mut all: smallvec::SmallVec<[u64; 8]> = reached.collect();
     all.sort_unstable_by(|a, b| b.cmp(a));
     quorum.checked_sub(1).and_then(|last| all.get(last)).copied().unwrap_or(0)
 }
 
-/// Who decides: one set of voters, or while a change is under way two.
+/// The voters of a group: one set, or two during joint consensus.
 ///
 /// ```
 /// use distlab_components::membership::quorum::{Tally, Voters};
 /// let joint = Voters { incoming: &[3, 4, 5], outgoing: &[1, 2, 3] };
 /// let acked = |id| [0, 9, 8, 5, 4, 0][id as usize];
-/// assert_eq!(joint.committed_index(acked), Some(4)); // 5 of {3 4 5} is not 8 of {1 2 3}
+/// assert_eq!(joint.committed_index(acked), Some(4)); // the lower of 4 for {3 4 5} and 8 for {1 2 3}
 /// let yes = |id| (id > 2).then_some(true);
-/// assert_eq!(joint.vote_result(yes), Tally::Open); // all of the one, one of the other
+/// assert_eq!(joint.vote_result(yes), Tally::Open); // only one outgoing voter has voted
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Voters<'a, N> {
-    /// Those who decide from now on.
+    /// The voters of the new configuration.
     pub incoming: &'a [N],
-    /// Those who decided before, and still do while the change is under way; otherwise nobody.
+    /// The voters of the old configuration during joint consensus; empty otherwise.
     pub outgoing: &'a [N],
 }
 
 impl<'a, N: Copy + PartialEq> Voters<'a, N> {
-    /// The greatest index that the voters have acknowledged in sufficient number; `None` where nobody votes.
+    /// Returns the highest index that a majority of each set has acknowledged, or `None` if there are no
+    /// voters.
     pub fn committed_index(self, acked: impl Fn(N) -> u64) -> Option<u64> {
         self.committed_index_by(majority, acked)
     }
 
-    /// How an election stands; `None` is a vote not yet heard. Nobody's vote is needed where nobody votes.
+    /// Returns the state of an election. `vote` returns `None` for an outstanding vote. An empty set of
+    /// voters counts as won.
     pub fn vote_result(self, vote: impl Fn(N) -> Option<bool>) -> Tally {
         self.vote_result_by(majority, vote)
     }
 
-    /// As [`committed_index`](Self::committed_index), where so many of a set decide.
+    /// Like [`committed_index`](Self::committed_index), but `quorum` maps the size of a set to its quorum
+    /// size.
     pub fn committed_index_by(
         self,
         quorum: impl Fn(usize) -> usize,
@@ -76,7 +80,7 @@ impl<'a, N: Copy + PartialEq> Voters<'a, N> {
         sets.map(|set| reached_by(quorum(set.len()), set.iter().map(|it| acked(*it)))).min()
     }
 
-    /// As [`vote_result`](Self::vote_result), where so many of a set decide.
+    /// Like [`vote_result`](Self::vote_result), but `quorum` maps the size of a set to its quorum size.
     pub fn vote_result_by(self, quorum: impl Fn(usize) -> usize, vote: impl Fn(N) -> Option<bool>) -> Tally {
         let of = |set: &[N]| match set {
             [] => Tally::Won,
@@ -92,12 +96,12 @@ impl<'a, N: Copy + PartialEq> Voters<'a, N> {
         }
     }
 
-    /// Whether `it` has a vote.
+    /// Returns `true` if `it` is in either set.
     pub fn contains(self, it: N) -> bool {
         self.incoming.contains(&it) || self.outgoing.contains(&it)
     }
 
-    /// Everybody who has a vote, once: first the incoming ones.
+    /// Iterates over all voters without duplicates, the incoming ones first.
     pub fn iter(self) -> impl Iterator<Item = N> + use<'a, N> {
         let only_before = self.outgoing.iter().filter(move |it| !self.incoming.contains(it));
         self.incoming.iter().chain(only_before).copied()
@@ -108,7 +112,7 @@ impl<'a, N: Copy + PartialEq> Voters<'a, N> {
 mod tests {
     use super::*;
 
-    /// Scenario E3: the votes that come, and what they make of a candidate who votes for itself.
+    /// Scenario E3: the election result for a candidate that has its own vote and receives the listed votes.
     #[test]
     fn elections_in_one_round() {
         let (y, n) = (true, false);
@@ -135,7 +139,7 @@ mod tests {
         }
     }
 
-    /// Scenario L6: what is committed when so many followers have acknowledged entry 1.
+    /// Scenario L6: the commit index after a given number of followers have acknowledged entry 1.
     #[test]
     fn leader_commits_what_a_majority_has() {
         for (size, acks, want) in [
@@ -155,14 +159,15 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_no_majority() {
+    fn an_empty_group_has_no_majority() {
         assert_eq!(reached_by(majority(0), [].into_iter()), 0);
         assert_eq!(tally(&[], majority(0)), Tally::Lost);
     }
 
-    /// Scenario M2: which index is committed by one majority, or two. `None` of an acknowledgement is none yet.
+    /// Scenario M2: the commit index under simple and joint majorities. An index of 0 means no acknowledgment
+    /// yet.
     #[test]
-    fn what_two_majorities_have_acknowledged() {
+    fn joint_commit_index_needs_both_majorities() {
         type Case = (&'static [u8], &'static [u8], &'static [u64], Option<u64>);
         let cases: &[Case] = &[
             (&[], &[], &[], None),
@@ -174,17 +179,17 @@ mod tests {
             (&[1, 2, 3, 4], &[], &[0, 101, 104, 103, 103], Some(103)),
             (&[1, 2, 3, 4, 5], &[], &[0, 101, 104, 103, 103, 0], Some(103)),
             (&[1, 2, 3, 4, 5], &[], &[0, 101, 104, 0, 0, 0], Some(0)),
-            // A set that is joined with itself decides as it does alone.
+            // A joint configuration of two equal sets behaves like one set.
             (&[1, 2, 3], &[1, 2, 3], &[0, 12, 5, 6], Some(6)),
-            // Disjoint sets: the lesser of two.
+            // Disjoint sets: the lower of the two indices.
             (&[1, 2, 3], &[4, 5, 6], &[0, 9, 8, 7, 3, 2, 1], Some(2)),
             (&[1, 2, 3], &[4, 5, 6], &[0, 9, 8, 7, 3, 0, 0], Some(0)),
             (&[1], &[2], &[0, 50, 100], Some(50)),
-            // Overlapping sets: one who is in both counts in both.
+            // Overlapping sets: a node in both counts in both.
             (&[1, 2, 3], &[3, 4, 5], &[0, 100, 101, 99, 101, 0], Some(99)),
             (&[1, 2], &[2, 3], &[0, 5, 7, 9], Some(5)),
             (&[1, 2, 3], &[1, 2], &[0, 9, 4, 9], Some(4)),
-            // Three and nine: two of the old and five of the new.
+            // From three voters to nine: the quorum is two old and five new voters.
             (&[1, 2, 3, 4, 5, 6, 7, 8, 9], &[1, 2, 3], &[0, 6, 6, 0, 6, 6, 6, 0, 0, 0], Some(6)),
             (&[1, 2, 3, 4, 5, 6, 7, 8, 9], &[1, 2, 3], &[0, 6, 6, 0, 6, 6, 0, 0, 0, 0], Some(0)),
             (&[1, 2, 3, 4, 5, 6, 7, 8, 9], &[1, 2, 3], &[0, 6, 0, 0, 6, 6, 6, 6, 6, 6], Some(0)),
@@ -194,13 +199,13 @@ mod tests {
                 (Voters { incoming, outgoing }, Voters { incoming: outgoing, outgoing: incoming });
             let of = |id: u8| acked[usize::from(id)];
             assert_eq!(voters.committed_index(of), *want, "{incoming:?} {outgoing:?} {acked:?}");
-            assert_eq!(swapped.committed_index(of), *want, "who comes and who goes makes no difference");
+            assert_eq!(swapped.committed_index(of), *want, "the two sets are symmetric");
         }
     }
 
-    /// Scenario M2 for votes: y, n, or not heard.
+    /// Scenario M2 for votes: `y` is granted, `n` is refused and `_` is outstanding.
     #[test]
-    fn whom_two_majorities_elect() {
+    fn joint_election_needs_both_majorities() {
         let cases = [
             ("", "", "", Tally::Won),
             ("1", "", "_", Tally::Open),
@@ -233,10 +238,10 @@ mod tests {
         }
     }
 
-    /// All of up to four voters in every pair of sets with every acknowledgement up to 2: an index is committed
-    /// exactly if a majority of either set has it.
+    /// Checks every pair of sets over four voters, with all acknowledged indices up to 2: an index is
+    /// committed exactly if a majority of each set has it.
     #[test]
-    fn the_committed_index_is_the_greatest_that_either_majority_has() {
+    fn commit_index_is_the_highest_that_both_majorities_have() {
         let set = |bits: usize| (0..4_usize).filter(|id| bits >> id & 1 == 1).collect::<Vec<_>>();
         for (one, two) in (0..16).flat_map(|one| (0..16).map(move |two| (set(one), set(two)))) {
             for code in 0..81_u64 {

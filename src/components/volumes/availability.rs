@@ -1,4 +1,4 @@
-//! How long all volumes can be had.
+//! Simulates the time until a volume becomes unavailable.
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -14,8 +14,9 @@ enum Event {
     Copied(Copying),
 }
 
-/// When the last copy of some volume is lost, if every server fails on average `mean` after it came up; none: not by
-/// `deadline`, or `go_on` says no.
+/// Returns the time at which some volume loses its last replica, if the uptime of each server is
+/// exponentially distributed with mean `mean`. Returns `None` if that does not happen by `deadline`, or if
+/// `keep_going` returns `false`.
 ///
 /// ```
 /// use distlab_components::volumes::{Placement, Setup, until_unavailable};
@@ -30,22 +31,22 @@ pub fn until_unavailable(
     mean: Time,
     deadline: Time,
     seed: u64,
-    go_on: &dyn Fn() -> bool,
+    keep_going: &dyn Fn() -> bool,
 ) -> Option<Time> {
-    let lasts = Distribution::Exponential { mean };
-    let mut dice = Rng::stream(seed, Purpose::Fault, 0, 0);
+    let uptime = Distribution::Exponential { mean };
+    let mut rng = Rng::stream(seed, Purpose::Fault, 0, 0);
     let mut volumes = Volumes::new(setup, seed);
-    // The number keeps what happens at once in order.
+    // The sequence number orders simultaneous events.
     let (mut events, mut number) = (BinaryHeap::new(), 0_u64);
-    let mut plan = |events: &mut BinaryHeap<_>, at: Time, event| {
+    let mut schedule = |events: &mut BinaryHeap<_>, at: Time, event| {
         number += 1;
         events.push(Reverse((at, number, event)));
     };
     for server in 0..setup.servers {
-        plan(&mut events, lasts.sample(&mut dice), Event::Fail(server));
+        schedule(&mut events, uptime.sample(&mut rng), Event::Fail(server));
     }
     while let Some(Reverse((now, number, event))) = events.pop() {
-        if now > deadline || number % 1_024 == 0 && !go_on() {
+        if now > deadline || number % 1_024 == 0 && !keep_going() {
             return None;
         }
         match event {
@@ -53,30 +54,31 @@ pub fn until_unavailable(
                 if !volumes.lose(server) {
                     return Some(now);
                 }
-                plan(&mut events, now.saturating_add(setup.reboot), Event::Back(server));
+                schedule(&mut events, now.saturating_add(setup.reboot), Event::Back(server));
             }
             Event::Back(server) => {
                 volumes.regain(server);
-                let at = now.saturating_add(lasts.sample(&mut dice));
-                plan(&mut events, at, Event::Fail(server));
+                let at = now.saturating_add(uptime.sample(&mut rng));
+                schedule(&mut events, at, Event::Fail(server));
             }
             Event::Copied(copying) => volumes.complete(copying),
         }
         for copying in volumes.begin() {
-            plan(&mut events, now.saturating_add(setup.copy), Event::Copied(copying));
+            schedule(&mut events, now.saturating_add(setup.copy), Event::Copied(copying));
         }
     }
     None
 }
 
-/// The same for many seeds, on all cores.
+/// Runs [`until_unavailable`] once for each seed, in parallel.
 pub fn trials(
     setup: Setup,
     mean: Time,
     deadline: Time,
     seeds: &[u64],
-    go_on: &(dyn Fn() -> bool + Sync),
+    keep_going: &(dyn Fn() -> bool + Sync),
 ) -> Vec<Option<Time>> {
-    let trial = |&seed| go_on().then(|| until_unavailable(setup, mean, deadline, seed, go_on)).flatten();
+    let trial =
+        |&seed| keep_going().then(|| until_unavailable(setup, mean, deadline, seed, keep_going)).flatten();
     seeds.par_iter().map(trial).collect()
 }

@@ -1,7 +1,7 @@
-//! What clients get from many chains on the same servers, also while servers are lost.
+//! Simulates the client throughput of many chains that share servers, also during server failures.
 //!
-//! Servers carry out one thing at a time. Nothing is carried out for real: the protocol of one chain is
-//! `protocols::chain`.
+//! This is a queueing model: each server processes one request at a time, and no data is stored. The protocol
+//! of a single chain is in `protocols::chain`.
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 
@@ -10,57 +10,58 @@ use distlab_sim::{Probability, Purpose, Rng, Time};
 
 use super::{Copying, Setup, Volumes};
 
-/// Clients that each have one request under way, and what a request costs.
+/// A closed-loop workload, in which each client has one outstanding request, and the costs of requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Load {
-    /// Of each client: how many of its requests are updates.
+    /// For each client, the probability that a request is an update.
     pub updates: Vec<Probability>,
-    /// How long the tail takes for a query.
+    /// Service time of a query at the tail.
     pub query: Time,
-    /// How long the head takes for an update.
+    /// Service time of an update at the head.
     pub update: Time,
-    /// How long all others take for it.
+    /// Service time of an update at each later server of the chain.
     pub forward: Time,
-    /// How long a message takes.
+    /// One-way message latency.
     pub latency: Time,
-    /// How long a client waits for an answer before it asks something else.
+    /// Client timeout, after which the client abandons its request and sends a new one.
     pub patience: Time,
-    /// How long it takes until a lost server is taken out of its chains.
+    /// Time from the failure of a server until it is removed from its chains.
     pub detect: Time,
-    /// When which server is lost.
+    /// Server failures, as `(time, server)`.
     pub losses: Vec<(Time, u32)>,
-    /// For how long it goes on, in intervals of which length.
+    /// Duration of the simulation.
     pub until: Time,
-    /// The length of an interval.
+    /// Length of a measurement interval.
     pub every: Time,
 }
 
-/// What happened in an interval.
+/// The measurements of one interval.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Interval {
-    /// How many queries were answered.
+    /// Number of completed queries.
     pub queries: u64,
-    /// How many updates.
+    /// Number of completed updates.
     pub updates: u64,
-    /// How many volumes lacked a copy at its end.
+    /// Number of under-replicated volumes at the end of the interval.
     pub incomplete: u64,
 }
 
-/// A client's request on its way.
+/// A client request in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Request {
     client: u32,
-    /// Which of the client's.
-    turn: u64,
+    /// Sequence number among the requests of this client.
+    sequence: u64,
     volume: u32,
     is_update: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
-    /// It reaches the first server that it concerns.
+    /// The request arrives at its first server: the head for an update, the tail for a query.
     Arrive(Request),
-    /// It reaches whoever comes after a server that was at it from one time to another.
+    /// The request arrives at the hop after a server. The times are those of its arrival and completion at
+    /// that server.
     Leave(Request, u32, Time, Time),
     Lose(u32),
     Remove(u32),
@@ -70,23 +71,23 @@ enum Event {
 
 struct Run<'a> {
     load: &'a Load,
-    dice: Rng,
+    rng: Rng,
     volumes: Volumes,
-    /// The number keeps what happens at once in order.
+    /// The event queue. The sequence number orders simultaneous events.
     events: BinaryHeap<Reverse<(Time, u64, Event)>>,
-    planned: u64,
-    /// Until when every server has something to do.
+    scheduled: u64,
+    /// For each server, the time at which it finishes its queued work.
     busy: Vec<Time>,
-    /// When every server was lost last, and whether it still is.
+    /// For each server, the time of its last failure and whether it is still down.
     lost: Vec<(Option<Time>, bool)>,
-    /// The latest request of every client.
-    turns: Vec<u64>,
-    /// Who loses patience when.
-    waiting: VecDeque<(Time, u32, u64)>,
-    seen: Interval,
+    /// For each client, the sequence number of its latest request.
+    sequences: Vec<u64>,
+    /// Pending client timeouts as `(deadline, client, sequence number)`, in order of their deadlines.
+    timeouts: VecDeque<(Time, u32, u64)>,
+    current: Interval,
 }
 
-/// What clients get in every interval; none: `go_on` says no.
+/// Returns the measurements of each interval, or `None` if `keep_going` returns `false`.
 ///
 /// ```
 /// use distlab_components::volumes::{Load, Placement, Setup, throughput};
@@ -97,84 +98,89 @@ struct Run<'a> {
 ///     updates: vec![Probability::NEVER], query: 5 * ms, update: 50 * ms, forward: 20 * ms, latency: ms,
 ///     patience: 3_000 * ms, detect: ms, losses: vec![], until: 8_000 * ms, every: 8_000 * ms,
 /// };
-/// // There, by way of a dispatcher, and back: 8 ms.
+/// // A query takes 8 ms: three messages (one to a dispatcher) and 5 ms of service.
 /// assert_eq!(throughput(setup, &load, 0, &|| true).unwrap()[0].queries, 1_000);
 /// ```
-pub fn throughput(setup: Setup, load: &Load, seed: u64, go_on: &dyn Fn() -> bool) -> Option<Vec<Interval>> {
+pub fn throughput(
+    setup: Setup,
+    load: &Load,
+    seed: u64,
+    keep_going: &dyn Fn() -> bool,
+) -> Option<Vec<Interval>> {
     let servers = setup.servers as usize;
     let mut run = Run {
         load,
-        dice: Rng::stream(seed, Purpose::Workload, 0, 0),
+        rng: Rng::stream(seed, Purpose::Workload, 0, 0),
         volumes: Volumes::new(setup, seed),
         events: BinaryHeap::new(),
-        planned: 0,
+        scheduled: 0,
         busy: vec![0; servers],
         lost: vec![(None, false); servers],
-        turns: vec![0; load.updates.len()],
-        waiting: VecDeque::new(),
-        seen: Interval::default(),
+        sequences: vec![0; load.updates.len()],
+        timeouts: VecDeque::new(),
+        current: Interval::default(),
     };
     for &(at, server) in &load.losses {
-        run.plan(at, Event::Lose(server));
-        run.plan(at.saturating_add(load.detect), Event::Remove(server));
-        run.plan(at.saturating_add(load.detect.max(setup.reboot)), Event::Back(server));
+        run.schedule(at, Event::Lose(server));
+        run.schedule(at.saturating_add(load.detect), Event::Remove(server));
+        run.schedule(at.saturating_add(load.detect.max(setup.reboot)), Event::Back(server));
     }
-    (0..load.updates.len() as u32).for_each(|client| run.ask(0, client));
+    (0..load.updates.len() as u32).for_each(|client| run.send_request(0, client));
     let mut intervals = Vec::new();
     let mut end = load.every;
     while end <= load.until {
-        if !run.go_on(end, setup.copy, go_on) {
+        if !run.run_until(end, setup.copy, keep_going) {
             return None;
         }
         let incomplete = run.volumes.incomplete() as u64;
-        intervals.push(Interval { incomplete, ..std::mem::take(&mut run.seen) });
+        intervals.push(Interval { incomplete, ..std::mem::take(&mut run.current) });
         end = end.saturating_add(load.every);
     }
     Some(intervals)
 }
 
 impl Run<'_> {
-    fn plan(&mut self, at: Time, event: Event) {
-        self.planned += 1;
-        self.events.push(Reverse((at, self.planned, event)));
+    fn schedule(&mut self, at: Time, event: Event) {
+        self.scheduled += 1;
+        self.events.push(Reverse((at, self.scheduled, event)));
     }
 
-    /// Lets everything happen up to a time.
-    fn go_on(&mut self, end: Time, copy: Time, go_on: &dyn Fn() -> bool) -> bool {
+    /// Processes all events up to time `end`. Returns `false` if `keep_going` cancels the simulation.
+    fn run_until(&mut self, end: Time, copy: Time, keep_going: &dyn Fn() -> bool) -> bool {
         loop {
             let next = self.events.peek().map_or(Time::MAX, |it| it.0.0);
-            let impatient = self.waiting.front().map_or(Time::MAX, |it| it.0);
-            if next.min(impatient) > end {
+            let next_timeout = self.timeouts.front().map_or(Time::MAX, |it| it.0);
+            if next.min(next_timeout) > end {
                 return true;
             }
-            if impatient < next {
-                let (at, client, turn) = self.waiting.pop_front().unwrap_or_default();
-                if self.turns[client as usize] == turn {
-                    self.ask(at, client);
+            if next_timeout < next {
+                let (at, client, sequence) = self.timeouts.pop_front().unwrap_or_default();
+                if self.sequences[client as usize] == sequence {
+                    self.send_request(at, client);
                 }
                 continue;
             }
             let Some(Reverse((now, number, event))) = self.events.pop() else { return true };
-            if number % 65_536 == 0 && !go_on() {
+            if number % 65_536 == 0 && !keep_going() {
                 return false;
             }
-            self.happen(now, event);
+            self.handle(now, event);
             if matches!(event, Event::Remove(_) | Event::Back(_) | Event::Copied(_)) {
                 for copying in self.volumes.begin() {
-                    self.plan(now.saturating_add(copy), Event::Copied(copying));
+                    self.schedule(now.saturating_add(copy), Event::Copied(copying));
                 }
             }
         }
     }
 
-    fn happen(&mut self, now: Time, event: Event) {
+    fn handle(&mut self, now: Time, event: Event) {
         match event {
             Event::Arrive(request) => {
                 let chain = self.volumes.chain(request.volume);
                 let server = if request.is_update { chain.first() } else { chain.last() };
                 if let Some(&server) = server {
-                    let takes = if request.is_update { self.load.update } else { self.load.query };
-                    self.work(now, request, server, takes);
+                    let service_time = if request.is_update { self.load.update } else { self.load.query };
+                    self.work(now, request, server, service_time);
                 }
             }
             Event::Leave(request, server, since, done) => {
@@ -183,7 +189,7 @@ impl Run<'_> {
                 let Some(at) = chain.iter().position(|it| *it == server).filter(|_| !gone) else { return };
                 match chain.get(at + 1) {
                     Some(&next) if request.is_update => self.work(now, request, next, self.load.forward),
-                    _ => self.answer(now, request),
+                    _ => self.complete_request(now, request),
                 }
             }
             Event::Lose(server) => self.lost[server as usize] = (Some(now), true),
@@ -197,36 +203,39 @@ impl Run<'_> {
         }
     }
 
-    /// A client asks for the next thing, by way of a dispatcher.
-    fn ask(&mut self, now: Time, client: u32) {
-        let turn = self.turns[client as usize] + 1;
-        self.turns[client as usize] = turn;
+    /// Sends the next request of a client, through a dispatcher.
+    fn send_request(&mut self, now: Time, client: u32) {
+        let sequence = self.sequences[client as usize] + 1;
+        self.sequences[client as usize] = sequence;
         let count = self.volumes.setup.volumes;
-        let volume = self.dice.below(count.into()) as u32;
-        let is_update = self.dice.happens(self.load.updates[client as usize]);
-        self.waiting.push_back((now.saturating_add(self.load.patience), client, turn));
-        self.plan(now + 2 * self.load.latency, Event::Arrive(Request { client, turn, volume, is_update }));
+        let volume = self.rng.below(count.into()) as u32;
+        let is_update = self.rng.happens(self.load.updates[client as usize]);
+        self.timeouts.push_back((now.saturating_add(self.load.patience), client, sequence));
+        self.schedule(
+            now + 2 * self.load.latency,
+            Event::Arrive(Request { client, sequence, volume, is_update }),
+        );
     }
 
-    /// A server does its part as soon as it has nothing else to do.
-    fn work(&mut self, now: Time, request: Request, server: u32, takes: Time) {
+    /// Queues a request at a server. A server that is down drops it.
+    fn work(&mut self, now: Time, request: Request, server: u32, service_time: Time) {
         if self.lost[server as usize].1 {
             return;
         }
         let busy = &mut self.busy[server as usize];
-        let done = now.max(*busy) + takes;
+        let done = now.max(*busy) + service_time;
         *busy = done;
-        self.plan(done + self.load.latency, Event::Leave(request, server, now, done));
+        self.schedule(done + self.load.latency, Event::Leave(request, server, now, done));
     }
 
-    fn answer(&mut self, now: Time, request: Request) {
-        if self.turns[request.client as usize] != request.turn {
-            return; // the client has given it up
+    fn complete_request(&mut self, now: Time, request: Request) {
+        if self.sequences[request.client as usize] != request.sequence {
+            return; // the client has timed out
         }
         match request.is_update {
-            true => self.seen.updates += 1,
-            false => self.seen.queries += 1,
+            true => self.current.updates += 1,
+            false => self.current.queries += 1,
         }
-        self.ask(now, request.client);
+        self.send_request(now, request.client);
     }
 }

@@ -1,27 +1,28 @@
-//! Configurations of a replicated group as Python sees them: members are numbers here, names there.
+//! Bindings for group configurations and quorums. Members are numbers here; the Python side maps them to
+//! names.
 use distlab_components::membership::quorum::{Tally, Voters};
 use distlab_components::membership::{Change, Membership};
 use distlab_py_convert::errors::class::ParameterError;
 use pyo3::prelude::*;
 
-/// Adds what is here to the native module.
+/// Adds this file's functions to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(quorum_index, m)?)?;
     m.add_function(wrap_pyfunction!(quorum_vote, m)?)?;
     m.add_function(wrap_pyfunction!(membership_change, m)?)
 }
 
-/// Voters, outgoing voters, learners, learners to be, and whether a joint configuration is left at once.
+/// A configuration as voters, outgoing voters, learners, future learners, and the auto-leave flag.
 type Parts = (Vec<u32>, Vec<u32>, Vec<u32>, Vec<u32>, bool);
 
-/// The greatest index that the voters, members as positions in ``acked``, have acknowledged in sufficient number.
+/// Returns the highest index that a quorum has acknowledged. Members are positions in ``acked``.
 #[pyfunction]
 fn quorum_index(incoming: Vec<u32>, outgoing: Vec<u32>, acked: Vec<u64>) -> Option<u64> {
     let of = |it: u32| acked.get(it as usize).copied().unwrap_or(0);
     Voters { incoming: &incoming, outgoing: &outgoing }.committed_index(of)
 }
 
-/// How an election stands, with votes by position: ``"won"``, ``"lost"`` or ``"open"``.
+/// Returns the state of an election: ``"won"``, ``"lost"`` or ``"open"``. Members are positions in ``votes``.
 #[pyfunction]
 fn quorum_vote(incoming: Vec<u32>, outgoing: Vec<u32>, votes: Vec<Option<bool>>) -> &'static str {
     let of = |it: u32| votes.get(it as usize).copied().flatten();
@@ -32,7 +33,8 @@ fn quorum_vote(incoming: Vec<u32>, outgoing: Vec<u32>, votes: Vec<Option<bool>>)
     }
 }
 
-/// The configuration after ``changes`` (of ``"voter"``, ``"learner"``, ``"remove"``), made in the way ``how``.
+/// Returns the configuration after ``changes``, each a ``"voter"``, ``"learner"`` or ``"remove"`` with a
+/// member. ``how`` selects a simple change, or entering or leaving joint consensus.
 #[pyfunction]
 fn membership_change(config: Parts, how: &str, changes: Vec<(String, u32)>) -> PyResult<Parts> {
     let (voters, outgoing, learners, learners_next, auto_leave) = config;

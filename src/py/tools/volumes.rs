@@ -1,4 +1,4 @@
-//! Volumes on servers that fail, over numpy arrays.
+//! Bindings for the availability and throughput models of replicated volumes.
 use std::sync::atomic::Ordering;
 
 use distlab_components::volumes::{self, Load, Setup};
@@ -7,13 +7,14 @@ use distlab_py_convert::interrupt::run_interruptible;
 use numpy::PyArray1;
 use pyo3::prelude::*;
 
-/// Adds what is here to the native module.
+/// Adds this file's functions to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(volumes_unavailable, m)?)?;
     m.add_function(wrap_pyfunction!(volumes_throughput, m)?)
 }
 
-/// For each seed: after how many nanoseconds the last copy of a volume was lost; nan: not by the deadline.
+/// Returns, for each seed, the nanoseconds until some volume lost its last replica, or NaN if none did by the
+/// deadline.
 #[pyfunction]
 fn volumes_unavailable<'py>(
     py: Python<'py>,
@@ -30,7 +31,8 @@ fn volumes_unavailable<'py>(
     Ok(PyArray1::from_iter(py, times))
 }
 
-/// For each interval: how many queries and updates were answered, and how many volumes lacked a copy.
+/// Returns, for each interval, the numbers of completed queries, completed updates and under-replicated
+/// volumes.
 #[pyfunction]
 fn volumes_throughput<'py>(
     py: Python<'py>,
@@ -42,7 +44,7 @@ fn volumes_throughput<'py>(
     let found = run_interruptible(py, |cancelled| {
         volumes::throughput(setup, &load, seed, &|| !cancelled.load(Ordering::Relaxed))
     })?;
-    let intervals = found.unwrap_or_default(); // none only after an interrupt, which was raised
+    let intervals = found.unwrap_or_default(); // `None` only after an interrupt, which was raised above
     let column = |of: fn(&volumes::Interval) -> u64| PyArray1::from_iter(py, intervals.iter().map(of));
     Ok([column(|it| it.queries), column(|it| it.updates), column(|it| it.incomplete)])
 }
