@@ -1,12 +1,12 @@
-//! A client: finds out where chunks are, and then talks to those who have them.
+//! The GFS client: looks up chunk locations at the master, and exchanges data directly with the chunkservers.
 //!
 //! ```text
-//!  read:   [find] --Lookup--> Located [on_located] --Read--> Data [on_data] --> the next chunk, or the answer
-//!  write:  [find] --Lookup--> Located [on_located] --Push--> Pushed, from all [on_pushed] --Commit--> Done [on_done]
-//!  append: likewise; Full [on_full]: the same with the next chunk
+//!  read:   [advance] --Lookup--> Located [on_located] --Read--> Data [on_data] --> next chunk, or reply
+//!  write:  [advance] --Lookup--> Located [on_located] --Push--> Pushed from all [on_pushed] --Commit--> Done [on_done]
+//!  append: the same; after Full [on_full], repeat with the next chunk
 //! ```
-//! What it was told of a chunk it believes for a while, and does without the first two messages. If something fails or nobody
-//! answers for long, it tells the master so, and begins anew [fail].
+//! Chunk locations are cached for `Config::cache`, and a cache hit saves the first two messages. After an
+//! error or a timeout, the client repeats the lookup and reports the failed version to the master (`retry_attempt`).
 use std::sync::Arc;
 
 use distlab_components::content::Content;
@@ -21,111 +21,114 @@ use super::message::{
 };
 use super::names::{Handle, Reason, Verb};
 
-/// How often it asks for what nobody has before it gives up.
-const PATIENCE: u32 = 20;
-/// After so many failures in a row it takes its time.
-const HASTY: u32 = 3;
-/// Of how many chunks it knows where they are.
-const MOST_KNOWN: usize = 4_096;
+/// Number of attempts after which an operation on an unavailable chunk fails.
+const MAX_ATTEMPTS: u32 = 20;
+/// Number of consecutive failures that are retried at once. Later retries wait for `Config::retry`.
+const IMMEDIATE_RETRIES: u32 = 3;
+/// Capacity of the location cache, in chunks. A full cache is cleared.
+const CACHE_CAPACITY: usize = 4_096;
 
-/// A client. All but `config` and `rack` is volatile.
+/// A GFS client. All fields except `config` and `rack` are volatile.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Client {
-    /// How it is set up.
+    /// The static configuration.
     pub config: Arc<Config>,
-    /// Where it is.
+    /// The rack of this client.
     #[serde(default)]
     pub rack: u32,
-    /// Whom it takes for the master: its place among those who can be.
+    /// Index in `Config::masters` of the node that this client assumes to be the master.
     #[serde(default)]
     master: usize,
     #[serde(default)]
     lanes: Vec<Lane>,
-    /// Lanes on which nothing is under way.
+    /// The lanes that have no operation in progress.
     #[serde(default)]
     idle: Vec<u32>,
-    /// Where chunks of files are, and until when it believes that.
+    /// The location cache: for each path and chunk index, the chunk and the local time at which the entry
+    /// expires.
     #[serde(default)]
     known: SortedMap<(Arc<str>, u64), (Arc<Chunk>, Reading)>,
-    /// Whose turn it is to be asked first, of those who are as close.
+    /// Round-robin counter for choosing among equally close replicas.
     #[serde(default)]
     turn: usize,
-    /// The longest log that an answer rested on.
+    /// The highest log index that a response of a master depended on.
     #[serde(default)]
     pub logged: u64,
-    /// The last change of a chunk that it was told has happened.
+    /// The last mutation that was acknowledged to this client. The invariants read it.
     #[serde(default)]
-    pub landed: Option<Landed>,
+    pub landed: Option<AckedMutation>,
 }
 
-/// A change of a chunk that has happened.
+/// A mutation of a chunk that the primary has acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Landed {
-    /// With which request.
+#[serde(rename = "Landed")]
+pub struct AckedMutation {
+    /// The request that was acknowledged.
     pub tag: Tag,
     /// The chunk.
     pub handle: Handle,
-    /// Where in it.
+    /// Offset within the chunk.
     pub at: u64,
-    /// What.
+    /// The bytes written.
     pub content: Content,
-    /// Whether it is a record.
+    /// `true` for a record append, `false` for a write.
     pub appended: bool,
 }
 
-/// One request after the other.
+/// A slot for one operation at a time. Concurrent operations use different lanes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lane {
-    /// The name of its latest request.
+    /// Sequence number of the latest request on this lane.
     seq: u64,
     job: Option<Box<Job>>,
 }
 
-/// An operation under way.
+/// The state of an operation in progress.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Job {
     op: OpId,
     call: Call,
     stage: Stage,
-    /// How many bytes are read or written.
+    /// Number of bytes read or written so far.
     done: u64,
-    /// What was read, and from whom.
+    /// The bytes read so far. `from` lists the replicas that they came from.
     got: Content,
     from: Vec<(Handle, u32, NodeId)>,
-    /// How many bytes are missing in a chunk: zeros, if there is another one behind it.
+    /// Number of requested bytes past the end of the current chunk's data. They read as zeros if another
+    /// chunk follows.
     missing: u64,
-    /// The number of the chunk it is at; none: the last.
+    /// Index of the current chunk in the file, or `None` for the last chunk.
     index: Option<u64>,
-    /// The chunk it is at.
+    /// The location of the current chunk.
     chunk: Option<Arc<Chunk>>,
-    /// How many chunks the file had when the master was last asked.
+    /// Number of chunks in the file at the last lookup.
     count: Option<u64>,
-    /// The version with which it has come to nothing.
+    /// The chunk version with which the last attempt failed.
     failed: Option<u32>,
     tries: u32,
     denied: u32,
-    /// Whether some of it may have happened.
+    /// Whether a failed attempt may have taken effect.
     unsure: bool,
 }
 
-/// What an operation waits for.
+/// The event for which an operation is waiting.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 enum Stage {
-    /// The master's answer.
+    /// A response of the master.
     Master,
-    /// That time passes.
+    /// The retry timer.
     Time,
-    /// That these have its data.
+    /// Acknowledgments of the pushed data from these servers.
     Data(Vec<NodeId>),
-    /// The primary's answer.
+    /// The response of the primary.
     Primary,
-    /// Bytes; these could be asked, too.
+    /// The response to a read. The listed replicas remain to be tried.
     Bytes(Vec<NodeId>),
 }
 
 impl Client {
-    /// A client before its first start.
+    /// Creates a client that has not started yet.
     pub fn new(config: Arc<Config>, rack: u32) -> Self {
         let (lanes, idle, known) = (Vec::new(), Vec::new(), SortedMap::new());
         Self { config, rack, master: 0, lanes, idle, known, turn: 0, logged: 0, landed: None }
@@ -145,7 +148,8 @@ impl Client {
             _ => {}
         }
         let lane = self.idle.pop().unwrap_or_else(|| {
-            // A client that comes up again has forgotten its lanes: its names go on above the old ones.
+            // Lanes are lost in a crash. Starting from the boot count keeps sequence numbers increasing
+            // across restarts.
             self.lanes.push(Lane { seq: u64::from(cx.boots()) << 32, job: None });
             (self.lanes.len() - 1) as u32
         });
@@ -166,7 +170,7 @@ impl Client {
             unsure: false,
         };
         self.lanes[lane as usize].job = Some(Box::new(job));
-        self.go_on(cx, lane);
+        self.advance(cx, lane);
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
@@ -182,34 +186,34 @@ impl Client {
         }
     }
 
-    /// It has asked a shadow: what it asked, it asks the master.
+    /// Handles a redirect: resends all pending metadata requests to the new master.
     fn on_moved(&mut self, cx: &mut Cx<'_, Node>, master: NodeId) {
         let place = self.config.masters.iter().position(|it| *it == master);
         let Some(place) = place.filter(|it| *it != self.master) else { return };
         self.master = place;
         for lane in 0..self.lanes.len() as u32 {
             if self.job(lane).is_some_and(|it| it.stage == Stage::Master) {
-                self.ask_master(cx, lane);
+                self.send_to_master(cx, lane);
             }
         }
     }
 
-    /// Nobody has answered for long.
+    /// Handles the timeout of an operation.
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         let Timer::Retry(lane) = timer else { return };
         let Some(job) = self.job(lane) else { return };
         match &mut job.stage {
             Stage::Master => {
-                self.master = (self.master + 1) % self.config.masters.len().max(1); // perhaps another one is it by now
-                self.ask_master(cx, lane);
+                self.master = (self.master + 1) % self.config.masters.len().max(1); // the master may have changed
+                self.send_to_master(cx, lane);
             }
-            Stage::Time => self.go_on(cx, lane),
-            Stage::Data(_) => self.fail(cx, lane),
+            Stage::Time => self.advance(cx, lane),
+            Stage::Data(_) => self.retry_attempt(cx, lane),
             Stage::Primary => {
                 job.unsure = true;
-                self.fail(cx, lane);
+                self.retry_attempt(cx, lane);
             }
-            Stage::Bytes(_) => self.ask_next(cx, lane),
+            Stage::Bytes(_) => self.read_next_replica(cx, lane),
         }
     }
 
@@ -222,21 +226,21 @@ impl Client {
         self.lanes.get_mut(lane as usize)?.job.as_deref_mut()
     }
 
-    /// The operation whose latest request this is.
-    fn asked(&mut self, tag: Tag) -> Option<&mut Job> {
+    /// Returns the operation whose latest request has this tag.
+    fn job_for(&mut self, tag: Tag) -> Option<&mut Job> {
         let lane = self.lanes.get_mut(tag.lane as usize).filter(|it| it.seq == tag.seq)?;
         lane.job.as_deref_mut()
     }
 
-    /// Names a further request.
-    fn tag(&mut self, lane: u32) -> Tag {
+    /// Returns a new tag for the next request on a lane.
+    fn next_tag(&mut self, lane: u32) -> Tag {
         let slot = &mut self.lanes[lane as usize];
         slot.seq += 1;
         Tag { lane, seq: slot.seq }
     }
 
-    /// Does what comes next for an operation.
-    fn go_on(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
+    /// Moves an operation on to its next chunk, or completes it.
+    fn advance(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
         let chunk_size = self.config.chunk_size;
         let Some(job) = self.job(lane) else { return };
         match &job.call {
@@ -256,17 +260,17 @@ impl Client {
             }
             _ => {}
         }
-        match self.remembered(cx, lane) {
-            Some(chunk) => self.at_chunk(cx, lane, chunk),
+        match self.cached_chunk(cx, lane) {
+            Some(chunk) => self.start_chunk(cx, lane, chunk),
             None => {
-                self.tag(lane);
-                self.ask_master(cx, lane);
+                self.next_tag(lane);
+                self.send_to_master(cx, lane);
             }
         }
     }
 
-    /// What it knows of the chunk that comes next.
-    fn remembered(&mut self, cx: &Cx<'_, Node>, lane: u32) -> Option<Arc<Chunk>> {
+    /// Returns the cached location of the operation's next chunk, if the entry is usable.
+    fn cached_chunk(&mut self, cx: &Cx<'_, Node>, lane: u32) -> Option<Arc<Chunk>> {
         let job = self.job(lane)?;
         let (path, writes, appends) = match &job.call {
             Call::Read { path, .. } => (path.clone(), false, false),
@@ -277,13 +281,13 @@ impl Client {
         let (failed, index) = (job.failed, job.index);
         let range = (path.clone(), index.unwrap_or(0))..=(path, index.unwrap_or(u64::MAX));
         let (chunk, until) = self.known.range(range).next_back()?.1;
-        let serves = failed.is_none() && cx.now() < *until && (!writes || chunk.primary.is_some());
+        let is_usable = failed.is_none() && cx.now() < *until && (!writes || chunk.primary.is_some());
         let is_last = chunk.index + 1 == chunk.count;
-        (serves && (!appends || is_last)).then(|| chunk.clone())
+        (is_usable && (!appends || is_last)).then(|| chunk.clone())
     }
 
-    /// Asks the master what an operation needs to know, perhaps again.
-    fn ask_master(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
+    /// Sends, or resends, the operation's lookup or namespace request to the master.
+    fn send_to_master(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
         let Some(master) = self.config.masters.get(self.master).copied() else { return };
         let tag = Tag { lane, seq: self.lanes[lane as usize].seq };
         let (retry, logged) = (Span::exactly(self.config.retry), self.logged);
@@ -304,9 +308,9 @@ impl Client {
         cx.arm(Timer::Retry(lane), retry);
     }
 
-    /// The master has answered about names.
+    /// Handles the master's response to a namespace operation.
     fn on_told(&mut self, cx: &mut Cx<'_, Node>, told: &Told) {
-        let Some(job) = self.asked(told.tag) else { return };
+        let Some(job) = self.job_for(told.tag) else { return };
         let call = job.call.clone();
         self.logged = self.logged.max(told.logged);
         let reply = match &told.answer {
@@ -315,13 +319,13 @@ impl Client {
             Answer::Refused(reason) => Reply::Refused { reason: *reason },
         };
         if let (Answer::Done, Call::Names(verb)) = (&told.answer, &call) {
-            self.forget(verb);
+            self.invalidate_cache(verb);
         }
         self.finish(cx, told.tag.lane, reply);
     }
 
-    /// What it knew of files that are called otherwise now, or share their chunks.
-    fn forget(&mut self, verb: &Verb) {
+    /// Invalidates the cached locations of files that were deleted, renamed or snapshotted.
+    fn invalidate_cache(&mut self, verb: &Verb) {
         if let Verb::Delete { path } | Verb::Rename { path, .. } | Verb::Snapshot { path, .. } = verb {
             let below = |name: &str| {
                 name.strip_prefix(&**path).is_some_and(|it| it.is_empty() || it.starts_with('/'))
@@ -330,11 +334,11 @@ impl Client {
         }
     }
 
-    /// The master has said where a chunk is.
+    /// Handles the master's response to a lookup.
     fn on_located(&mut self, cx: &mut Cx<'_, Node>, located: &Located) {
         let (tag, lane) = (located.tag, located.tag.lane);
         let until = cx.now().saturating_add_unsigned(self.config.cache);
-        let Some(job) = self.asked(tag).filter(|it| it.stage == Stage::Master) else { return };
+        let Some(job) = self.job_for(tag).filter(|it| it.stage == Stage::Master) else { return };
         job.failed = None;
         let stat = matches!(job.call, Call::Stat { .. });
         match &located.found {
@@ -344,19 +348,19 @@ impl Client {
                     &job.call
                 {
                     let key = (path.clone(), chunk.index);
-                    if self.known.len() >= MOST_KNOWN {
+                    if self.known.len() >= CACHE_CAPACITY {
                         self.known.clear();
                     }
                     self.known.insert(key, (chunk.clone(), until));
                 }
                 self.logged = self.logged.max(located.logged);
-                self.at_chunk(cx, lane, chunk.clone());
+                self.start_chunk(cx, lane, chunk.clone());
             }
             Found::End(count) if stat => self.finish(cx, lane, Reply::File { size: 0, chunks: *count }),
             Found::End(_) => self.finish_reading(cx, lane),
             Found::Folder(count) if stat => self.finish(cx, lane, Reply::Folder(*count)),
             Found::Folder(_) => self.refuse(cx, lane, Reason::Missing),
-            Found::Refused(Reason::Unavailable) if job.denied < PATIENCE => {
+            Found::Refused(Reason::Unavailable) if job.denied < MAX_ATTEMPTS => {
                 job.denied += 1;
                 self.wait(cx, lane);
             }
@@ -372,39 +376,39 @@ impl Client {
         }
     }
 
-    /// It knows where the chunk is that comes next.
-    fn at_chunk(&mut self, cx: &mut Cx<'_, Node>, lane: u32, chunk: Arc<Chunk>) {
+    /// Starts to read or write a chunk whose location is known.
+    fn start_chunk(&mut self, cx: &mut Cx<'_, Node>, lane: u32, chunk: Arc<Chunk>) {
         let id = cx.id;
         let Some(job) = self.job(lane) else { return };
         job.chunk = Some(chunk.clone());
         if job.missing > 0 {
-            // There is a chunk behind the one that ended early.
+            // The previous chunk ended early and is not the last one, so the rest of it is a hole.
             job.got = job.got.then(&Content::zeros(job.missing));
             job.done += std::mem::take(&mut job.missing);
-            return self.go_on(cx, lane);
+            return self.advance(cx, lane);
         }
         match &job.call {
             Call::Write { .. } | Call::Append { .. } => self.push(cx, lane, &chunk),
             Call::Read { replica: Some(node), .. } => {
                 job.stage = Stage::Bytes(vec![*node]);
-                self.ask_next(cx, lane);
+                self.read_next_replica(cx, lane);
             }
             _ => {
                 self.turn += 1;
                 let mut nodes = nearest(Place { node: id, rack: self.rack }, &chunk.members, self.turn);
-                nodes.reverse(); // the next is the last
+                nodes.reverse(); // replicas are popped from the end
                 if let Some(job) = self.job(lane) {
                     job.stage = Stage::Bytes(nodes);
                 }
-                self.ask_next(cx, lane);
+                self.read_next_replica(cx, lane);
             }
         }
     }
 
-    /// Asks the next replica for bytes.
-    fn ask_next(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
+    /// Sends the read request to the next replica.
+    fn read_next_replica(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
         let chunk_size = self.config.chunk_size;
-        let tag = self.tag(lane);
+        let tag = self.next_tag(lane);
         let Some(job) = self.job(lane) else { return };
         let (Stage::Bytes(nodes), Some(chunk)) = (&mut job.stage, &job.chunk) else { return };
         let (from, len) = match &job.call {
@@ -416,19 +420,23 @@ impl Client {
         };
         let only_one = matches!(job.call, Call::Read { replica: Some(_), .. });
         let Some(node) = nodes.pop() else {
-            return if only_one { self.refuse(cx, lane, Reason::Unavailable) } else { self.fail(cx, lane) };
+            return if only_one {
+                self.refuse(cx, lane, Reason::Unavailable)
+            } else {
+                self.retry_attempt(cx, lane)
+            };
         };
         let read = Read { tag, handle: chunk.handle, version: chunk.version, from, len };
         cx.send(node, Msg::Read(Arc::new(read)));
-        cx.arm(Timer::Retry(lane), self.config.patience(len));
+        cx.arm(Timer::Retry(lane), self.config.transfer_timeout(len));
     }
 
-    /// A server has sent bytes, or has none.
+    /// Handles a chunkserver's response to a read.
     fn on_data(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, data: &Data) {
         let (lane, chunk_size) = (data.tag.lane, self.config.chunk_size);
-        let Some(job) = self.asked(data.tag) else { return };
+        let Some(job) = self.job_for(data.tag) else { return };
         let Some((content, chunk)) = data.content.as_ref().zip(job.chunk.clone()) else {
-            return self.ask_next(cx, lane);
+            return self.read_next_replica(cx, lane);
         };
         if let Call::Stat { .. } = job.call {
             let size = chunk.index * chunk_size + data.size;
@@ -446,7 +454,7 @@ impl Client {
             return self.finish_reading(cx, lane);
         }
         job.missing = wanted - content.len();
-        self.go_on(cx, lane);
+        self.advance(cx, lane);
     }
 
     fn finish_reading(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
@@ -456,10 +464,10 @@ impl Client {
         }
     }
 
-    /// Pushes what belongs into a chunk to all who have it.
+    /// Pushes the data for the current chunk to all its replicas.
     fn push(&mut self, cx: &mut Cx<'_, Node>, lane: u32, chunk: &Chunk) {
         let (chunk_size, own, mode) = (self.config.chunk_size, cx.id, self.config.push);
-        let tag = self.tag(lane);
+        let tag = self.next_tag(lane);
         let chain = chain(Place { node: own, rack: self.rack }, &chunk.members);
         let Some(job) = self.job(lane) else { return };
         let content = match &job.call {
@@ -481,13 +489,14 @@ impl Client {
             (_, Some((first, next))) => cx.send(*first, push(next)),
             (_, None) => {}
         }
-        cx.arm(Timer::Retry(lane), self.config.patience(len));
+        cx.arm(Timer::Retry(lane), self.config.transfer_timeout(len));
     }
 
-    /// A server has the data. When all have, the primary is told what to do with it.
+    /// Handles the acknowledgment of pushed data. Once all replicas have the data, sends the write request to
+    /// the primary.
     fn on_pushed(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, tag: Tag) {
         let (lane, client, chunk_size) = (tag.lane, cx.id, self.config.chunk_size);
-        let Some(job) = self.asked(tag) else { return };
+        let Some(job) = self.job_for(tag) else { return };
         let (Stage::Data(missing), Some(chunk)) = (&mut job.stage, job.chunk.clone()) else { return };
         missing.retain(|it| *it != from);
         let Some(primary) = chunk.primary.filter(|_| missing.is_empty()) else { return };
@@ -501,22 +510,22 @@ impl Client {
             _ => return,
         };
         let data = DataId { client, tag };
-        let tag = self.tag(lane);
+        let tag = self.next_tag(lane);
         let members = chunk.members.iter().map(|it| it.node).collect();
         let commit = Commit { tag, data, handle: chunk.handle, version: chunk.version, members, at, by };
         cx.send(primary, Msg::Commit(Arc::new(commit)));
-        let Span { min, .. } = self.config.patience(len);
+        let Span { min, .. } = self.config.transfer_timeout(len);
         cx.arm(Timer::Retry(lane), Span::exactly(min.saturating_mul(2)));
     }
 
-    /// The primary says how a change has ended.
+    /// Handles the primary's response to a mutation.
     fn on_done(&mut self, cx: &mut Cx<'_, Node>, tag: Tag, ended: Ended) {
         let (lane, chunk_size) = (tag.lane, self.config.chunk_size);
-        let Some(job) = self.asked(tag) else { return };
+        let Some(job) = self.job_for(tag) else { return };
         let Some(chunk) = job.chunk.clone() else { return };
         let Ended::At(at) = ended else {
             job.unsure |= ended == Ended::Failed;
-            return self.fail(cx, lane);
+            return self.retry_attempt(cx, lane);
         };
         job.tries = 0;
         let (content, appended) = match &job.call {
@@ -525,22 +534,23 @@ impl Client {
             _ => return,
         };
         job.done += content.len();
-        self.landed = Some(Landed { tag, handle: chunk.handle, at, content, appended });
+        self.landed = Some(AckedMutation { tag, handle: chunk.handle, at, content, appended });
         if appended {
             return self.finish(cx, lane, Reply::Offset(chunk.index * chunk_size + at));
         }
-        self.go_on(cx, lane);
+        self.advance(cx, lane);
     }
 
-    /// The chunk has no room for a record: it goes to the next one.
+    /// Retries a record append on the next chunk, because the record does not fit into the current one.
     fn on_full(&mut self, cx: &mut Cx<'_, Node>, tag: Tag) {
-        let Some(job) = self.asked(tag) else { return };
+        let Some(job) = self.job_for(tag) else { return };
         job.index = job.chunk.as_ref().map(|it| it.index + 1);
-        self.go_on(cx, tag.lane);
+        self.advance(cx, tag.lane);
     }
 
-    /// It has come to nothing: the master is to see to it that it can work.
-    fn fail(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
+    /// Retries after a failed attempt, starting with a lookup that reports the failed version. Gives up when
+    /// the attempts are used up.
+    fn retry_attempt(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
         let Some(job) = self.job(lane) else { return };
         job.tries += 1;
         let (tries, chunk) = (job.tries, job.chunk.take());
@@ -550,20 +560,21 @@ impl Client {
             && let Some(chunk) = &chunk
         {
             let key = (path.clone(), chunk.index);
-            let most = match job.call {
+            let max_attempts = match job.call {
                 Call::Append { attempts, .. } => attempts,
-                Call::Read { .. } => Some(PATIENCE),
+                Call::Read { .. } => Some(MAX_ATTEMPTS),
                 _ => None,
             };
             self.known.remove(&key);
-            if most.is_some_and(|most| tries >= most) {
+            if max_attempts.is_some_and(|max_attempts| tries >= max_attempts) {
                 return self.refuse(cx, lane, Reason::Unavailable);
             }
         }
-        if tries > HASTY { self.wait(cx, lane) } else { self.go_on(cx, lane) }
+        if tries > IMMEDIATE_RETRIES { self.wait(cx, lane) } else { self.advance(cx, lane) }
     }
 
-    /// It cannot be; though some of it may have happened.
+    /// Completes an operation with an error: `Unsure` if part of it may have taken effect, and `Refused`
+    /// otherwise.
     fn refuse(&mut self, cx: &mut Cx<'_, Node>, lane: u32, reason: Reason) {
         let Some(job) = self.job(lane) else { return };
         let changes = matches!(job.call, Call::Write { .. } | Call::Append { .. });
@@ -579,12 +590,12 @@ impl Client {
     }
 }
 
-/// How far another node is: there are no other distances.
+/// Returns a sort key for network distance: same node, then same rack, then another rack.
 fn distance(from: Place, to: Place) -> (bool, bool) {
     (from.node != to.node, from.rack != to.rack)
 }
 
-/// Nodes by how close they are; of those that are alike another one is first each `turn`.
+/// Sorts replicas by distance. `turn` rotates the order among equally close ones.
 fn nearest(from: Place, members: &[Place], turn: usize) -> Vec<NodeId> {
     let mut nodes = members.to_vec();
     nodes.rotate_left(turn % members.len().max(1));
@@ -592,7 +603,7 @@ fn nearest(from: Place, members: &[Place], turn: usize) -> Vec<NodeId> {
     nodes.into_iter().map(|it| it.node).collect()
 }
 
-/// Nodes in a row, each the closest to the one before it.
+/// Orders replicas into a forwarding chain, in which each is the closest remaining one to its predecessor.
 fn chain(from: Place, members: &[Place]) -> Vec<NodeId> {
     let (mut last, mut left, mut chain) = (from, members.to_vec(), Vec::with_capacity(members.len()));
     while let Some(next) = (0..left.len()).min_by_key(|&it| distance(last, left[it])) {

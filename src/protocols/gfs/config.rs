@@ -1,131 +1,133 @@
-//! How a file system is set up, and the ways to set it up wrong on purpose.
+//! Configuration of the file system, and the deliberate bugs for mutation testing.
 use distlab_components::store::MachineKind;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Span, Time};
 
-use super::master::MOST_RECORDS;
+use super::master::MAX_LOG_RECORDS;
 use crate::raft::{self, Compaction};
 
-/// How wrong the speed of any clock is at most, in millionths.
+/// Assumed bound on the drift of any clock, in parts per million.
 const DRIFT_PPM: u32 = 10_000;
 
-/// How all nodes of a file system are set up.
+/// The configuration that all nodes of a file system share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// Those who can be master; the first one is, to begin with, and the others are its shadows.
+    /// The master candidates. The first is the initial master, and the others are its shadows.
     pub masters: Vec<NodeId>,
-    /// How many bytes a chunk has.
+    /// Chunk size in bytes.
     pub chunk_size: u64,
-    /// How many bytes a record can have that is appended.
+    /// Maximum size of an appended record, in bytes.
     pub record_limit: u64,
-    /// How many bytes have a checksum of their own.
+    /// Number of bytes that one checksum covers.
     pub block_size: u64,
-    /// How many servers keep each chunk.
+    /// Replication factor: the number of chunkservers that store each chunk.
     pub replicas: u32,
-    /// How long a lease is.
+    /// Duration of a chunk lease.
     pub lease: Time,
-    /// When a client is answered.
+    /// The point at which a mutation is acknowledged.
     #[serde(default)]
     pub ack: Ack,
-    /// How data gets to the replicas.
+    /// The path on which data reaches the replicas.
     #[serde(default)]
     pub push: Push,
-    /// From one heartbeat to the next.
+    /// Heartbeat interval of the chunkservers.
     pub beat: Time,
-    /// How long anybody waits for an answer to something short before asking again.
+    /// Timeout of a request without bulk data, after which it is retried.
     pub retry: Time,
-    /// How long a client believes where a chunk is.
+    /// Time for which a client caches a chunk location.
     pub cache: Time,
-    /// How long a deleted file can be had back.
+    /// Time for which a deleted file can be restored.
     pub trash: Time,
-    /// How many chunks are cloned at a time.
+    /// Maximum number of chunks that are re-replicated (cloned) at the same time.
     pub clones: u32,
-    /// How many bytes a second each clone may take.
+    /// Bandwidth limit of each clone, in bytes per second.
     pub clone_rate: u64,
-    /// Who keeps the master's log.
+    /// The replication method of the master's operation log.
     #[serde(default)]
     pub log: LogKind,
-    /// The rule that is broken: for testing the tests.
+    /// A deliberate bug, for mutation testing.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
 
-/// Who keeps the master's log.
+/// The replication method of the master's operation log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LogKind {
-    /// The master, which ships it to all shadows; one of them becomes the master when somebody says so.
+    /// Log shipping to all shadows. Failover is manual, with [`Call::Promote`](super::Call::Promote).
     #[default]
     Shipped,
-    /// Raft: a majority of the masters is enough, and elects the one that is it.
+    /// Raft: a record needs a majority of the masters, and failover is automatic.
     Raft,
 }
 
-/// When a client is answered that writes.
+/// The point at which the primary acknowledges a mutation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ack {
-    /// When all replicas have it.
+    /// After all replicas have applied it.
     #[default]
     All,
-    /// When the primary has it.
+    /// After the primary alone has applied it.
     Eager,
 }
 
-/// How data gets to the replicas.
+/// The path on which data reaches the replicas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Push {
-    /// Each hands it on as it comes.
+    /// A chain with cut-through forwarding: each server forwards bytes as they arrive.
     #[default]
     Pipeline,
-    /// Each hands it on when it has all.
+    /// A chain with store-and-forward: each server forwards the data after it has received all of it.
     Chain,
-    /// The client sends it to each.
+    /// The client sends the data to each replica directly.
     Star,
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the call of `breaks(..)` next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Whoever goes on without a lost replica keeps the version.
+    /// The version is not incremented when a lost replica is left out.
     SameVersion,
-    /// A lease counts from when it is heard of, and lasts for whoever has slept.
+    /// A primary counts a lease extension from its arrival, even if the lease expired while the primary was
+    /// paused.
     LateLease,
-    /// Secondaries obey whoever has had a lease.
+    /// Secondaries apply mutations of any version.
     AnyVersion,
-    /// Every replica puts a record at its own end.
+    /// Each replica appends a record at its own end of the chunk, instead of the primary's offset.
     OwnOffsets,
-    /// Secondaries carry out what comes last, last.
+    /// Secondaries apply mutations in arrival order instead of serial order.
     AsItComes,
-    /// A master that has just started clones what nobody has reported yet.
+    /// A new master re-replicates chunks before the chunkservers have reported their replicas.
     HastyClones,
-    /// A report of an old version makes a replica stale, however old the report is.
+    /// A delayed report of an old version makes the master treat a current replica as stale.
     LateReports,
-    /// Snapshots are taken while somebody may write.
+    /// A snapshot does not revoke leases.
     SnapshotUnderLease,
-    /// Part of a block is overwritten without a look at the rest.
+    /// A partial block is overwritten without verifying its checksum first.
     UncheckedBlocks,
-    /// Clients are answered before the log is on disk and with the shadows.
+    /// The master responds before the log record is on its disk and at the shadows.
     AnswerFirst,
-    /// A master goes on to extend leases when others may have elected another one.
+    /// A master extends leases even though it may have been replaced.
     FormerMaster,
 }
 
 impl Config {
-    /// How long anybody waits for so many bytes, in a network that is busy.
-    pub fn patience(&self, bytes: u64) -> Span {
+    /// Returns the timeout for transferring `bytes` on a busy network: `retry` plus 1 µs per byte.
+    pub fn transfer_timeout(&self, bytes: u64) -> Span {
         Span::exactly(self.retry.saturating_add(bytes.saturating_mul(1_000)))
     }
 
-    /// How long a server believes in a lease that it asks for now: clocks may differ in speed by a fiftieth.
+    /// Returns the lease duration as a primary counts it, which is 2 % shorter to allow for clock drift.
     pub fn term(&self) -> Time {
         self.lease - self.lease / 50
     }
 
-    /// How masters keep their log by Raft: who is silent for as long as one waits for an answer may have a successor.
+    /// Returns the Raft configuration of the masters. The election timeout is between one and two times
+    /// `retry`.
     pub(super) fn raft(&self) -> raft::Config {
         raft::Config {
             election_timeout: Span { min: self.retry, max: self.retry.saturating_mul(2) },
@@ -137,15 +139,15 @@ impl Config {
             leader_liveness: true,
             lease_drift_ppm: Some(DRIFT_PPM),
             compaction: Compaction {
-                entries: Some(MOST_RECORDS),
-                keep: MOST_RECORDS / 4,
+                entries: Some(MAX_LOG_RECORDS),
+                keep: MAX_LOG_RECORDS / 4,
                 ..Compaction::default()
             },
             ..raft::Config::new(self.masters.clone())
         }
     }
 
-    /// Whether a rule is broken.
+    /// Returns `true` if this deliberate bug is enabled.
     pub fn breaks(&self, mutant: Mutant) -> bool {
         self.mutant == Some(mutant)
     }

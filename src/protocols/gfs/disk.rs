@@ -1,4 +1,4 @@
-//! What survives a crash: the log of a master, and the replicas of a server.
+//! Persistent state: the operation log of a master, and the replicas of a chunkserver.
 use std::sync::Arc;
 
 use distlab_components::content::Content;
@@ -10,46 +10,46 @@ use super::names::{Handle, Names, Record};
 use crate::raft;
 
 /// The replicas of a chunkserver, by chunk handle.
-pub type Shelf = SharedMap<Handle, Replica>;
+pub type ReplicaMap = SharedMap<Handle, Replica>;
 
-/// A node's disk: of a master the log, of a server the replicas.
+/// The disk of a node. A master uses `journal` or `raft`; a chunkserver uses `epoch` and `replicas`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Disk {
-    /// The latest epoch that a server has heard of, and who is master in it.
+    /// The highest epoch that a chunkserver has seen, and the master of that epoch.
     pub epoch: (u32, NodeId),
-    /// The master's log.
+    /// The master's operation log, with log shipping.
     pub journal: Journal,
-    /// The replicas of a server.
-    pub replicas: Shelf,
-    /// What Raft keeps, where it keeps the master's log.
+    /// The replicas of a chunkserver.
+    pub replicas: ReplicaMap,
+    /// The persistent Raft state, if Raft replicates the operation log.
     #[serde(default)]
     pub raft: Option<Box<raft::Disk>>,
 }
 
-/// The master's log: a checkpoint, and what has happened since.
+/// The master's operation log: a checkpoint and the records after it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Journal {
-    /// Since which epoch it is led by the same master.
+    /// The current epoch, which increases at each failover.
     pub epoch: u32,
-    /// That master.
+    /// The master of that epoch.
     pub master: NodeId,
-    /// Those who have all of it before anybody is told of it.
+    /// The in-sync shadows, which must have a record before it is committed.
     pub shadows: Vec<NodeId>,
-    /// How many records the checkpoint stands for.
+    /// Number of records that the checkpoint replaces.
     pub before: u64,
-    /// What they led to.
+    /// The namespace after the first `before` records.
     pub checkpoint: Arc<Names>,
-    /// The records since.
+    /// The records after the checkpoint.
     pub records: Chunked<Record>,
 }
 
 impl Journal {
-    /// The number of the last record.
+    /// Returns the index of the last record.
     pub fn last(&self) -> u64 {
         self.before + self.records.len() as u64
     }
 
-    /// What all records have led to.
+    /// Rebuilds the namespace by replaying the records on the checkpoint.
     pub fn names(&self) -> Names {
         let mut names = (*self.checkpoint).clone();
         self.records.iter().for_each(|it| names.apply(it));
@@ -57,44 +57,45 @@ impl Journal {
     }
 }
 
-/// One server's bytes of a chunk.
+/// One chunkserver's copy of a chunk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Replica {
-    /// Its version.
+    /// The chunk version of this replica.
     pub version: u32,
-    /// What is on the disk.
+    /// The stored bytes.
     pub data: Content,
-    /// What else there is to know; none: all was appended, and is as it was written.
+    /// Metadata about the bytes, or `None` if the replica consists only of appended records and is not
+    /// corrupted.
     pub marks: Option<Arc<Marks>>,
 }
 
-/// What there is to know of a replica's bytes.
+/// Metadata of a replica: the origin of each byte range, and the checksums of corrupted blocks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Marks {
-    /// What was written, in order. The rest is padding, and holes.
+    /// The written ranges, in ascending order. All other bytes are padding or holes.
     pub written: Vec<Mark>,
-    /// The checksums of blocks whose bytes have changed by themselves. Of all others it is that of their bytes.
+    /// The original checksum of each corrupted block, by block index. All other blocks match their checksums.
     pub sums: SortedMap<u64, u64>,
 }
 
-/// Bytes that were written together.
+/// A byte range that comes from one write, or from consecutive record appends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Mark {
-    /// The first.
+    /// Offset of the first byte.
     pub from: u64,
-    /// The first after them.
+    /// End offset, exclusive.
     pub to: u64,
-    /// The write they are a part of; none: they are records.
+    /// The write that produced the range, or `None` for appended records.
     pub by: Option<Whole>,
 }
 
 impl Replica {
-    /// How many bytes it has.
+    /// Returns the size in bytes.
     pub fn size(&self) -> u64 {
         self.data.len()
     }
 
-    /// Whether blocks that have bytes in a range are what they were written as.
+    /// Returns `true` if all blocks that overlap `from..to` match their checksums.
     pub fn is_sound(&self, from: u64, to: u64, block_size: u64) -> bool {
         let Some(marks) = self.marks.as_ref().filter(|it| !it.sums.is_empty() && from < to) else {
             return true;
@@ -103,7 +104,8 @@ impl Replica {
         blocks.into_iter().all(|(block, sum)| self.block(*block, block_size).digest() == *sum)
     }
 
-    /// Whether the blocks are that a write would leave in part.
+    /// Returns `true` if the blocks that a write of `from..to` would overwrite only in part match their
+    /// checksums.
     pub fn has_sound_edges(&self, from: u64, to: u64, block_size: u64) -> bool {
         let begins = from.is_multiple_of(block_size) || self.is_sound(from, from + 1, block_size);
         let ends =
@@ -115,7 +117,7 @@ impl Replica {
         self.data.slice(block * block_size..(block + 1) * block_size)
     }
 
-    /// Puts bytes in their place.
+    /// Writes `bytes` at offset `at`, and updates the metadata.
     pub fn write(&mut self, at: u64, bytes: &Content, by: Option<Whole>, block_size: u64) {
         let to = at + bytes.len();
         if self.marks.is_some() || by.is_some() || at != self.size() {
@@ -128,7 +130,7 @@ impl Replica {
         self.data.write(at, bytes);
     }
 
-    /// Leaves the rest empty.
+    /// Pads the replica with zeros to `to` bytes.
     pub fn pad(&mut self, to: u64) {
         if to > self.size() {
             self.marks();
@@ -136,7 +138,8 @@ impl Replica {
         }
     }
 
-    /// A byte changes by itself.
+    /// Simulates silent corruption: flips one bit of the byte at offset `at`, and keeps the block's old
+    /// checksum.
     pub fn damage(&mut self, at: u64, block_size: u64) {
         let mut byte = [0];
         self.data.read(at, &mut byte);
@@ -174,7 +177,7 @@ impl Marks {
             parts.push(Mark { from: new.to, ..*after });
         }
         self.written.splice(first..behind, parts);
-        // What goes on from each other is one.
+        // Merge adjacent ranges that have the same origin.
         let from = first.saturating_sub(1);
         let tail = self.written.split_off(from);
         for mark in tail {
@@ -186,23 +189,23 @@ impl Marks {
     }
 }
 
-/// A change of a disk.
+/// A write to the disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Write {
-    /// It hears of an epoch, and who is master in it.
+    /// Stores a new epoch and its master.
     Epoch(u32, NodeId),
-    /// A record at the end of the log.
+    /// Appends a record to the operation log.
     Record(Record),
-    /// The last record goes.
+    /// Removes the last record of the log. This is the inverse of `Record`.
     Forget,
-    /// Another log.
+    /// Replaces the whole log.
     Journal(Arc<Journal>),
-    /// A replica in the place of what was there; none: nothing.
+    /// Replaces a replica, or deletes it if the value is `None`.
     Replica(Handle, Option<Replica>),
-    /// Many of them.
+    /// Replaces or deletes several replicas.
     Replicas(Vec<(Handle, Option<Replica>)>),
-    /// Raft writes.
+    /// A write to the Raft state.
     Raft(raft::Write),
 }
 
@@ -235,7 +238,7 @@ impl Storage for Disk {
                 if self.replicas.is_empty() && in_order && all.iter().all(|(_, it)| it.is_some()) {
                     let gone = all.iter().map(|(handle, _)| (*handle, None)).collect();
                     let there = all.into_iter().filter_map(|(handle, it)| Some((handle, it?)));
-                    self.replicas = Shelf::of_sorted(there);
+                    self.replicas = ReplicaMap::of_sorted(there);
                     return Write::Replicas(gone);
                 }
                 all.iter_mut().for_each(|(handle, it)| *it = self.put(*handle, it.take()));
@@ -257,12 +260,12 @@ impl Storage for Disk {
 }
 
 impl Disk {
-    /// Since which epoch the master of the log is the same; 0: there has been none.
+    /// Returns the epoch of the operation log (with Raft, the term), or 0 if there has been no master.
     pub fn epoch_of_log(&self) -> u32 {
         self.raft.as_ref().map_or(self.journal.epoch, |it| u32::try_from(it.term).unwrap_or(u32::MAX))
     }
 
-    /// The number of the last record of the master's log.
+    /// Returns the index of the last record of the operation log.
     pub fn last_of_log(&self) -> u64 {
         self.raft.as_ref().map_or_else(|| self.journal.last(), |it| it.log.last_index())
     }
@@ -286,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn every_write_can_be_taken_back() {
+    fn every_write_can_be_undone() {
         let mut disk = Disk::default();
         let journal = Journal { before: 7, ..Journal::default() };
         let writes = [
@@ -313,13 +316,13 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_block_is_noticed_until_it_is_written_as_a_whole() {
+    fn a_corrupt_block_is_detected_until_it_is_fully_overwritten() {
         let mut it = replica("0123456789abcdef");
         it.damage(5, 4);
         assert!(it.is_sound(0, 4, 4) && it.is_sound(8, 16, 4) && !it.is_sound(3, 5, 4));
         assert!(!it.has_sound_edges(7, 8, 4) && !it.has_sound_edges(0, 6, 4) && it.has_sound_edges(4, 8, 4));
         it.damage(5, 4);
-        assert!(it.is_sound(0, 16, 4), "it is as it was");
+        assert!(it.is_sound(0, 16, 4), "flipping the bit again restores the block");
         it.damage(5, 4);
         it.write(4, &Content::from("xxxx"), None, 4);
         assert!(it.is_sound(0, 16, 4));
@@ -327,9 +330,9 @@ mod tests {
     }
 
     proptest! {
-        /// Against the obvious: a list of who has written each byte.
+        /// Compares the marks with a plain list that stores the writer of each byte.
         #[test]
-        fn marks_know_who_wrote_what(script in prop::collection::vec((0u64..40, 0u64..20, 0u64..4), 1..40)) {
+        fn marks_record_the_writer_of_each_byte(script in prop::collection::vec((0u64..40, 0u64..20, 0u64..4), 1..40)) {
             let (mut it, mut plain) = (Replica::default(), Vec::<Option<Option<u64>>>::new());
             for (at, len, op) in script {
                 let by = (op > 0).then_some(Whole { op, at: 0, len: 0 });

@@ -1,4 +1,4 @@
-//! What must hold after every step.
+//! The invariants of GFS, checked after every step.
 //!
 //! | invariant | the paper |
 //! |---|---|
@@ -11,41 +11,42 @@
 //! | LoggedBeforeAnswered | 2.6.3: a client is answered after the log record is on disk, locally and remotely |
 //! | SnapshotUnchanged | 3.4: leases are revoked first, and the first write after a snapshot copies the chunk |
 //!
-//! Replicas count whose version is at least the latest under which anybody may have written, also those on servers that are
-//! down: they come back. Where a disk has damaged bytes and knows it, they are no matter. With `ack="eager"` clients are told of
-//! changes that some replicas may never have, so `AcknowledgedEverywhere` does not hold; that is what the option shows.
+//! The checks cover all replicas whose version is at least the latest one under which a write was possible.
+//! This includes replicas on servers that are down, because those servers restart. Corruption that a checksum
+//! detects is not a violation. With `ack="eager"`, a mutation is acknowledged although some replicas may
+//! never apply it, so `AcknowledgedEverywhere` can fail; the option exists to demonstrate that.
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Aside, Broken, NodeId, NodeView, SortedMap, Step, StepKind, View};
 use smallvec::SmallVec;
 
-use super::client::Landed;
+use super::client::AckedMutation;
 use super::message::Tag;
 use super::names::{Handle, Names};
 use super::{Client, Disk, Master, Node, Replica, Role, Server, Write};
 
-/// How many changes of a chunk are remembered.
-const REMEMBERED: usize = 64;
+/// Number of recent mutations per chunk whose offsets are remembered.
+const MAX_TRACKED_MUTATIONS: usize = 64;
 
-/// What the invariants remember.
+/// Checks the invariants, and stores the history that they need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    /// Who was the last to lead a chunk, and under which version.
+    /// For each chunk, the version and the ID of its most recent primary.
     leaders: SortedMap<Handle, (u32, NodeId)>,
-    /// Where changes of a chunk belong, by version and number.
+    /// For each chunk, the offset of each recent mutation, by version and serial number.
     places: SortedMap<Handle, SortedMap<(u32, u64), u64>>,
-    /// Records that clients were told of, by chunk and place; those that touch are one.
+    /// For each chunk, the acknowledged records by offset. Adjacent records are merged.
     records: SortedMap<Handle, SortedMap<u64, Content>>,
-    /// The last change that each client was told of.
+    /// For each client, the tag of the last acknowledged mutation that was checked.
     landed: SortedMap<NodeId, Tag>,
-    /// The longest log that an answer rested on.
+    /// The highest log index that a response to a client depended on.
     logged: u64,
     #[serde(skip)]
     index: Aside<Index>,
 }
 
-/// Tells the checks which nodes to look at, so that a step does not cost as much as there are nodes.
+/// An index of masters and replica holders, so that checking a step does not scan all nodes.
 #[derive(Clone, Debug, Default)]
 struct Index {
     /// The number of nodes that have been classified.
@@ -53,7 +54,7 @@ struct Index {
     masters: SmallVec<[NodeId; 4]>,
     /// Servers, and nodes that were down when they were classified.
     servers: Vec<NodeId>,
-    /// For the chunks that were looked up so far: all servers that have a replica, and perhaps some that had one.
+    /// For each chunk looked up so far, all servers that have a replica, and possibly some that no longer do.
     holders: SortedMap<Handle, SmallVec<[NodeId; 4]>>,
 }
 
@@ -112,11 +113,11 @@ impl distlab_sim::Monitor<Node> for Monitor {
         let is_first = self.index.nodes == 0;
         self.index.update(view, step);
         match node.state {
-            Some(Node::Client(client)) => self.check_answers(view, step.node, client, report),
+            Some(Node::Client(client)) => self.check_acknowledged(view, step.node, client, report),
             Some(Node::Server(server)) => {
                 let mut check = |handle: Handle, role: &Role, mutations: usize| {
                     if role.leads(node.reading) {
-                        self.check_lead(view, step.node, handle, role, report);
+                        self.check_primary(view, step.node, handle, role, report);
                     }
                     self.check_order(step.node, handle, role, mutations, report);
                 };
@@ -126,7 +127,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
                     touched(server).for_each(|(handle, role)| check(handle, role, 1));
                 }
             }
-            Some(Node::Master(master)) => check_told(view, master, report),
+            Some(Node::Master(master)) => check_lookup_response(view, master, report),
             None => {}
         }
         if self.logged > 0 && !matches!(node.state, Some(Node::Server(_))) {
@@ -144,7 +145,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
 
 impl Monitor {
     /// Checks that no other server is the primary of a chunk, and that each new primary has a later version.
-    fn check_lead(
+    fn check_primary(
         &mut self,
         view: &View<'_, Node>,
         id: NodeId,
@@ -165,16 +166,16 @@ impl Monitor {
         }
     }
 
-    /// Checks that a mutation has the same offset on all replicas, for the `most` latest mutations of a role.
+    /// Checks that each of the last `limit` mutations of a role has the same offset on all replicas.
     fn check_order(
         &mut self,
         id: NodeId,
         handle: Handle,
         role: &Role,
-        most: usize,
+        limit: usize,
         report: &mut Vec<Broken>,
     ) {
-        for (serial, at) in role.carried_out().rev().take(most) {
+        for (serial, at) in role.recent_mutations().rev().take(limit) {
             let places = self.places.entry(handle).or_default();
             let place = *places.entry((role.version, serial)).or_insert(at);
             if place != at {
@@ -182,14 +183,15 @@ impl Monitor {
                 let detail = format!("{id:?} has {what} at offset {at}, other replicas at {place}");
                 report.push(broken("SameOrder", detail));
             }
-            while places.len() > REMEMBERED {
+            while places.len() > MAX_TRACKED_MUTATIONS {
                 places.pop_first();
             }
         }
     }
 
-    /// What a client was told has happened: everybody has it, and nobody had anything there.
-    fn check_answers(
+    /// Checks a newly acknowledged mutation: all current replicas must have it, and a record must not overlap
+    /// an earlier one.
+    fn check_acknowledged(
         &mut self,
         view: &View<'_, Node>,
         id: NodeId,
@@ -201,7 +203,7 @@ impl Monitor {
         if self.landed.insert(id, landed.tag) == Some(landed.tag) {
             return;
         }
-        let Landed { handle, at, content, appended, .. } = landed;
+        let AckedMutation { handle, at, content, appended, .. } = landed;
         if *appended {
             self.note_record(*handle, *at, content, report);
         }
@@ -209,15 +211,15 @@ impl Monitor {
         let holders = self.index.holders(view, *handle);
         let version = names.chunk(*handle).version;
         let all = among(view, &holders).filter_map(|(id, node)| Some((id, node.disk.replicas.get(handle)?)));
-        let counts: Vec<_> = all.filter(|(_, it)| it.version >= version).collect();
+        let current: Vec<_> = all.filter(|(_, it)| it.version >= version).collect();
         if *appended {
-            counts.iter().for_each(|(id, it)| self.check_records(*id, *handle, it, report));
+            current.iter().for_each(|(id, it)| self.check_records(*id, *handle, it, report));
         } else if let Some((latest, members)) = settled(view, &holders, *handle) {
-            // Whatever the order was, it was the same for all.
+            // Concurrent writes may be applied in any order, but the order must be the same on all replicas.
             let part = |it: &Replica| it.data.slice(*at..at + content.len());
             let belongs = |id: &NodeId, it: &Replica| it.version == latest && members.contains(id);
             let sound = |it: &Replica| is_sound(it, *at, at + content.len());
-            let mut whole = counts.iter().filter(|(id, it)| belongs(id, it) && sound(it));
+            let mut whole = current.iter().filter(|(id, it)| belongs(id, it) && sound(it));
             if let Some((first, one)) = whole.next()
                 && let Some((other, _)) = whole.find(|(_, it)| part(it) != part(one))
             {
@@ -249,7 +251,7 @@ impl Monitor {
         records.insert(from, all);
     }
 
-    /// A replica that counts has every record that anybody was told of.
+    /// Checks that a current replica contains every acknowledged record.
     fn check_records(&self, id: NodeId, handle: Handle, replica: &Replica, report: &mut Vec<Broken>) {
         for (at, content) in self.records.get(&handle).into_iter().flatten() {
             let to = at + content.len();
@@ -261,7 +263,7 @@ impl Monitor {
         }
     }
 
-    /// A server has changed a replica.
+    /// Checks a replica that a chunkserver has just modified.
     fn check_replica(
         &mut self,
         step: &Step<'_, Node>,
@@ -273,8 +275,8 @@ impl Monitor {
     ) {
         let Some(now) = now else { return };
         let known = names.chunk(handle);
-        let goes_on = before.filter(|it| it.version == now.version && step.kind == StepKind::Handler);
-        if let Some(before) = goes_on
+        let same_version = before.filter(|it| it.version == now.version && step.kind == StepKind::Handler);
+        if let Some(before) = same_version
             && known.is_shared()
             && now.version >= known.version
             && before.data != now.data
@@ -287,7 +289,7 @@ impl Monitor {
             let detail = format!("{:?} has an older version of chunk {handle} than before", step.node);
             report.push(broken("VersionsGrow", detail));
         }
-        // Writes of ranges may go over records: nobody promises those any more.
+        // A write may overwrite records, which are then no longer guaranteed to be present.
         if let Some(marks) = &now.marks
             && let Some(records) = self.records.get_mut(&handle)
         {
@@ -296,14 +298,14 @@ impl Monitor {
                 records.retain(|at, it| at + it.len() <= mark.from || *at >= mark.to);
             }
         }
-        // Whoever leads puts a record in its place before the others do.
+        // Skip the primary, which applies a record before the secondaries do.
         let leads = matches!(state, Some(Node::Server(server)) if server.roles.get(&handle).is_some_and(|it| it.lead.is_some()));
         if now.version >= known.version && !leads {
             self.check_records(step.node, handle, now, report);
         }
     }
 
-    /// Every record that an answer rested on is in the log, and in its copies.
+    /// Checks that every record on which a response depended is in the master's log and in its replicas.
     fn check_log(&self, view: &View<'_, Node>, report: &mut Vec<Broken>) {
         let masters = || among(view, &self.index.masters);
         let elected: SmallVec<[u64; 8]> =
@@ -324,10 +326,10 @@ impl Monitor {
         let all: Vec<_> =
             [(id, master.disk)].into_iter().chain(shadows.map(|(id, it)| (id, it.disk))).collect();
         let is_short = |disk: &Disk| disk.journal.last() < self.logged;
-        // A disk that was wiped gets the log back from one that has all of it.
+        // A wiped disk is exempt, as long as another disk has the whole log to restore it from.
         let kept = all.iter().any(|(_, disk)| !is_short(disk));
-        let is_excused = |disk: &Disk| kept && disk.journal.last() == 0;
-        if let Some((id, disk)) = all.iter().find(|(_, disk)| is_short(disk) && !is_excused(disk)) {
+        let is_exempt = |disk: &Disk| kept && disk.journal.last() == 0;
+        if let Some((id, disk)) = all.iter().find(|(_, disk)| is_short(disk) && !is_exempt(disk)) {
             let (last, logged) = (disk.journal.last(), self.logged);
             let detail = format!("{id:?} has {last} log records, but a client has seen record {logged}");
             report.push(broken("LoggedBeforeAnswered", detail));
@@ -336,7 +338,7 @@ impl Monitor {
 
     /// Returns the master's namespace, if it is up.
     fn names<'a>(&self, view: &View<'a, Node>) -> Option<&'a Names> {
-        // One that sleeps, or is cut off, may not know of a later one.
+        // A paused or partitioned master may not have learned that it was replaced.
         let latest = among(view, &self.index.masters).map(|(_, node)| node.disk.epoch_of_log()).max();
         among(view, &self.index.masters).find_map(|(_, node)| match node.state {
             Some(Node::Master(master)) if master.leads && Some(node.disk.epoch_of_log()) == latest => {
@@ -352,7 +354,7 @@ fn touched(server: &Server) -> impl Iterator<Item = (Handle, &Role)> {
     server.touched.iter().filter_map(|handle| Some((*handle, server.roles.get(handle)?)))
 }
 
-/// Whether a server leads a chunk now.
+/// Returns `true` if server `id` is currently the primary of a chunk.
 fn leads(view: &View<'_, Node>, id: NodeId, handle: Handle) -> bool {
     (view.get)(id).is_some_and(|node| match node.state {
         Some(Node::Server(server)) => server.roles.get(&handle).is_some_and(|it| it.leads(node.reading)),
@@ -360,7 +362,8 @@ fn leads(view: &View<'_, Node>, id: NodeId, handle: Handle) -> bool {
     })
 }
 
-/// The version of a chunk and who has it, if no change is under way and none has failed.
+/// Returns the latest version of a chunk and its replicas, provided that no mutation is in flight or has
+/// failed.
 fn settled<'a>(view: &View<'a, Node>, holders: &[NodeId], handle: Handle) -> Option<(u32, &'a [NodeId])> {
     let roles = among(view, holders).filter_map(|(_, node)| match node.state {
         Some(Node::Server(server)) => server.roles.get(&handle),
@@ -371,14 +374,14 @@ fn settled<'a>(view: &View<'a, Node>, holders: &[NodeId], handle: Handle) -> Opt
     Some((latest.version, lead.members()))
 }
 
-/// Whether some bytes are as they were written, as far as their server knows.
+/// Returns `true` if the range is valid and the replica has no corrupted block.
 fn is_sound(replica: &Replica, from: u64, to: u64) -> bool {
     let damaged = replica.marks.as_ref().is_some_and(|it| !it.sums.is_empty());
     from <= to && !damaged
 }
 
-/// Clients are sent to nobody whose replica is stale.
-fn check_told(view: &View<'_, Node>, master: &Master, report: &mut Vec<Broken>) {
+/// Checks that the master's last lookup response lists no stale replica.
+fn check_lookup_response(view: &View<'_, Node>, master: &Master, report: &mut Vec<Broken>) {
     let Some((handle, version, members)) = &master.told else { return };
     for id in members {
         let stale =

@@ -1,4 +1,4 @@
-//! What nodes say, and what they can be asked.
+//! The messages, timers, calls and replies of GFS.
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -11,443 +11,447 @@ use super::disk::{Journal, Marks};
 use super::names::{Handle, Reason, Record, Verb};
 use crate::raft;
 
-/// Which of a client's requests: its answer says so.
+/// The ID of a client request, which its response repeats.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Tag {
-    /// On which of its lanes.
+    /// The client's lane, which runs one operation at a time.
     pub lane: u32,
-    /// Greater for every further one of a lane.
+    /// Sequence number, which increases with each request on the lane.
     pub seq: u64,
 }
 
-/// The name of data that a client has pushed.
+/// The ID of data that a client has pushed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DataId {
-    /// Whose.
+    /// The client that pushed the data.
     pub client: NodeId,
-    /// With which request.
+    /// The push request.
     pub tag: Tag,
 }
 
-/// A node and the rack that it is in.
+/// The location of a node: its ID and its rack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Place {
     /// The node.
     pub node: NodeId,
-    /// Its rack.
+    /// The rack of the node.
     pub rack: u32,
 }
 
-/// A message. Who sent it stands on the envelope.
+/// A message between GFS nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// A client wants to know where a chunk is.
+    /// Client to master: a request for the location of a chunk.
     Lookup(Arc<Lookup>),
-    /// The answer.
+    /// Master to client: the response to `Lookup`.
     Located(Arc<Located>),
-    /// A client wants something done to names, or to know some.
+    /// Client to master: a namespace operation.
     Ask(Arc<Ask>),
-    /// The answer.
+    /// Master to client: the response to `Ask`.
     Told(Arc<Told>),
-    /// Data, to be kept until somebody says what for, and handed on.
+    /// Data for a chunkserver to buffer and forward along the chain.
     Push(Arc<Pushing>),
-    /// The data of a request is there.
+    /// Chunkserver to client: the pushed data has arrived.
     Pushed(Tag),
-    /// To the primary: write what was pushed.
+    /// Client to primary: a request to write the pushed data.
     Commit(Arc<Commit>),
-    /// To a secondary: write it, there.
+    /// Primary to secondary: a mutation, with its serial number and offset.
     Apply(Arc<Apply>),
-    /// A secondary has, or cannot.
+    /// Secondary to primary: the result of a mutation.
     Applied {
         /// The chunk.
         handle: Handle,
-        /// The version under which it was told to.
+        /// The chunk version of the mutation.
         version: u32,
-        /// Which of the chunk's changes.
+        /// Serial number of the mutation.
         serial: u64,
-        /// Whether it has.
+        /// Whether the mutation was applied.
         ok: bool,
     },
-    /// To the client: how that ended.
+    /// Primary to client: the response to `Commit`.
     Done {
-        /// Which request.
+        /// The request that this responds to.
         tag: Tag,
-        /// How.
+        /// The outcome of the mutation.
         ended: Ended,
     },
-    /// To the client: the chunk has no room for the record; the next one has.
+    /// Primary to client: the record does not fit into the chunk, and must be appended to the next one.
     Full(Tag),
-    /// A client wants bytes of a chunk.
+    /// Client to chunkserver: a read request.
     Read(Arc<Read>),
-    /// They, or that it cannot have them here.
+    /// Chunkserver to client: the response to `Read`.
     Data(Arc<Data>),
-    /// A server lives, and tells what it has and wants.
+    /// Chunkserver to master: a heartbeat with a replica report and lease extension requests.
     Beat(Arc<Beat>),
-    /// What it is to do.
+    /// Master to chunkserver: the response to a heartbeat, with instructions.
     Orders(Arc<Orders>),
-    /// The master has a chunk get a new version.
+    /// Master to chunkserver: a request to adopt a new chunk version.
     Grant(Arc<Grant>),
-    /// A server has it, and could lead from now on; or it cannot.
+    /// Chunkserver to master: the response to `Grant`. A server that has adopted the version can become
+    /// primary.
     Granted {
         /// The chunk.
         handle: Handle,
         /// The version.
         version: u32,
-        /// Whether it has.
+        /// Whether the server has adopted the version.
         ok: bool,
     },
-    /// The master wants a lease back.
+    /// Master to primary: revokes a lease.
     Revoke {
-        /// In which epoch.
+        /// The epoch of the master.
         epoch: u32,
         /// The chunk.
         handle: Handle,
         /// The version.
         version: u32,
     },
-    /// It has it back.
+    /// Primary to master: the lease has been given up.
     Revoked {
         /// The chunk.
         handle: Handle,
         /// The version.
         version: u32,
     },
-    /// A server wants a piece of another's replica, to have one too.
+    /// Chunkserver to chunkserver: a request for one piece of a replica, for re-replication.
     Copy(Arc<Copying>),
-    /// The piece.
+    /// The response to `Copy`.
     Copied(Arc<Copied>),
-    /// Replicas that a server has from now on.
+    /// Master to chunkserver: the replicas of installed files.
     Stock(Arc<Stock>),
-    /// The master's log, or some of it, for a shadow.
+    /// Master to shadow: new log records, or the whole log.
     Log(Arc<Logs>),
-    /// From a shadow: it has the log up to a record. From the master: all shadows have it, so it is committed.
+    /// Shadow to master: acknowledges the log up to a record. Master to shadow: the log is committed up to a
+    /// record.
     Logged {
-        /// In which epoch.
+        /// The epoch of the log.
         epoch: u32,
-        /// The number of its last record.
+        /// Index of that record.
         last: u64,
-        /// When the master had sent what this answers.
+        /// The master's local time at which it sent the message that is being acknowledged.
         #[serde(default)]
         at: Reading,
     },
-    /// What masters say to each other where Raft keeps their log.
+    /// A Raft message between masters.
     Raft(Box<raft::Msg>),
-    /// Somebody else is master.
+    /// A redirect, or the announcement of a new master.
     Moved {
-        /// Since which epoch.
+        /// The current epoch.
         epoch: u32,
-        /// Who.
+        /// The master of that epoch.
         master: NodeId,
     },
 }
 
-/// A question where a chunk is.
+/// A request for the location of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Lookup {
-    /// Which request.
+    /// The ID of this request.
     pub tag: Tag,
-    /// The file.
+    /// Path of the file.
     pub path: Arc<str>,
-    /// The number of the chunk in the file; none: the last.
+    /// Index of the chunk in the file, or `None` for the last chunk.
     pub index: Option<u64>,
-    /// For what.
+    /// The intended access.
     pub purpose: Purpose,
-    /// The version with which the client has come to nothing.
+    /// The chunk version with which the client's previous attempt failed.
     pub failed: Option<u32>,
-    /// The longest log that an answer to the client rested on: whoever knows less cannot answer.
+    /// The highest log index that the client has seen. A shadow that is further behind must not respond.
     #[serde(default)]
     pub logged: u64,
 }
 
-/// What somebody wants of a chunk.
+/// The access for which a client looks up a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Purpose {
-    /// To read it.
+    /// A read.
     Read,
-    /// To write it; if it is the next one, it is made.
+    /// A write. The chunk is created if it directly follows the last one.
     Write,
-    /// To append to it; likewise.
+    /// A record append. The chunk is created as for a write.
     Append,
 }
 
-/// Where a chunk is.
+/// The response to a lookup.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Located {
-    /// Which request.
+    /// The request that this responds to.
     pub tag: Tag,
-    /// How long the log was that the answer rests on.
+    /// The last log index on which the response depends.
     pub logged: u64,
-    /// What there is.
+    /// The result.
     pub found: Found,
 }
 
-/// What there is in the place of a chunk.
+/// The result of a lookup.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Found {
-    /// The chunk.
+    /// The chunk and its replicas.
     Chunk(Arc<Chunk>),
-    /// Nothing: the file has only so many chunks.
+    /// The chunk is past the end of the file, which has this many chunks.
     End(u64),
-    /// A folder with so many names.
+    /// The path is a directory with this many entries.
     Folder(u64),
-    /// Nothing, and why.
+    /// The lookup failed for this reason.
     Refused(Reason),
 }
 
-/// A chunk as clients know it.
+/// The location of a chunk, as the master reports it to clients.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Chunk {
-    /// Its handle.
+    /// The chunk handle.
     pub handle: Handle,
-    /// Its number in the file.
+    /// Index of the chunk in the file.
     pub index: u64,
-    /// How many chunks the file has.
+    /// Number of chunks in the file.
     pub count: u64,
-    /// Its version.
+    /// The current chunk version.
     pub version: u32,
-    /// Who has a lease for it.
+    /// The lease holder, or `None` in the response to a read lookup.
     pub primary: Option<NodeId>,
-    /// Who has a replica.
+    /// The chunkservers that have a replica.
     pub members: Vec<Place>,
 }
 
-/// A request about names.
+/// A request for a namespace operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ask {
-    /// Which request.
+    /// The ID of this request.
     pub tag: Tag,
-    /// What.
+    /// The operation.
     pub verb: Verb,
 }
 
-/// The answer to it.
+/// The response to a namespace operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Told {
-    /// Which request.
+    /// The request that this responds to.
     pub tag: Tag,
-    /// How long the log was that the answer rests on.
+    /// The last log index on which the response depends.
     pub logged: u64,
-    /// The answer.
+    /// The result.
     pub answer: Answer,
 }
 
-/// What a client is told that asked for something about names.
+/// The result of a namespace operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
-    /// It is done.
+    /// The operation succeeded.
     Done,
-    /// The names in a folder.
+    /// The entries of a directory.
     Names(Vec<Arc<str>>),
-    /// It cannot be.
+    /// The operation failed for this reason.
     Refused(Reason),
 }
 
-/// Data on its way along a chain of servers.
+/// Data that is being pushed along a chain of chunkservers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Pushing {
-    /// Its name, and who wants to know that it is there.
+    /// The ID of the data, which also names the client that expects the acknowledgments.
     pub data: DataId,
     /// The data.
     pub content: Content,
-    /// Who gets it next, and after that.
+    /// The remaining servers of the chain, in order.
     pub next: Vec<NodeId>,
-    /// Whether it is handed on as it comes.
+    /// Whether servers forward the bytes as they arrive (cut-through).
     pub relay: bool,
 }
 
-/// A whole write of a client's, of which this may be a part: what nobody but who looks at a file from outside wants to know.
+/// The client write to which a mutation belongs; one write may span several chunks. It is recorded for the
+/// analysis of file regions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Whole {
-    /// The operation.
+    /// The ID of the operation.
     pub op: u64,
-    /// Where in the file it begins.
+    /// Offset of the write in the file.
     pub at: u64,
-    /// How many bytes it has.
+    /// Length of the write in bytes.
     pub len: u64,
 }
 
-/// What the primary is to do with data.
+/// A client's request to the primary to write or append pushed data.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Commit {
-    /// Which request.
+    /// The ID of this request.
     pub tag: Tag,
-    /// The data.
+    /// The ID of the pushed data.
     pub data: DataId,
     /// The chunk.
     pub handle: Handle,
-    /// Its version.
+    /// The chunk version.
     pub version: u32,
-    /// Who has a replica of this version, as the master said.
+    /// The replicas of this version, according to the master.
     pub members: Vec<NodeId>,
-    /// Where in the chunk; none: behind what is there.
+    /// Offset within the chunk, or `None` for a record append.
     pub at: Option<u64>,
-    /// What it is a part of; none: a record of its own.
+    /// The write to which this mutation belongs, or `None` for a record append.
     pub by: Option<Whole>,
 }
 
-/// What a secondary is to do.
+/// A mutation that the primary sends to the secondaries.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Apply {
     /// The chunk.
     pub handle: Handle,
-    /// Its version.
+    /// The chunk version.
     pub version: u32,
-    /// Which of the changes under this version: they are carried out in this order.
+    /// Serial number, which orders the mutations of this version.
     pub serial: u64,
-    /// Up to which change all is settled, one way or the other.
+    /// All mutations up to this serial number have succeeded or failed.
     pub settled: u64,
-    /// Where in the chunk.
+    /// Offset within the chunk.
     pub at: u64,
-    /// The data; none: the rest of the chunk stays empty.
+    /// The ID of the pushed data, or `None` to pad the chunk to its full size.
     pub data: Option<DataId>,
-    /// What it is a part of.
+    /// The write to which this mutation belongs, or `None` for a record append or padding.
     pub by: Option<Whole>,
 }
 
-/// How a change of a chunk ended.
+/// The outcome of a mutation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ended {
-    /// It is there, at this place in the chunk.
+    /// It succeeded, at this offset within the chunk.
     At(u64),
-    /// Some replicas may have it, and some not.
+    /// It failed, but some replicas may have applied it.
     Failed,
-    /// It has not begun.
+    /// The primary rejected it, and no replica has applied it.
     Refused,
 }
 
-/// Which bytes of a chunk somebody wants.
+/// A request for a byte range of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Read {
-    /// Which request.
+    /// The ID of this request.
     pub tag: Tag,
     /// The chunk.
     pub handle: Handle,
-    /// The version that it has at least.
+    /// The minimum acceptable version of the replica.
     pub version: u32,
-    /// From which byte on.
+    /// Offset within the chunk.
     pub from: u64,
-    /// How many.
+    /// Number of bytes.
     pub len: u64,
 }
 
-/// Bytes of a chunk.
+/// The response to a read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Data {
-    /// Which request.
+    /// The request that this responds to.
     pub tag: Tag,
-    /// The bytes, as far as there are any; none: not here.
+    /// The bytes, up to the end of the replica; `None` if the server has no usable replica.
     pub content: Option<Content>,
-    /// How many bytes the replica has.
+    /// Size of the replica in bytes.
     pub size: u64,
-    /// Its version.
+    /// Version of the replica.
     pub version: u32,
 }
 
-/// What a server tells the master.
+/// A chunkserver's heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Beat {
-    /// Its number.
+    /// Sequence number within the server's current incarnation.
     pub number: u64,
-    /// How often the server has come up.
+    /// The server's incarnation: the number of times that it has started.
     pub boot: u32,
-    /// The latest epoch it knows.
+    /// The highest epoch that the server has seen.
     pub epoch: u32,
-    /// Whether `held` is all it has, and `leads` all it leads.
+    /// Whether this is a full report, in which `held` lists all replicas and `leads` all leases.
     pub whole: bool,
-    /// How many replicas it has.
+    /// Total number of replicas on the server.
     pub count: u64,
-    /// Replicas and their versions.
+    /// The reported replicas, with their versions.
     pub held: Vec<(Handle, u32)>,
-    /// For which it wants to keep the lease.
+    /// The leases that the server requests to extend, as chunk and version.
     pub leads: Vec<(Handle, u32)>,
-    /// What it is copying from others.
+    /// The chunks that the server is cloning from other servers.
     pub copying: Vec<Handle>,
-    /// Replicas that are damaged.
+    /// The replicas that failed a checksum test.
     pub bad: Vec<Handle>,
 }
 
-/// What a server is to do.
+/// The master's instructions in response to a heartbeat.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Orders {
-    /// The heartbeat that this answers.
+    /// Sequence number of the heartbeat.
     pub number: u64,
-    /// In which epoch.
+    /// The epoch of the master.
     pub epoch: u32,
-    /// Whether to tell everything it has.
+    /// Whether the server must send a full report.
     pub whole: bool,
-    /// Leases that last longer, counted from that heartbeat.
+    /// The chunks whose lease is extended, counted from the time of that heartbeat.
     pub extended: Vec<Handle>,
-    /// Replicas that are of no use, up to a version.
+    /// The replicas to delete, each only if its version is at most the given one.
     pub delete: Vec<(Handle, u32)>,
-    /// Replicas to make: the chunk, its version, and who has one.
+    /// The replicas to clone, as chunk, version and source server.
     pub copy: Vec<(Handle, u32, NodeId)>,
 }
 
-/// A new version of a chunk.
+/// A request to adopt a new version of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Grant {
-    /// In which epoch.
+    /// The epoch of the master.
     pub epoch: u32,
     /// The chunk.
     pub handle: Handle,
-    /// Its version.
+    /// The new version.
     pub version: u32,
-    /// What the replica is made of.
+    /// The initial data of the new version.
     pub origin: Origin,
 }
 
-/// What a replica of a new version is made of.
+/// The source of the data for a new version of a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Origin {
-    /// The replica of the version before.
+    /// The server's existing replica of the same chunk.
     Same,
-    /// Nothing.
+    /// No data: the chunk is new.
     Nothing,
-    /// The replica of another chunk.
+    /// The server's replica of another chunk (copy-on-write after a snapshot).
     CopyOf(Handle),
 }
 
-/// A piece of a replica that another server wants.
+/// A request for one piece of a replica that is being cloned.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Copying {
     /// The chunk.
     pub handle: Handle,
-    /// Its version.
+    /// The chunk version.
     pub version: u32,
-    /// From which byte on.
+    /// Offset within the chunk.
     pub from: u64,
-    /// How many at most.
+    /// Maximum number of bytes.
     pub len: u64,
 }
 
-/// A piece of a replica.
+/// One piece of a replica that is being cloned.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Copied {
     /// The chunk.
     pub handle: Handle,
-    /// Its version.
+    /// The chunk version.
     pub version: u32,
-    /// From which byte on.
+    /// Offset within the chunk.
     pub from: u64,
-    /// The bytes; none: not here.
+    /// The bytes, or `None` if the source has no intact replica of this version.
     pub content: Option<Content>,
-    /// How many bytes the replica has.
+    /// Size of the replica in bytes.
     pub size: u64,
-    /// What is known of them.
+    /// Metadata of the replica.
     pub marks: Option<Arc<Marks>>,
 }
 
-/// Replicas that a server gets from nowhere.
+/// The replicas of installed files, which a chunkserver stores without the write protocol.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Stock(pub Vec<(Handle, Content)>);
 
-/// As it would be anyway. But of a million contents each lies elsewhere: memory is asked for many at a time.
+/// Produces the same hash as the derived implementation. The digests are loaded in batches so that their
+/// cache misses overlap, which matters for a million chunks.
 impl Hash for Stock {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_usize(self.0.len());
@@ -459,130 +463,132 @@ impl Hash for Stock {
     }
 }
 
-/// Some of the master's log.
+/// A part of the operation log, sent to a shadow.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Logs {
-    /// In which epoch.
+    /// The epoch of the master.
     pub epoch: u32,
-    /// All of it, with what it begins with.
+    /// The whole log with its checkpoint, or `None` for an incremental update.
     pub journal: Option<Arc<Journal>>,
-    /// When the master said so, on its clock.
+    /// The master's local time of sending.
     #[serde(default)]
     pub at: Reading,
-    /// Or, after so many records, ...
+    /// For an incremental update, the index of the record that precedes `records`.
     pub after: u64,
-    /// ... these.
+    /// The new records of an incremental update.
     pub records: Vec<Record>,
 }
 
-/// Timers.
+/// A timer of a GFS node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// A client has waited long on a lane.
+    /// Client: the request on this lane has timed out, or the pause before a retry has ended.
     Retry(u32),
-    /// A server tells that it lives.
+    /// Chunkserver: the next heartbeat is due.
     Beat,
-    /// A server's lease for a chunk is over.
+    /// Chunkserver: its lease on this chunk has expired.
     Term(Handle),
-    /// Some replicas have not answered about a change of a chunk.
+    /// Primary: the mutation with this serial number has timed out.
     Change(Handle, u64),
-    /// The disk has done something.
+    /// Chunkserver: the disk operation with this number has completed.
     Disk(u64),
-    /// The next piece of a replica that is copied.
+    /// Chunkserver: the next piece of a clone is due, or the request for a piece has timed out.
     Copy(Handle),
-    /// The master looks after everything.
+    /// Master: periodic maintenance is due.
     Upkeep,
-    /// A lease that the master gave is over.
+    /// Master: the lease on this chunk has expired.
     Lease(Handle),
-    /// Some servers have not answered about a new version.
+    /// Master: the `Grant` requests for this chunk have timed out.
     Grant(Handle),
-    /// Every lease of an earlier master is over.
+    /// Master: all leases that a previous master granted have expired.
     Inherited,
-    /// Whoever has not reported by now is not there.
+    /// Master: the wait for the chunkservers' initial reports is over.
     Reported,
-    /// Raft waits for something.
+    /// Master: a Raft timer.
     Raft(raft::Timer),
 }
 
-/// What a node may be asked.
+/// A request to a node from outside the system. Each variant names the role that handles it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// A client: something about names.
+    /// Client: executes a namespace operation.
     Names(Verb),
-    /// A client: how large a file is.
+    /// Client: returns the size of a file.
     Stat {
-        /// The file.
+        /// Path of the file.
         path: Arc<str>,
     },
-    /// A client: read.
+    /// Client: reads a byte range.
     Read {
-        /// The file.
+        /// Path of the file.
         path: Arc<str>,
-        /// From which byte on.
+        /// Offset of the first byte.
         offset: u64,
-        /// How many.
+        /// Number of bytes.
         length: u64,
-        /// From whom; none: whoever is close.
+        /// The chunkserver to read from, or `None` for the closest replica.
         #[serde(default)]
         replica: Option<NodeId>,
     },
-    /// A client: write.
+    /// Client: writes at an offset.
     Write {
-        /// The file.
+        /// Path of the file.
         path: Arc<str>,
-        /// From which byte on.
+        /// Offset of the first byte.
         offset: u64,
-        /// What.
+        /// The bytes to write.
         data: Content,
     },
-    /// A client: append a record, wherever it fits.
+    /// Client: appends a record at an offset that GFS chooses.
     Append {
-        /// The file.
+        /// Path of the file.
         path: Arc<str>,
         /// The record.
         data: Content,
-        /// How often to try; none: until it works.
+        /// Maximum number of attempts, or `None` for no limit.
         #[serde(default)]
         attempts: Option<u32>,
     },
-    /// The master: files that are there from now on, on these servers.
+    /// Master: creates files, and sends their replicas directly to chunkservers.
     Install {
-        /// The files, with what they hold.
+        /// The paths and contents of the files.
         files: Vec<(Arc<str>, Content)>,
-        /// The servers.
+        /// The servers that may get replicas.
         servers: Vec<NodeId>,
     },
-    /// A server: a byte on its disk flips.
+    /// Chunkserver: flips a bit of a replica, to simulate silent corruption.
     Damage {
         /// The chunk.
         handle: Handle,
-        /// Which byte.
+        /// Offset of the byte within the chunk.
         at: u64,
     },
-    /// A shadow: be the master.
+    /// Shadow: becomes the master.
     Promote,
-    /// A master whose log Raft keeps: have another one be it.
+    /// Master, with Raft: transfers the leadership.
     HandOver {
-        /// Who.
+        /// The new master.
         to: NodeId,
     },
-    /// The master: as `Install`, but replies with the `Store` calls for the servers instead of sending messages.
+    /// Master: like `Install`, but replies with the `Store` calls for the servers instead of sending
+    /// messages.
     Allocate {
         /// The files, with their contents.
         files: Vec<(Arc<str>, Content)>,
         /// The servers that may get replicas.
         servers: Vec<NodeId>,
     },
-    /// A server: store replicas of installed files.
+    /// Chunkserver: stores the replicas of installed files.
     Store {
-        /// Its share of each file.
+        /// The server's share of each file.
         parts: Arc<Vec<Part>>,
     },
-    /// The master: reply with the `Receive` calls that bring the logs of the other masters up to date.
+    /// Master: replies with the `Receive` calls that bring the logs of the other masters up to date.
     Replicate,
-    /// A master or shadow: handle a message now, and reply with the resulting messages to other masters.
+    /// Master or shadow: handles a message immediately, and replies with the resulting messages to other
+    /// masters.
     Receive {
         /// The sender.
         from: NodeId,
@@ -622,44 +628,44 @@ impl Part {
     }
 }
 
-/// What the asker is told.
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// It is done.
+    /// The operation succeeded.
     Done,
-    /// The names in a folder.
+    /// The entries of a directory.
     Names(Vec<Arc<str>>),
-    /// A file.
+    /// The size of a file.
     File {
-        /// How many bytes it has.
+        /// Size in bytes.
         size: u64,
-        /// How many chunks.
+        /// Number of chunks.
         chunks: u64,
     },
-    /// A folder with so many names.
+    /// The path is a directory with this many entries.
     Folder(u64),
-    /// Bytes.
+    /// The result of a read.
     Bytes {
-        /// They.
+        /// The bytes read.
         content: Content,
-        /// From which replicas: the chunk, the version, the server.
+        /// The replicas that were read, as chunk, version and server.
         from: Vec<(Handle, u32, NodeId)>,
     },
-    /// So many bytes were written.
+    /// The number of bytes written.
     Written(u64),
-    /// A record begins there in the file.
+    /// The file offset at which the record was appended.
     Offset(u64),
-    /// It has not happened.
+    /// The operation failed, and had no effect.
     Refused {
-        /// Why.
+        /// The cause of the failure.
         reason: Reason,
     },
-    /// Nobody knows whether it has happened, or some of it.
+    /// The operation failed, but may have taken effect in whole or in part.
     Unsure {
-        /// Why.
+        /// The cause of the failure.
         reason: Reason,
     },
-    /// It is done here; the caller is to make these calls next, each at its node.
+    /// This node has finished. The caller must make these calls next, each at its node.
     Forward(Vec<(NodeId, Call)>),
 }

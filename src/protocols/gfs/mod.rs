@@ -1,53 +1,60 @@
-//! The Google File System: large files in chunks, each on several servers, and one master who knows where.
+//! The Google File System (GFS): files are split into large chunks, each replicated on several chunkservers,
+//! and one master stores the metadata.
 //!
-//! Notes, section 2.11, definitions 11.1 to 11.11 and figures 2.55 to 2.59; Ghemawat, Gobioff and Leung, *The Google File System*
-//! (2003).
+//! Follows Ghemawat, Gobioff and Leung, *The Google File System* (2003), and the notes, section 2.11,
+//! definitions 11.1 to 11.11 and figures 2.55 to 2.59. In the diagram, R is the number of replicas.
 //!
 //! ```text
 //!  read    client --Lookup--> master --Located--> client --Read--> closest replica --Data--> client      4 messages, 4 delays
 //!  write   client --Push--> replica --> replica --> ..., each --Pushed--> client,
 //!          client --Commit--> primary --Apply--> the others --Applied--> primary --Done--> client  4R messages, R + 5 delays
 //! ```
-//! What nodes do stands where they are: `Client`, `Server`, `Master`. Chunks, leases and locations are for everybody who
-//! wants to keep data close to where it is worked on: a protocol that lifts a server or a client talks to this one.
+//! The three roles are [`Client`], [`Server`] and [`Master`]. Another protocol that needs data locality, such
+//! as MapReduce, can embed a server or a client with `Cx::lift`.
 //!
 //! # Invariants
-//! | | invariant | |
+//! | | invariant | meaning |
 //! |---|---|---|
-//! | 1 | `OnePrimary` | nobody leads a chunk while somebody else does |
-//! | 2 | `SameOrder` | changes of a chunk have the same outcome on all replicas |
-//! | 3 | `AcknowledgedEverywhere` | what a client was told of is on every replica of the latest version |
-//! | 4 | `OffsetsOnce` | no two records have a byte in common |
-//! | 5 | `VersionsGrow` | every lease has a later version than the one before |
-//! | 6 | `StaleNotServed` | clients are sent to replicas of the latest version only |
-//! | 7 | `LoggedBeforeAnswered` | what a client was told rests on records that the master and its shadows have on disk, or most of them |
-//! | 8 | `SnapshotUnchanged` | a chunk that several files share does not change |
+//! | 1 | `OnePrimary` | a chunk has at most one primary at a time |
+//! | 2 | `SameOrder` | the mutations of a chunk have the same result on all replicas |
+//! | 3 | `AcknowledgedEverywhere` | an acknowledged record is on every replica of the latest version |
+//! | 4 | `OffsetsOnce` | no two appended records overlap |
+//! | 5 | `VersionsGrow` | each lease has a higher version than the previous one |
+//! | 6 | `StaleNotServed` | the master directs clients only to replicas of the latest version |
+//! | 7 | `LoggedBeforeAnswered` | a response depends only on log records that are on the disks of the master and its shadows (with Raft, of a majority) |
+//! | 8 | `SnapshotUnchanged` | a chunk that several files share is never modified |
 //!
-//! They hold because:
-//! - a lease counts from when it was asked for, less what clocks may differ         (1: `server/mod.rs`)
-//! - a change that was overtaken changes only what no later one has changed         (2: `server/changes.rs`)
-//! - whoever goes on without somebody has a new version, which that one cannot have (3, 5, 6: `master/leases.rs`)
-//! - master and shadows answer from committed records only: all shadows have them,
-//!   or, with Raft, a majority of masters that cannot have elected another one yet  (7: `master/log.rs`, `master/elected.rs`)
-//! - before a snapshot leases end, and shared chunks are copied before a write      (8: `master/lookups.rs`)
+//! These rules maintain them:
+//! - A primary counts its lease from the time of its request, minus a margin for clock drift (1:
+//!   `server/mod.rs`).
+//! - A mutation that arrives out of order writes only the bytes that no later mutation has written (2:
+//!   `server/mutations.rs`).
+//! - When a replica is left out, the others get a new version that it can never have (3, 5, 6:
+//!   `master/leases.rs`).
+//! - Master and shadows respond only from committed records. A record is committed when all shadows have it
+//!   or, with Raft, when a majority has it and the leader's lease is valid (7: `master/log.rs`,
+//!   `master/raft_log.rs`).
+//! - A snapshot first revokes the leases, and a shared chunk is copied before it is written (8:
+//!   `master/lookups.rs`).
 //!
 //! # Deviations from the paper
-//! - A version counts only once everybody who has it has said so, so a lost answer cannot leave a replica that is believed to have
-//!   what it lacks (`master/leases.rs`).
-//! - While a chunk is cloned nobody writes to it. The paper does not say what happens then.
-//! - A shadow that is promoted begins a new epoch, which servers obey from then on. In the paper a new master process is started
-//!   from the log.
+//! - A new version takes effect only when every server that was asked to adopt it has responded. So a lost
+//!   response cannot leave a stale replica that the master considers current (`master/leases.rs`).
+//! - A chunk is not written while it is being re-replicated. The paper leaves this case open.
+//! - A promoted shadow starts a new epoch, and chunkservers reject messages from earlier epochs. In the
+//!   paper, a new master process is started from the log.
 mod client;
 mod config;
 mod disk;
 mod invariants;
 mod master;
 mod message;
+mod old_names;
 mod server;
 
-pub use client::{Client, Landed};
+pub use client::{AckedMutation, Client};
 pub use config::{Ack, Config, LogKind, Mutant, Push};
-pub use disk::{Disk, Journal, Mark, Marks, Replica, Shelf, Write};
+pub use disk::{Disk, Journal, Mark, Marks, Replica, ReplicaMap, Write};
 use distlab_components::store::files as names;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Operation, Outcome, Protocol, Request, Status, Value, by_role};
@@ -55,12 +62,16 @@ pub use invariants::Monitor;
 pub use master::{Lease, Master};
 pub use message::*;
 pub use names::{Change, File, Handle, Known, Name, Names, Reason, Record, Trashed, Verb};
-pub use server::{Lead, Role, Server};
+pub use server::{PrimaryState, Role, Server};
 
-/// What a message weighs beside its data, in bytes.
+// Former names, which keep working.
+#[doc(hidden)]
+pub use self::{AckedMutation as Landed, PrimaryState as Lead, ReplicaMap as Shelf};
+
+/// Size of a message without its payload, in bytes.
 const HEADER: u64 = 64;
 
-/// A node.
+/// A node of the file system, in one of the three roles.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant)] // there are few masters
@@ -69,7 +80,7 @@ pub enum Node {
     Master(Master),
     /// A chunkserver.
     Server(Server),
-    /// One that reads and writes files.
+    /// A client, which reads and writes files.
     Client(Client),
 }
 
@@ -96,8 +107,9 @@ impl Protocol for Node {
             Self::Client(client) => client.status(),
         }
     }
-    /// Of a workload's commands: `("read", path, offset, length)`, `("write", path, offset, text)`, `("append", path, text)`,
-    /// `("stat", path)`, and what there is to do with names: `("snapshot", path, to)`, ...
+    /// Converts a workload command into a call. The commands are `("read", path, offset, length)`,
+    /// `("write", path, offset, text)`, `("append", path, text)`, `("stat", path)`, and namespace operations
+    /// such as `("snapshot", path, to)`.
     fn compose(&self, request: &Request) -> Option<Call> {
         let Self::Client(_) = self else { return None };
         let Value::List(words) = &request.value else { return None };
@@ -128,19 +140,19 @@ impl Protocol for Node {
             }
             Call::Stat { path } => ("stat", path, Value::Null),
             Call::Read { path, offset, length, .. } => {
-                ("read", path, [*offset, *length].map(whole).into_iter().collect())
+                ("read", path, [*offset, *length].map(int_value).into_iter().collect())
             }
             Call::Write { path, offset, data } => {
-                ("write", path, [*offset, data.len()].map(whole).into_iter().collect())
+                ("write", path, [*offset, data.len()].map(int_value).into_iter().collect())
             }
-            Call::Append { path, data, .. } => ("append", path, whole(data.len())),
+            Call::Append { path, data, .. } => ("append", path, int_value(data.len())),
             Call::Allocate { .. } => return Operation { kind: "install".into(), ..Operation::default() },
             _ => return Operation { kind: distlab_sim::label(call).into(), ..Operation::default() },
         };
         let result = match reply {
-            Some(Reply::Written(it) | Reply::Offset(it)) => whole(*it),
-            Some(Reply::Bytes { content, .. }) => whole(content.len()),
-            Some(Reply::File { size, .. }) => whole(*size),
+            Some(Reply::Written(it) | Reply::Offset(it)) => int_value(*it),
+            Some(Reply::Bytes { content, .. }) => int_value(content.len()),
+            Some(Reply::File { size, .. }) => int_value(*size),
             _ => Value::Null,
         };
         let reads = matches!(call, Call::Stat { .. } | Call::Read { .. } | Call::Names(Verb::List { .. }));
@@ -159,14 +171,14 @@ impl Protocol for Node {
             Msg::Data(it) => it.content.as_ref().map_or(0, |it| it.len()),
             Msg::Copied(it) => it.content.as_ref().map_or(0, |it| it.len()),
             Msg::Beat(it) => 12 * it.held.len() as u64,
-            Msg::Log(_) | Msg::Raft(_) => return None, // as it is written
+            Msg::Log(_) | Msg::Raft(_) => return None, // use the serialized size
             _ => 0,
         };
         Some(HEADER + data)
     }
 }
 
-/// A number as a value, as far as it is one.
-fn whole(it: u64) -> Value {
+/// Converts a number to an integer value, saturating at `i64::MAX`.
+fn int_value(it: u64) -> Value {
     i64::try_from(it).unwrap_or(i64::MAX).into()
 }

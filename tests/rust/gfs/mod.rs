@@ -1,10 +1,10 @@
-//! The Google File System: storms over many seeds, and rules that are broken on purpose.
-mod elected;
-mod explored;
-mod former;
+//! Tests of GFS: random fault runs, mutation tests, master failover, model checking and golden scripts.
+mod deposed_masters;
+mod fault_runs;
+mod model_checking;
 mod mutants;
+mod raft_masters;
 mod script;
-mod storm;
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use distlab::sim::{
 pub const MS: Time = 1_000_000;
 pub const S: Time = 1_000 * MS;
 
-/// How a file system with small chunks and short leases is set up.
+/// Returns a configuration with small chunks and short leases.
 pub fn config(shadows: u32) -> Config {
     Config {
         masters: (0..=shadows).map(NodeId).collect(),
@@ -41,7 +41,7 @@ pub fn config(shadows: u32) -> Config {
     }
 }
 
-/// A world in which every message takes 1 ms.
+/// Returns a world configuration in which every message takes 1 ms.
 pub fn calm(seed: u64) -> sim::Config {
     let network = Network { latency: Distribution::Constant(MS), ..Network::default() };
     sim::Config { seed, network, ..sim::Config::default() }
@@ -77,40 +77,40 @@ impl Cluster {
         Self { world, masters, servers, clients }
     }
 
-    /// Who is the master, if anybody is.
+    /// Returns the master of the latest epoch, if one is up.
     pub fn leader(&self) -> Option<NodeId> {
         let epoch = |id: &NodeId| self.world.node(*id).disk().epoch_of_log();
-        let leads = |id: &NodeId| self.fact(*id, "role") == Some("master".into());
+        let leads = |id: &NodeId| self.status_of(*id, "role") == Some("master".into());
         self.masters.iter().copied().filter(leads).max_by_key(epoch)
     }
 
-    /// Lets everything happen for a time.
+    /// Runs the simulation for `time`.
     pub fn run(&mut self, time: Time) -> Result<(), String> {
         let until = self.world.now() + time;
         self.world.run_until(until).map(drop).map_err(|error| error.to_string())
     }
 
-    pub fn ask(&mut self, client: usize, call: Call) -> OpId {
+    pub fn invoke(&mut self, client: usize, call: Call) -> OpId {
         self.world.call(self.clients[client], call).unwrap()
     }
 
-    /// Has something done, and waits for the answer.
-    pub fn done(&mut self, client: usize, call: Call) -> Result<Reply, String> {
-        let op = self.ask(client, call);
+    /// Makes a call on a client, and runs until its reply arrives.
+    pub fn execute(&mut self, client: usize, call: Call) -> Result<Reply, String> {
+        let op = self.invoke(client, call);
         for _ in 0..1_000 {
             if let Some((_, reply)) = &self.world.op(op).unwrap().answer {
                 return Ok(reply.clone());
             }
             self.run(100 * MS)?;
         }
-        Err(format!("no answer after 100 s\n{}", self.describe()))
+        Err(format!("no reply after 100 s\n{}", self.describe()))
     }
 
     pub fn apply(&mut self, fault: &Fault) -> Result<(), String> {
         self.world.apply(fault).map_err(|error| error.to_string())
     }
 
-    pub fn fact(&self, node: NodeId, name: &str) -> Option<Value> {
+    pub fn status_of(&self, node: NodeId, name: &str) -> Option<Value> {
         let node = self.world.node(node);
         let status = node.state()?.status(node.disk());
         status.into_iter().find(|it| it.0 == name).map(|it| it.1)
@@ -123,10 +123,10 @@ impl Cluster {
         };
         let nodes: String =
             self.masters.iter().chain(&self.servers).chain(&self.clients).map(facts).collect();
-        nodes + &self.lacking()
+        nodes + &self.describe_under_replicated()
     }
 
-    /// How many servers have the latest version of each chunk that is needed, whatever the master believes.
+    /// Returns, for each referenced chunk, the number of disks that have its latest version.
     pub fn replicas(&self) -> Vec<usize> {
         let names = &master(self).names;
         let needed = (0..names.chunks.len() as u64).map(|it| (it, names.chunk(it)));
@@ -139,8 +139,8 @@ impl Cluster {
         needed.map(|(handle, it)| count((handle, it.version))).collect()
     }
 
-    /// Chunks that too few servers have, and who has what of them.
-    fn lacking(&self) -> String {
+    /// Describes the under-replicated chunks and their replicas.
+    fn describe_under_replicated(&self) -> String {
         let Some(Node::Master(master)) = self.leader().and_then(|it| self.world.node(it).state()) else {
             return String::new();
         };
@@ -162,7 +162,7 @@ impl Cluster {
 pub fn master(cluster: &Cluster) -> &Master {
     match cluster.leader().and_then(|it| cluster.world.node(it).state()) {
         Some(Node::Master(master)) => master,
-        _ => panic!("there is none"),
+        _ => panic!("no master is up"),
     }
 }
 

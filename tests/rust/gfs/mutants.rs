@@ -1,36 +1,36 @@
-//! File systems that break one rule each: the test of the tests.
-use super::storm::Storm;
+//! Mutation tests, which check that each deliberate bug is detected, and scenarios for individual rules.
+use super::fault_runs::FaultRun;
 use super::*;
 use distlab::protocols::gfs::{Beat, Ended, Msg};
 use distlab::sim::{DiskModel, Pending, PendingKind};
 
 #[test]
-fn storms_find_who_breaks_a_rule() {
-    let usual = Storm::default();
-    let writes = Storm { writes: true, ..usual };
-    let broken = |mutant, storm: Storm| Storm { mutant: Some(mutant), ..storm };
-    let storms = [
+fn random_fault_runs_detect_each_mutant() {
+    let usual = FaultRun::default();
+    let writes = FaultRun { writes: true, ..usual };
+    let broken = |mutant, fault_run: FaultRun| FaultRun { mutant: Some(mutant), ..fault_run };
+    let runs = [
         (broken(Mutant::SameVersion, usual), "VersionsGrow"),
         (broken(Mutant::SameVersion, usual), "OnePrimary"),
         (broken(Mutant::AnyVersion, writes), "SameOrder"),
         (broken(Mutant::OwnOffsets, usual), "SameOrder"),
         (broken(Mutant::AsItComes, writes), "SameOrder"),
         (broken(Mutant::SnapshotUnderLease, writes), "SnapshotUnchanged"),
-        (broken(Mutant::UncheckedBlocks, Storm { damage: true, ..usual }), "AcknowledgedEverywhere"),
-        (Storm { ack: Ack::Eager, ..usual }, "AcknowledgedEverywhere"),
+        (broken(Mutant::UncheckedBlocks, FaultRun { damage: true, ..usual }), "AcknowledgedEverywhere"),
+        (FaultRun { ack: Ack::Eager, ..usual }, "AcknowledgedEverywhere"),
     ];
-    let caught = |storm: &Storm, rule: &str| {
-        (0..300).any(|seed| storm.play(seed).err().is_some_and(|why| why.starts_with(rule)))
+    let caught = |fault_run: &FaultRun, rule: &str| {
+        (0..300).any(|seed| fault_run.play(seed).err().is_some_and(|why| why.starts_with(rule)))
     };
-    let missed: Vec<_> = storms.iter().filter(|(storm, rule)| !caught(storm, rule)).collect();
+    let missed: Vec<_> = runs.iter().filter(|(fault_run, rule)| !caught(fault_run, rule)).collect();
     assert!(missed.is_empty(), "not caught: {missed:?}");
 }
 
-/// A master comes back; how many chunks are cloned though nobody was lost.
+/// Restarts the master, and returns the number of chunks that are cloned although no server has failed.
 fn clones_after_a_restart(mutant: Option<Mutant>) -> u64 {
     let mut cluster = Cluster::new(calm(0), Config { mutant, ..config(0) }, 5, 1);
     cluster.run(10 * MS).unwrap();
-    let files = vec![("/a".into(), Content::generated(1, 64 * 12))]; // nobody has ever led these chunks
+    let files = vec![("/a".into(), Content::generated(1, 64 * 12))]; // these chunks have never had a lease
     let call = Call::Install { files, servers: cluster.servers.clone() };
     let node = cluster.masters[0];
     cluster.world.call(node, call).unwrap();
@@ -42,36 +42,37 @@ fn clones_after_a_restart(mutant: Option<Mutant>) -> u64 {
 }
 
 #[test]
-fn a_master_that_has_just_started_misses_nothing() {
+fn a_restarted_master_waits_for_reports_before_cloning() {
     assert_eq!(clones_after_a_restart(None), 0);
     assert!(clones_after_a_restart(Some(Mutant::HastyClones)) > 0);
 }
 
-/// The master comes back and does not hear from the primary, which clients reach: what they append must be in all replicas.
+/// A restarted master cannot reach the primary, but clients can. Their appends must end up in all replicas.
 #[test]
 fn a_chunk_that_may_still_have_a_primary_is_not_cloned() {
     let mut cluster = Cluster::new(calm(0), config(0), 4, 1);
     cluster.run(10 * MS).unwrap();
-    cluster.done(0, create("/a")).unwrap();
-    cluster.done(0, append("/a", "one")).unwrap();
+    cluster.execute(0, create("/a")).unwrap();
+    cluster.execute(0, append("/a", "one")).unwrap();
     let (node, holder) = (cluster.masters[0], master(&cluster).leases[&0].holder);
     cluster.apply(&Fault::crash(node)).unwrap();
     cluster.apply(&Fault::Cut { from: holder, to: node, oneway: false }).unwrap();
     cluster.apply(&Fault::Recover { node }).unwrap();
     for _ in 0..60 {
-        cluster.ask(0, append("/a", "+"));
+        cluster.invoke(0, append("/a", "+"));
         cluster.run(100 * MS).unwrap();
     }
 }
 
-/// A heartbeat is late, and tells of the version before the last; how many replicas the master counts then.
+/// Delivers a delayed heartbeat with an old version, and returns the number of replicas that the master then
+/// counts.
 fn counted_after_a_late_report(mutant: Option<Mutant>) -> usize {
     let mut cluster = Cluster::new(calm(0), Config { mutant, ..config(0) }, 5, 1);
     cluster.run(10 * MS).unwrap();
-    cluster.done(0, create("/a")).unwrap();
-    cluster.done(0, append("/a", "one")).unwrap();
+    cluster.execute(0, create("/a")).unwrap();
+    cluster.execute(0, append("/a", "one")).unwrap();
     cluster.run(10 * S).unwrap();
-    cluster.done(0, append("/a", "two")).unwrap();
+    cluster.execute(0, append("/a", "two")).unwrap();
     let (handle, holder) = (0, master(&cluster).places.get(0).unwrap()[0]);
     assert!(master(&cluster).names.chunk(handle).version > 1);
     let beat = Beat {
@@ -96,21 +97,21 @@ fn a_late_report_makes_no_replica_stale() {
     assert_eq!(counted_after_a_late_report(Some(Mutant::LateReports)), 2);
 }
 
-/// The primary sleeps while it is told that its lease lasts longer, and until that is over, too; whether it leads on then, beside
-/// whoever has taken over.
-fn leads_after_sleep(mutant: Option<Mutant>) -> bool {
+/// Pauses the primary while a lease extension is in flight, until the extension has expired too. Returns
+/// `true` if that leads to two primaries.
+fn is_primary_after_pause(mutant: Option<Mutant>) -> bool {
     let mut cluster = Cluster::new(calm(0), Config { mutant, ..config(0) }, 3, 2);
     cluster.run(10 * MS).unwrap();
-    cluster.done(0, create("/a")).unwrap();
-    cluster.done(0, append("/a", "a")).unwrap();
-    let longer = |it: &Pending<'_, Node>| matches!(it.kind, PendingKind::Message(_, Msg::Orders(orders)) if !orders.extended.is_empty());
-    while !cluster.world.pending().iter().any(longer) {
+    cluster.execute(0, create("/a")).unwrap();
+    cluster.execute(0, append("/a", "a")).unwrap();
+    let is_extension = |it: &Pending<'_, Node>| matches!(it.kind, PendingKind::Message(_, Msg::Orders(orders)) if !orders.extended.is_empty());
+    while !cluster.world.pending().iter().any(is_extension) {
         cluster.run(MS / 2).unwrap();
     }
     let node = master(&cluster).leases[&0].holder;
     cluster.apply(&Fault::Pause { node }).unwrap();
     for _ in 0..20 {
-        cluster.ask(1, append("/a", "b"));
+        cluster.invoke(1, append("/a", "b"));
         cluster.run(400 * MS).unwrap();
     }
     cluster.apply(&Fault::Resume { node }).unwrap();
@@ -118,17 +119,18 @@ fn leads_after_sleep(mutant: Option<Mutant>) -> bool {
 }
 
 #[test]
-fn nobody_leads_on_after_a_long_sleep() {
-    assert!(!leads_after_sleep(None));
-    assert!(leads_after_sleep(Some(Mutant::LateLease)));
+fn a_paused_primary_loses_its_lease() {
+    assert!(!is_primary_after_pause(None));
+    assert!(is_primary_after_pause(Some(Mutant::LateLease)));
 }
 
-/// The master crashes as soon as a client has its answer; whether it has forgotten then what it has said.
-fn forgets_what_it_has_said(mutant: Option<Mutant>) -> bool {
+/// Crashes the master right after a client has received its response. Returns `true` if the acknowledged
+/// record is lost.
+fn loses_acknowledged_record(mutant: Option<Mutant>) -> bool {
     let disk = DiskModel { sync: Distribution::Constant(20 * MS), ..DiskModel::default() };
     let mut cluster = Cluster::new(sim::Config { disk, ..calm(0) }, Config { mutant, ..config(0) }, 3, 1);
     cluster.run(S).unwrap();
-    let op = cluster.ask(0, create("/a"));
+    let op = cluster.invoke(0, create("/a"));
     while cluster.world.op(op).unwrap().answer.is_none() {
         cluster.run(MS / 2).unwrap();
     }
@@ -138,53 +140,53 @@ fn forgets_what_it_has_said(mutant: Option<Mutant>) -> bool {
 }
 
 #[test]
-fn a_master_answers_when_its_log_is_on_disk() {
-    assert!(!forgets_what_it_has_said(None));
-    assert!(forgets_what_it_has_said(Some(Mutant::AnswerFirst)));
+fn a_master_responds_only_after_its_log_is_durable() {
+    assert!(!loses_acknowledged_record(None));
+    assert!(loses_acknowledged_record(Some(Mutant::AnswerFirst)));
 }
 
 #[test]
-fn a_master_that_has_lost_its_disk_has_its_log_from_a_shadow() {
+fn a_wiped_master_restores_its_log_from_a_shadow() {
     let mut cluster = Cluster::new(calm(0), config(1), 5, 1);
     cluster.run(10 * MS).unwrap();
-    cluster.done(0, create("/a")).unwrap();
-    cluster.done(0, append("/a", "text")).unwrap();
+    cluster.execute(0, create("/a")).unwrap();
+    cluster.execute(0, append("/a", "text")).unwrap();
     let node = cluster.masters[0];
     cluster.apply(&Fault::Wipe { node }).unwrap();
     cluster.apply(&Fault::Recover { node }).unwrap();
     cluster.run(20 * S).unwrap();
-    assert_eq!(bytes(&cluster.done(0, read("/a")).unwrap()), "text".into());
+    assert_eq!(bytes(&cluster.execute(0, read("/a")).unwrap()), "text".into());
 }
 
 #[test]
-fn what_is_appended_to_a_file_that_was_made_anew_is_in_the_new_one() {
+fn an_append_after_recreation_goes_to_the_new_file() {
     let mut cluster = Cluster::new(calm(0), config(0), 5, 2);
     cluster.run(10 * MS).unwrap();
-    cluster.done(0, create("/a")).unwrap();
-    cluster.done(0, append("/a", "one")).unwrap();
-    cluster.done(1, names(Verb::Delete { path: "/a".into() })).unwrap();
-    cluster.done(1, create("/a")).unwrap();
-    cluster.done(0, append("/a", "two")).unwrap();
-    assert_eq!(bytes(&cluster.done(1, read("/a")).unwrap()), "two".into());
+    cluster.execute(0, create("/a")).unwrap();
+    cluster.execute(0, append("/a", "one")).unwrap();
+    cluster.execute(1, names(Verb::Delete { path: "/a".into() })).unwrap();
+    cluster.execute(1, create("/a")).unwrap();
+    cluster.execute(0, append("/a", "two")).unwrap();
+    assert_eq!(bytes(&cluster.execute(1, read("/a")).unwrap()), "two".into());
 }
 
-/// A chunk that lacks replicas for good is no loss when its file is gone.
+/// An under-replicated chunk leaves the re-replication queue when its file is purged.
 #[test]
-fn nobody_misses_what_is_needed_no_more() {
+fn chunks_of_purged_files_are_not_re_replicated() {
     let mut cluster = Cluster::new(calm(0), config(0), 3, 1);
     cluster.run(10 * MS).unwrap();
-    cluster.done(0, create("/a")).unwrap();
-    cluster.done(0, append("/a", "one")).unwrap();
+    cluster.execute(0, create("/a")).unwrap();
+    cluster.execute(0, append("/a", "one")).unwrap();
     cluster.apply(&Fault::crash(cluster.servers[0])).unwrap();
     cluster.run(3 * S).unwrap();
-    let lacking = |cluster: &Cluster| cluster.fact(cluster.masters[0], "lacking");
+    let lacking = |cluster: &Cluster| cluster.status_of(cluster.masters[0], "lacking");
     assert_eq!(lacking(&cluster), Some(Value::Int(1)));
-    cluster.done(0, names(Verb::Delete { path: "/a".into() })).unwrap();
+    cluster.execute(0, names(Verb::Delete { path: "/a".into() })).unwrap();
     cluster.run(10 * S).unwrap();
     assert_eq!(lacking(&cluster), Some(Value::Int(0)));
 }
 
-/// Whoever installs files has the messages delivered at once.
+/// The replicas of installed files are sent without waiting for the log to be durable.
 #[test]
 fn files_are_installed_without_waiting_for_a_disk() {
     let disk = DiskModel { sync: Distribution::Constant(20 * MS), ..DiskModel::default() };
@@ -199,7 +201,7 @@ fn files_are_installed_without_waiting_for_a_disk() {
 }
 
 #[test]
-fn a_server_that_has_lost_its_disk_gets_its_share_again() {
+fn rebalancing_refills_a_wiped_server() {
     let mut cluster = Cluster::new(calm(0), config(0), 9, 1);
     cluster.run(10 * MS).unwrap();
     let files = vec![("/a".into(), Content::generated(1, 64 * 150))];
@@ -216,28 +218,28 @@ fn a_server_that_has_lost_its_disk_gets_its_share_again() {
     assert_eq!(cluster.servers.iter().map(has).sum::<usize>(), 450);
 }
 
-/// Another chunk has been begun behind one that has room.
+/// The file gets a second chunk while the first one still has room.
 #[test]
-fn records_go_to_the_last_chunk_whatever_a_client_knows() {
+fn appends_go_to_the_last_chunk_despite_stale_caches() {
     let mut cluster = Cluster::new(calm(0), config(0), 5, 2);
     cluster.run(10 * MS).unwrap();
-    cluster.done(0, create("/a")).unwrap();
+    cluster.execute(0, create("/a")).unwrap();
     for (client, offset) in [(0, 0), (1, 0), (0, 64), (1, 3)] {
-        cluster.done(client, write("/a", offset, "text")).unwrap();
+        cluster.execute(client, write("/a", offset, "text")).unwrap();
     }
     for (client, at) in [(1, 68), (0, 72), (1, 76)] {
-        assert_eq!(cluster.done(client, append("/a", "more")), Ok(Reply::Offset(at)));
+        assert_eq!(cluster.execute(client, append("/a", "more")), Ok(Reply::Offset(at)));
     }
 }
 
-/// A client is told that its record is where another one is.
+/// A forged response acknowledges a record at the offset of another one.
 #[test]
-fn two_records_in_one_place_are_noticed() {
+fn overlapping_records_violate_an_invariant() {
     let mut cluster = Cluster::new(calm(0), config(0), 3, 1);
     cluster.run(10 * MS).unwrap();
-    cluster.done(0, create("/a")).unwrap();
-    cluster.done(0, append("/a", "one")).unwrap();
-    cluster.ask(0, append("/a", "two"));
+    cluster.execute(0, create("/a")).unwrap();
+    cluster.execute(0, append("/a", "one")).unwrap();
+    cluster.invoke(0, append("/a", "two"));
     let answer = loop {
         let pending = cluster.world.pending();
         let done = pending.iter().find_map(|it| match it.kind {
@@ -254,17 +256,17 @@ fn two_records_in_one_place_are_noticed() {
     assert!(cluster.run(S).is_err_and(|why| why.starts_with("OffsetsOnce")));
 }
 
-/// A server with an old replica says that it has the latest version, and the master sends clients there.
+/// A forged heartbeat reports a stale replica as current, and the master directs a client to it.
 #[test]
-fn clients_who_are_sent_to_a_stale_replica_are_noticed() {
+fn serving_a_stale_replica_violates_an_invariant() {
     let mut cluster = Cluster::new(calm(0), config(0), 3, 2);
     cluster.run(10 * MS).unwrap();
-    cluster.done(0, create("/a")).unwrap();
-    cluster.done(0, append("/a", "one")).unwrap();
+    cluster.execute(0, create("/a")).unwrap();
+    cluster.execute(0, append("/a", "one")).unwrap();
     let stale = cluster.servers[0];
     cluster.apply(&Fault::Isolate { node: stale }).unwrap();
     cluster.run(10 * S).unwrap();
-    cluster.done(0, append("/a", "two")).unwrap();
+    cluster.execute(0, append("/a", "two")).unwrap();
     let version = master(&cluster).names.chunk(0).version;
     let beat = Beat {
         number: 1_000,
@@ -279,6 +281,6 @@ fn clients_who_are_sent_to_a_stale_replica_are_noticed() {
     };
     cluster.apply(&Fault::Heal).unwrap();
     cluster.world.inject(stale, cluster.masters[0], Msg::Beat(Arc::new(beat))).unwrap();
-    cluster.ask(1, read("/a"));
+    cluster.invoke(1, read("/a"));
     assert!(cluster.run(S).is_err_and(|why| why.starts_with("StaleNotServed")));
 }

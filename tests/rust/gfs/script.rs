@@ -1,16 +1,16 @@
-//! The scripts in `tests/golden/gfs`: what clients ask for, and every message that comes of it.
+//! Runs the scripts in `tests/golden/gfs`, which list client operations and all resulting messages.
 //!
-//! | command | |
+//! | command | effect |
 //! |---|---|
-//! | `user0 append /log text` | a client does something, and is waited for: also `create`, `read`, `write`, `snapshot` |
-//! | `crash c1`, `recover c1` | |
-//! | `pass ms=3000` | time passes; heartbeats are not shown |
+//! | `user0 append /log text` | runs a client operation to completion; also `create`, `read`, `write` and `snapshot` |
+//! | `crash c1`, `recover c1` | crashes or restarts a node |
+//! | `pass ms=3000` | lets time pass; heartbeats are not shown |
 use super::*;
 use crate::shared::golden::{self, Words};
 use distlab::sim::{RowKind, TraceLevel};
 
-/// Messages of every heartbeat.
-const USUAL: [&str; 2] = ["beat", "orders"];
+/// The labels of heartbeats and their responses, which are not shown.
+const HEARTBEATS: [&str; 2] = ["beat", "orders"];
 
 fn begin() -> Cluster {
     let mut cluster = Cluster::new(calm(0), config(0), 4, 2);
@@ -19,18 +19,18 @@ fn begin() -> Cluster {
     cluster
 }
 
-/// What has arrived, after how many milliseconds.
+/// Lists the messages delivered since `since`, each with its delay in milliseconds.
 fn messages(cluster: &Cluster, since: Time) -> String {
     let trace = cluster.world.trace();
     let name = |id: NodeId| cluster.world.node(id).name().to_owned();
-    let said = trace.rows().filter(|it| it.time >= since && it.kind == RowKind::Deliver);
+    let delivered = trace.rows().filter(|it| it.time >= since && it.kind == RowKind::Deliver);
     let line = |row: &sim::Row| {
         let label = &trace.labels()[row.label as usize];
         let after = (row.time - since) / MS;
-        (!USUAL.contains(&&**label))
+        (!HEARTBEATS.contains(&&**label))
             .then(|| format!("{after:3} {} -> {} {label}\n", name(row.peer), name(row.node)))
     };
-    said.filter_map(line).collect()
+    delivered.filter_map(line).collect()
 }
 
 fn call(words: &[&str]) -> Call {
@@ -40,7 +40,7 @@ fn call(words: &[&str]) -> Call {
         ["write", path, at, text] => write(path, at.parse().unwrap(), text),
         ["read", path] => read(path),
         ["snapshot", path, to] => names(Verb::Snapshot { path: path.into(), to: to.into() }),
-        _ => panic!("nothing that a client does: {words:?}"),
+        _ => panic!("unknown client command: {words:?}"),
     }
 }
 
@@ -74,7 +74,7 @@ fn run(cluster: &mut Cluster, line: &str) -> String {
                     break format!("{reply:?}\n");
                 }
             };
-            cluster.run(4 * MS).unwrap(); // what others are still told
+            cluster.run(4 * MS).unwrap(); // deliver the remaining messages
             answer
         }
         [] => panic!("an empty line"),
@@ -83,6 +83,6 @@ fn run(cluster: &mut Cluster, line: &str) -> String {
 }
 
 #[test]
-fn golden_scripts_show_what_they_showed() {
+fn golden_scripts_match() {
     golden::check("gfs", begin, run);
 }

@@ -1,4 +1,4 @@
-//! Installs files for the set-up of an experiment, without the clients' write path.
+//! Installs files during the setup of an experiment, bypassing the clients' write path.
 //!
 //! [`Call::Install`] sends the replicas over the network. [`Call::Allocate`] returns them to the caller instead, which passes
 //! them on as calls: these take no simulated time and cannot be lost. [`Call::Replicate`] and [`Call::Receive`] do the same
@@ -9,7 +9,7 @@ use distlab_sim::Effect;
 use super::*;
 use crate::gfs::message::{Part, Stock};
 
-/// The calls that the caller is to make next, each with its node.
+/// The calls that the caller must make next, each with its node.
 type Forwarded = Vec<(NodeId, Call)>;
 
 impl Master {
@@ -55,11 +55,11 @@ impl Master {
         let records = files.iter().map(|(path, content)| (path.clone(), chunks(content))).collect();
         self.log(cx, Record::Install { files: records });
         self.deck.clear();
-        let apart = self.are_apart(servers);
+        let multi_rack = self.span_racks(servers);
         let mut shares: SortedMap<NodeId, Vec<Part>> = SortedMap::new();
         for (_, content) in files {
             for index in 0..chunks(content) {
-                let holders = self.deal(cx, servers, apart);
+                let holders = self.choose_servers(cx, servers, multi_rack);
                 for holder in &holders {
                     let parts = shares.entry(*holder).or_default();
                     match parts.last_mut().filter(|it| it.first == first) {

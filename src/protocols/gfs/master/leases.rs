@@ -1,151 +1,164 @@
-//! Who may change a chunk: whoever has a lease, which the master gives together with a new version.
+//! Chunk leases. The master grants each lease together with a new chunk version.
 //!
-//! A version counts only if everybody answered who was asked to have it: if one is silent, the others are asked for yet another
-//! one, which the silent one can never have. So a replica of the latest version lacks nothing, and whoever comes back with an
-//! old one is known by it. Who has a lease and is silent may still lead: the master waits until that lease is over.
+//! A version takes effect only if every server that was asked to adopt it has responded. If one does not
+//! respond, the master asks the others to adopt yet another version, which the unresponsive server can never
+//! have. So a replica of the latest version has all acknowledged mutations, and a stale replica is recognized
+//! by its old version. An unresponsive lease holder may still act as primary, so the master waits until its
+//! lease has expired.
 use distlab_sim::Reading;
 
 use super::*;
 use crate::gfs::message::{Found, Grant, Lookup, Origin, Purpose, Tag};
 
-/// How often a server is asked to have a new version.
-const ASKED: u32 = 3;
+/// Number of times that a `Grant` is sent before a server counts as unresponsive.
+const GRANT_ATTEMPTS: u32 = 3;
 
-/// Who may change a chunk.
+/// A lease, which makes one replica the primary of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Lease {
-    /// Who.
+    /// The primary.
     pub holder: NodeId,
-    /// Under which version.
+    /// The chunk version for which the lease was granted.
     pub version: u32,
-    /// All who have that version; none: an earlier master knew.
+    /// All replicas of that version. Empty if the lease was inherited from a previous master.
     pub members: Vec<NodeId>,
-    /// Until when, on the master's clock.
+    /// Expiry time on the master's clock.
     pub until: Reading,
-    /// Whether nobody is told of it any more, since it is to end.
+    /// Whether the lease is being revoked or left to expire. Clients are no longer directed to its holder.
     pub ending: bool,
 }
 
-/// A client that wants to write to a chunk.
+/// A lookup for a write or an append, which waits for a lease.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Asker {
+#[serde(rename = "Asker")]
+pub struct PendingWrite {
     pub from: NodeId,
     pub tag: Tag,
     pub path: Arc<str>,
     pub index: u64,
-    /// Whether it has a record, for the end of the file.
+    /// `true` for a record append.
     #[serde(default)]
     pub appends: bool,
-    /// The version with which it has come to nothing.
+    /// The chunk version with which the client's previous attempt failed.
     pub failed: Option<u32>,
 }
 
-/// Servers are asked to have a new version.
+/// A version change in progress: one round of `Grant` messages.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Round {
+#[serde(rename = "Round")]
+pub struct GrantRound {
     version: u32,
     origin: Origin,
-    /// Who has not answered.
+    /// The servers that have not responded yet.
     asked: Vec<NodeId>,
-    /// Who has it.
+    /// The servers that have adopted the version.
     agreed: Vec<NodeId>,
     tries: u32,
-    /// The record of this version: before it is safe nobody hears of it.
+    /// Index of the log record for this version. No `Grant` is sent before that record is committed.
     #[serde(default)]
     logged: u64,
 }
 
 impl Master {
-    /// A client wants to write to a chunk.
-    pub(super) fn want(&mut self, cx: &mut Cx<'_, Node>, handle: Handle, asker: Asker) {
+    /// Queues a client that needs a lease on a chunk.
+    pub(super) fn request_lease(&mut self, cx: &mut Cx<'_, Node>, handle: Handle, writer: PendingWrite) {
         let askers = self.askers.entry(handle).or_default();
-        if askers.iter().any(|it| (it.from, it.tag) == (asker.from, asker.tag)) {
-            return; // it asks again, and is not forgotten
+        if askers.iter().any(|it| (it.from, it.tag) == (writer.from, writer.tag)) {
+            return; // a retransmission of a queued request
         }
-        askers.retain(|it| (it.from, it.tag.lane) != (asker.from, asker.tag.lane));
-        askers.push(asker);
-        self.assess(handle);
-        self.go_on(cx, handle);
+        askers.retain(|it| (it.from, it.tag.lane) != (writer.from, writer.tag.lane));
+        askers.push(writer);
+        self.update_priority(handle);
+        self.serve_writers(cx, handle);
     }
 
-    /// Does what is next for those who want to write to a chunk.
-    pub(super) fn go_on(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
-        if self.rounds.contains_key(&handle) || self.clones.contains_key(&handle) || self.must_end(handle) {
+    /// Takes the next step for the clients that wait to write to a chunk: responds with the current lease,
+    /// starts a version change, or keeps waiting.
+    pub(super) fn serve_writers(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+        if self.rounds.contains_key(&handle) || self.clones.contains_key(&handle) || self.is_blocked(handle) {
             return;
         }
-        self.send_on(cx, handle);
+        self.reroute_writers(cx, handle);
         let Some(askers) = self.askers.get(&handle) else { return };
         let known = self.names.chunk(handle);
         let (holders, replicas) = (self.holders(handle).len(), self.config.replicas as usize);
-        let known_to_all = self.reported || holders >= replicas;
+        let locations_complete = self.reported || holders >= replicas;
         let asks = |version| askers.iter().any(|it| it.failed.is_some_and(|failed| failed >= version));
         let failed = self.leases.get(&handle).is_some_and(|it| asks(it.version));
-        // What an earlier master has given may last: whoever has it must say that it leads no more, or time must pass.
-        let inherits = !self.leases.contains_key(&handle) && self.inherit(cx, handle, known_to_all);
+        // A lease of a previous master may still be valid. Its holder must give it up, or it must expire.
+        let inherits = !self.leases.contains_key(&handle) && self.inherit(cx, handle, locations_complete);
         match self.leases.get(&handle) {
             Some(lease) if lease.ending => return,
             Some(_) if !failed && !inherits => {
-                if known_to_all {
-                    self.tell_writers(cx, handle);
+                if locations_complete {
+                    self.respond_to_writers(cx, handle);
                 }
                 return;
             }
             Some(_) => {}
             None if known.holder.is_some() && !self.inherited => return,
-            // What only one has is cloned first.
-            None if known.version > 0 && self.is_lonely(holders) => return,
+            // A chunk with a single replica is re-replicated before it is written.
+            None if known.version > 0 && self.has_single_replica(holders) => return,
             None => {}
         }
         let (members, origin) = match self.names.copies.get(&handle) {
             _ if known.version > 0 => (self.holders(handle).to_vec(), Origin::Same),
             Some(old) => (self.holders(*old).to_vec(), Origin::CopyOf(*old)),
-            None => (self.deal_among_all(cx), Origin::Nothing),
+            None => (self.place_new_chunk(cx), Origin::Nothing),
         };
         if !members.is_empty() {
             self.start_round(cx, handle, members, origin);
         } else if self.reported {
-            self.deny(cx, handle);
+            self.refuse_writers(cx, handle);
         }
     }
 
-    /// Takes note of a lease that an earlier master has given, if there may be one.
-    pub(super) fn inherit(&mut self, cx: &mut Cx<'_, Node>, handle: Handle, known_to_all: bool) -> bool {
+    /// Adopts a lease that a previous master may have granted. Returns `true` if there may be one.
+    pub(super) fn inherit(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        handle: Handle,
+        locations_complete: bool,
+    ) -> bool {
         let known = self.names.chunk(handle);
-        let Some(holder) = known.holder.filter(|_| !self.inherited && known_to_all) else { return false };
-        self.lease(cx, handle, holder, known.version, Vec::new());
+        let Some(holder) = known.holder.filter(|_| !self.inherited && locations_complete) else {
+            return false;
+        };
+        self.record_lease(cx, handle, holder, known.version, Vec::new());
         true
     }
 
-    /// There may have been a snapshot since somebody asked: then the file has another chunk in that place, or is to have one.
-    fn send_on(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+    /// Repeats the lookups of waiting clients whose chunk has been shared or replaced by a snapshot since
+    /// they were queued.
+    fn reroute_writers(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         let Some(askers) = self.askers.remove(&handle) else { return };
         let shared = self.names.chunk(handle).is_shared();
-        let belongs = |it: &Asker| {
+        let belongs = |it: &PendingWrite| {
             let file = self.names.file(&it.path);
             !shared && file.and_then(|file| file.chunks.get(it.index as usize)) == Some(&handle)
         };
-        let (stay, go): (Vec<Asker>, Vec<Asker>) = askers.into_iter().partition(belongs);
+        let (stay, go): (Vec<PendingWrite>, Vec<PendingWrite>) = askers.into_iter().partition(belongs);
         if !stay.is_empty() {
             self.askers.insert(handle, stay);
         }
-        for Asker { from, tag, path, index, appends, failed } in go {
+        for PendingWrite { from, tag, path, index, appends, failed } in go {
             let purpose = if appends { Purpose::Append } else { Purpose::Write };
             self.look_up(cx, from, &Lookup { tag, path, index: Some(index), purpose, failed, logged: 0 });
         }
-        self.assess(handle);
+        self.update_priority(handle);
     }
 
-    /// Whether only one server has a chunk, and others could.
-    fn is_lonely(&self, holders: usize) -> bool {
+    /// Returns `true` if a chunk has only one replica, although more are configured and another server is up.
+    fn has_single_replica(&self, holders: usize) -> bool {
         holders == 1 && self.config.replicas > 1 && self.count_up() > 1
     }
 
-    pub(super) fn go_on_with_all(&mut self, cx: &mut Cx<'_, Node>) {
+    pub(super) fn serve_all_writers(&mut self, cx: &mut Cx<'_, Node>) {
         let all: Vec<Handle> = self.askers.keys().copied().collect();
-        all.into_iter().for_each(|it| self.go_on(cx, it));
+        all.into_iter().for_each(|it| self.serve_writers(cx, it));
     }
 
-    /// Asks servers to have a new version of a chunk.
+    /// Starts a version change: logs the new version, and asks `members` to adopt it.
     pub(super) fn start_round(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -158,41 +171,42 @@ impl Master {
         let version = if same { known.version } else { known.tried + 1 };
         self.log(cx, Record::Tried { handle, version });
         let mut asked = members;
-        // Whoever has a lease must say that it leads no more.
+        // Include the current lease holder, whose response confirms that it has stopped acting as primary.
         if let Some(lease) = self.leases.get(&handle).filter(|it| !asked.contains(&it.holder)) {
             asked.push(lease.holder);
         }
-        let logged = self.last(cx);
-        self.rounds.insert(handle, Round { version, origin, asked, agreed: Vec::new(), tries: 0, logged });
-        self.ask_all(cx, handle);
+        let logged = self.applied_index(cx);
+        self.rounds
+            .insert(handle, GrantRound { version, origin, asked, agreed: Vec::new(), tries: 0, logged });
+        self.send_grants(cx, handle);
     }
 
-    /// Asks those who have not answered about a new version, or does without them.
-    pub(super) fn ask_again(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+    /// Handles a `Grant` timeout: resends the request, or ends the round without the unresponsive servers.
+    pub(super) fn on_grant_timeout(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         match self.rounds.get(&handle) {
             None => {}
-            Some(round) if round.logged > self.shipped(cx) => self.await_grants(cx, handle), // none has left
-            Some(round) if round.tries == ASKED => self.end_round(cx, handle),
-            Some(_) => self.ask_all(cx, handle),
+            Some(round) if round.logged > self.committed_index(cx) => self.await_grants(cx, handle), // not sent yet
+            Some(round) if round.tries == GRANT_ATTEMPTS => self.end_round(cx, handle),
+            Some(_) => self.send_grants(cx, handle),
         }
     }
 
     fn await_grants(&self, cx: &mut Cx<'_, Node>, handle: Handle) {
-        cx.arm(Timer::Grant(handle), Span::exactly(self.config.retry / u64::from(ASKED)));
+        cx.arm(Timer::Grant(handle), Span::exactly(self.config.retry / u64::from(GRANT_ATTEMPTS)));
     }
 
-    fn ask_all(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+    fn send_grants(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         let epoch = cx.disk().epoch_of_log();
         let Some(round) = self.rounds.get_mut(&handle) else { return };
         round.tries += 1;
         let grant = Arc::new(Grant { epoch, handle, version: round.version, origin: round.origin });
         for server in round.asked.clone() {
-            self.say(cx, server, Msg::Grant(grant.clone())); // nobody else may give the same version
+            self.send_when_committed(cx, server, Msg::Grant(grant.clone())); // so that no later master reuses the version
         }
         self.await_grants(cx, handle);
     }
 
-    /// A server has the new version, or cannot.
+    /// Handles a server's response to a `Grant`.
     pub(super) fn on_granted(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -212,9 +226,10 @@ impl Master {
         }
     }
 
-    /// All have answered about a new version, or have had the time to.
+    /// Ends a version change after all servers have responded or timed out, and grants the lease if clients
+    /// are waiting.
     fn end_round(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
-        let Some(Round { version, mut agreed, asked: silent, .. }) = self.rounds.remove(&handle) else {
+        let Some(GrantRound { version, mut agreed, asked: silent, .. }) = self.rounds.remove(&handle) else {
             return;
         };
         cx.disarm(Timer::Grant(handle));
@@ -222,20 +237,20 @@ impl Master {
             && silent.contains(&lease.holder)
         {
             lease.ending = true;
-            return; // it may still lead
+            return; // it may still act as primary
         }
         if agreed.is_empty() {
-            return self.deny(cx, handle);
+            return self.refuse_writers(cx, handle);
         }
         if !silent.is_empty() && !self.config.breaks(Mutant::SameVersion) {
             return self.start_round(cx, handle, agreed, Origin::Same);
         }
         agreed.sort_unstable();
-        let ends = self.must_end(handle);
+        let ends = self.is_blocked(handle);
         if !ends {
-            self.send_on(cx, handle);
+            self.reroute_writers(cx, handle);
         }
-        let leads = !ends && !self.is_lonely(agreed.len()) && self.askers.contains_key(&handle);
+        let leads = !ends && !self.has_single_replica(agreed.len()) && self.askers.contains_key(&handle);
         let holder = leads.then(|| agreed[handle as usize % agreed.len()]);
         if let Some(old) = self.names.copies.get(&handle) {
             cx.note("copied", handle << 32 | *old);
@@ -247,17 +262,17 @@ impl Master {
         }
         self.set_holders(handle, agreed.iter().copied());
         if let Some(holder) = holder {
-            self.lease(cx, handle, holder, version, agreed);
-            return self.tell_writers(cx, handle);
+            self.record_lease(cx, handle, holder, version, agreed);
+            return self.respond_to_writers(cx, handle);
         }
         if ends {
-            self.see_what_is_over(cx, Some(handle));
+            self.resume_namespace_ops(cx, Some(handle));
         }
-        self.go_on(cx, handle);
+        self.serve_writers(cx, handle);
     }
 
-    /// From now on a server may change a chunk, for a while.
-    pub(super) fn lease(
+    /// Records a new or extended lease, and starts its expiry timer.
+    pub(super) fn record_lease(
         &mut self,
         cx: &mut Cx<'_, Node>,
         handle: Handle,
@@ -270,25 +285,25 @@ impl Master {
         cx.arm(Timer::Lease(handle), Span::exactly(self.config.lease));
     }
 
-    /// Says who leads to all who want to write.
-    fn tell_writers(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+    /// Sends the primary and the replicas of a chunk to all waiting clients.
+    fn respond_to_writers(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         let Some(holder) = self.leases.get(&handle).map(|it| it.holder) else { return };
-        for Asker { from, tag, path, index, .. } in self.askers.remove(&handle).unwrap_or_default() {
+        for PendingWrite { from, tag, path, index, .. } in self.askers.remove(&handle).unwrap_or_default() {
             let chunk = self.chunk(handle, index, &path, Some(holder));
-            self.locate(cx, from, tag, Found::Chunk(chunk));
+            self.send_located(cx, from, tag, Found::Chunk(chunk));
         }
-        self.assess(handle);
+        self.update_priority(handle);
     }
 
-    /// Nobody who has a chunk answers.
-    fn deny(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
-        for Asker { from, tag, .. } in self.askers.remove(&handle).unwrap_or_default() {
-            self.locate(cx, from, tag, Found::Refused(Reason::Unavailable));
+    /// Responds to all waiting clients that the chunk is unavailable.
+    fn refuse_writers(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+        for PendingWrite { from, tag, .. } in self.askers.remove(&handle).unwrap_or_default() {
+            self.send_located(cx, from, tag, Found::Refused(Reason::Unavailable));
         }
-        self.assess(handle);
+        self.update_priority(handle);
     }
 
-    /// Wants a lease back.
+    /// Asks the holder to give up its lease.
     pub(super) fn revoke(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         let epoch = cx.disk().epoch_of_log();
         if let Some(lease) = self.leases.get_mut(&handle) {
@@ -297,26 +312,26 @@ impl Master {
         }
     }
 
-    /// A server has given a lease back.
+    /// Handles a holder's confirmation that it has given up its lease.
     pub(super) fn on_revoked(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, handle: Handle, version: u32) {
         if self.leases.get(&handle).is_some_and(|it| it.ending && (it.holder, it.version) == (from, version))
         {
             cx.disarm(Timer::Lease(handle));
-            self.on_lease_over(cx, handle);
+            self.on_lease_ended(cx, handle);
         }
     }
 
-    /// A lease is over: it was given back, or has come to its end.
-    pub(super) fn on_lease_over(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+    /// Handles the end of a lease, by revocation or expiry.
+    pub(super) fn on_lease_ended(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         self.leases.remove(&handle);
         let holders = self.holders(handle).to_vec();
-        if !self.must_end(handle) {
-            return self.go_on(cx, handle);
+        if !self.is_blocked(handle) {
+            return self.serve_writers(cx, handle);
         }
         if self.names.chunk(handle).version == 0 && !self.rounds.contains_key(&handle) {
-            return self.see_what_is_over(cx, Some(handle)); // nobody has ever written to it
+            return self.resume_namespace_ops(cx, Some(handle)); // the chunk has never been written
         }
-        // What its holder has sent may still be under way: a new version makes it void.
+        // Mutations of the old primary may still be in flight. A new version fences them off.
         if !holders.is_empty() && !self.rounds.contains_key(&handle) {
             self.start_round(cx, handle, holders, Origin::Same);
         }

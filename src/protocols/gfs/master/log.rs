@@ -1,34 +1,37 @@
-//! The log, and its copies with the shadows: whoever is told of a record may rely on all of them.
+//! Log shipping: replication of the operation log from the master to its shadows.
 //!
-//! A record is committed once every shadow that counts has it. A single shadow knows that when it gets the record. With several,
-//! the master tells them, and they apply a record only then: otherwise a reader could see a record that a failover loses.
+//! A record is committed once every in-sync shadow has it. If there is only one shadow, it can apply a record
+//! on arrival. With several shadows, each waits for the master's commit notice; otherwise a reader could see
+//! a record that is lost in a failover.
 //!
-//! A shadow that was away is sent everything, and then counts again. One that is promoted begins a new epoch: servers and the
-//! other masters obey nobody of an earlier one any more.
+//! A shadow that is out of sync is sent the whole log, and then rejoins the in-sync set. A promoted shadow
+//! starts a new epoch, and chunkservers and other masters then reject messages from earlier epochs.
 use distlab_sim::{Reading, Time};
 
 use super::*;
 use crate::gfs::message::{Logs, Tag};
 
-/// After so many records a checkpoint takes their place.
-pub const MOST_RECORDS: u64 = 4_096;
+/// Number of records after which the log is compacted into a checkpoint.
+pub const MAX_LOG_RECORDS: u64 = 4_096;
 
-/// Another master, and how much of the log it has.
+/// The master's view of the replication progress of one shadow.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Remote {
+#[serde(rename = "Remote")]
+pub struct ShadowProgress {
     node: NodeId,
-    /// Whether it must have a record before anybody is told of it.
+    /// Whether the shadow is in sync, so that a record is committed only when the shadow has it.
     counts: bool,
-    /// Up to which record it has said that it has it; none: it has not spoken in this epoch.
+    /// Index of the last record that it has acknowledged, or `None` if it has not responded in this epoch.
     acked: Option<u64>,
-    /// Up to which it was sent; none: nothing in this epoch.
+    /// Index of the last record sent to it, or `None` if nothing was sent in this epoch.
     sent: Option<u64>,
-    /// When the latest was sent that it has answered: until then there was no other master.
+    /// Send time of the latest message that it has acknowledged. The shadow had not been promoted at that
+    /// time.
     #[serde(default)]
     heard: Option<Reading>,
 }
 
-impl Remote {
+impl ShadowProgress {
     pub fn new(node: NodeId, counts: bool) -> Self {
         Self { node, counts, acked: None, sent: None, heard: None }
     }
@@ -59,10 +62,10 @@ fn log_after(journal: &Journal, after: Option<u64>, at: Reading) -> Msg {
 }
 
 impl Master {
-    /// Up to which record everybody who counts has the log.
-    pub(super) fn shipped(&self, cx: &Cx<'_, Node>) -> u64 {
+    /// Returns the index up to which the log is committed, so that responses that depend on it may be sent.
+    pub(super) fn committed_index(&self, cx: &Cx<'_, Node>) -> u64 {
         if let Some(elected) = &self.elected {
-            // What a shadow knows is committed.
+            // A Raft follower applies only committed entries.
             return if self.leads { elected.committed(cx) } else { u64::MAX };
         }
         if let Some(progress) = self.progress {
@@ -72,32 +75,35 @@ impl Master {
         counts.map(|it| it.acked.unwrap_or(0)).min().unwrap_or(u64::MAX)
     }
 
-    /// Whether nobody else can be the master, or not for long: then it may extend leases.
-    pub(super) fn is_sole(&self, cx: &Cx<'_, Node>) -> bool {
+    /// Returns `true` if this master has recent evidence that it has not been replaced, and so may extend
+    /// leases.
+    pub(super) fn is_unchallenged(&self, cx: &Cx<'_, Node>) -> bool {
         if self.config.breaks(Mutant::FormerMaster) {
             return true;
         }
         if let Some(elected) = &self.elected {
             return elected.committed(cx) > 0;
         }
-        let recent = |at: Reading| cx.now().abs_diff(at) < self.doubt();
+        let recent = |at: Reading| cx.now().abs_diff(at) < self.failover_window();
         self.remotes.iter().all(|it| !it.counts || it.heard.is_some_and(recent))
     }
 
-    /// For how long a master may not have heard that a shadow was promoted.
-    pub(super) fn doubt(&self) -> Time {
+    /// Returns the maximum time for which a master may keep extending leases after a shadow has been
+    /// promoted.
+    pub(super) fn failover_window(&self) -> Time {
         let alone = self.config.masters.len() < 2 || self.elected.is_some();
         if alone { 0 } else { self.config.beat.saturating_mul(2) }
     }
 
-    /// Whether every shadow that counts has said that it has no more than this master.
-    pub(super) fn knows_its_log(&self) -> bool {
+    /// Returns `true` if every in-sync shadow has confirmed that its log is no longer than this master's.
+    pub(super) fn shadows_confirm_log(&self) -> bool {
         self.remotes.iter().all(|it| !it.counts || it.acked.is_some())
     }
 
-    /// Sends the other masters what they lack; or, `again`, also that it is the master still.
-    pub(super) fn ship(&mut self, cx: &mut Cx<'_, Node>, again: bool) {
-        if cx.disk().journal.records.len() as u64 > MOST_RECORDS {
+    /// Sends new records to the shadows, after compacting the log if necessary. With `heartbeat`, shadows
+    /// that are up to date get a message too.
+    pub(super) fn ship(&mut self, cx: &mut Cx<'_, Node>, heartbeat: bool) {
+        if cx.disk().journal.records.len() as u64 > MAX_LOG_RECORDS {
             let old = &cx.disk().journal;
             let (before, checkpoint) = (old.last(), Arc::new(self.names.clone()));
             let journal = Journal { before, checkpoint, records: Chunked::default(), ..old.clone() };
@@ -108,7 +114,7 @@ impl Master {
         }
         let journal = cx.disk().journal.clone();
         let (last, at) = (journal.last(), cx.now());
-        for remote in self.remotes.iter_mut().filter(|it| again || it.sent != Some(last)) {
+        for remote in self.remotes.iter_mut().filter(|it| heartbeat || it.sent != Some(last)) {
             let after = remote.sent.replace(last);
             cx.send(remote.node, log_after(&journal, after, at));
         }
@@ -119,14 +125,14 @@ impl Master {
         self.remotes.iter().map(|it| (it.node, log_after(&cx.disk().journal, it.acked, cx.now())))
     }
 
-    /// What was sent and not acknowledged may be lost.
-    pub(super) fn ship_again(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Retransmits all unacknowledged records, and sends a heartbeat to every shadow.
+    pub(super) fn retransmit_log(&mut self, cx: &mut Cx<'_, Node>) {
         let last = cx.disk().journal.last();
         self.remotes.iter_mut().filter(|it| it.acked != Some(last)).for_each(|it| it.sent = it.acked);
         self.ship(cx, true);
     }
 
-    /// The master sends some of its log.
+    /// Handles log records from another master.
     pub(super) fn on_log(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, logs: &Logs) {
         let own = &cx.disk().journal;
         let (epoch, last) = (own.epoch, own.last());
@@ -135,7 +141,7 @@ impl Master {
             return cx.send(from, Msg::Moved { epoch, master });
         }
         match &logs.journal {
-            // One that has lost its disk does not make others forget.
+            // The master has lost its disk. Send it this log instead of adopting its shorter one.
             Some(journal) if logs.epoch == epoch && journal.last() < last => {
                 let (journal, records) = (Some(Arc::new(own.clone())), Vec::new());
                 return cx.send(
@@ -143,19 +149,19 @@ impl Master {
                     Msg::Log(Arc::new(Logs { epoch, journal, at: logs.at, after: last, records })),
                 );
             }
-            // It has lost its disk, and a shadow has what was on it.
+            // This master has lost its disk, and restores its log from a shadow.
             Some(journal) if self.leads && logs.epoch == epoch => {
                 if journal.last() > last {
                     self.names = journal.names();
                     cx.write(Write::Journal(journal.clone()));
-                    self.take_over(cx);
+                    self.become_master(cx);
                 }
                 return;
             }
             Some(journal) => {
                 self.step_down(cx, logs.epoch);
                 self.names = journal.names();
-                self.places = Chunked::default(); // servers will tell
+                self.places = Chunked::default(); // rebuilt from heartbeats
                 cx.write(Write::Journal(journal.clone()));
                 self.await_commit(cx);
             }
@@ -181,7 +187,7 @@ impl Master {
     pub(super) fn await_commit(&mut self, cx: &Cx<'_, Node>) {
         let applied = cx.disk().journal.last();
         self.progress = self.has_several_shadows().then_some(Progress { applied, committed: 0 });
-        self.held.clear(); // they may rest on records that the new log lacks
+        self.held.clear(); // they may depend on records that the new log lacks
     }
 
     /// Handles the master's notice that the log is committed up to record `last`.
@@ -198,38 +204,38 @@ impl Master {
         let (journal, committed) = (&cx.disk().journal, committed.max(before.committed));
         let applied = committed.min(journal.last()).max(before.applied);
         let pending = journal.records.iter_from(before.applied.saturating_sub(journal.before) as usize);
-        pending.take((applied - before.applied) as usize).for_each(|it| self.follow(it));
+        pending.take((applied - before.applied) as usize).for_each(|it| self.apply_record(it));
         self.progress = Some(Progress { applied, committed });
-        self.say_what_was_held(cx);
+        self.send_held(cx);
     }
 
-    /// Carries out what another master has put in the log.
-    pub(super) fn follow(&mut self, record: &Record) {
+    /// Applies a record that another master has logged.
+    pub(super) fn apply_record(&mut self, record: &Record) {
         self.names.apply(record);
         if let Record::Led { handle, .. } = record {
-            self.set_holders(*handle, []); // who has that version, servers will tell
+            self.set_holders(*handle, []); // heartbeats will report the replicas of the new version
         }
     }
 
-    /// Another master has the log up to a record.
+    /// Handles a shadow's acknowledgment of the log up to index `acked`.
     pub(super) fn on_logged(
         &mut self,
         cx: &mut Cx<'_, Node>,
         from: NodeId,
         epoch: u32,
-        has: u64,
+        acked: u64,
         at: Reading,
     ) {
         let journal = &cx.disk().journal;
         let last = journal.last();
-        if epoch != journal.epoch || has > last {
+        if epoch != journal.epoch || acked > last {
             return;
         }
-        let before = self.shipped(cx).min(last);
+        let before = self.committed_index(cx).min(last);
         let Some(remote) = self.remotes.iter_mut().find(|it| it.node == from) else { return };
-        remote.acked = remote.acked.max(Some(has));
+        remote.acked = remote.acked.max(Some(acked));
         remote.heard = remote.heard.max(Some(at));
-        if !remote.counts && has == last {
+        if !remote.counts && acked == last {
             remote.counts = true;
             let mut shadows = journal.shadows.clone();
             shadows.push(from);
@@ -237,29 +243,29 @@ impl Master {
             cx.write(Write::Journal(Arc::new(journal)));
         }
         if self.has_several_shadows() {
-            // The sender is told in any case: an earlier notice may have been lost.
-            let committed = self.shipped(cx).min(last);
+            // Always notify the sender, because an earlier notice may have been lost.
+            let committed = self.committed_index(cx).min(last);
             for remote in self.remotes.iter().filter(|it| committed > before || it.node == from) {
                 cx.send(remote.node, Msg::Logged { epoch, last: committed, at });
             }
         }
-        self.say_what_was_held(cx);
+        self.send_held(cx);
     }
 
-    /// What has waited for records that cannot be lost any more is said.
-    pub(super) fn say_what_was_held(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Sends the held messages whose log records are now committed.
+    pub(super) fn send_held(&mut self, cx: &mut Cx<'_, Node>) {
         if self.held.is_empty() {
             return;
         }
-        let shipped = self.shipped(cx);
-        while self.held.front().is_some_and(|it| it.0 <= shipped)
+        let committed_index = self.committed_index(cx);
+        while self.held.front().is_some_and(|it| it.0 <= committed_index)
             && let Some((_, to, msg)) = self.held.pop_front()
         {
             cx.send(to, msg);
         }
     }
 
-    /// A shadow becomes the master, and says so to everybody who obeyed the old one.
+    /// Promotes this shadow to master in a new epoch, and announces that to the chunkservers.
     pub(super) fn promote(&mut self, cx: &mut Cx<'_, Node>) {
         self.held.clear();
         self.commit(cx, u64::MAX);
@@ -267,22 +273,22 @@ impl Master {
         let epoch = cx.disk().journal.epoch + 1;
         let journal = Journal { epoch, master: cx.id, shadows: Vec::new(), ..cx.disk().journal.clone() };
         cx.write(Write::Journal(Arc::new(journal)));
-        self.take_over(cx);
-        self.tell_of_office(cx);
+        self.become_master(cx);
+        self.announce_master(cx);
     }
 
-    /// Tells all servers who is the master now.
-    pub(super) fn tell_of_office(&self, cx: &mut Cx<'_, Node>) {
+    /// Announces to all chunkservers that this node is the master.
+    pub(super) fn announce_master(&self, cx: &mut Cx<'_, Node>) {
         let epoch = cx.disk().epoch_of_log();
         for server in self.known.keys() {
             cx.send(*server, Msg::Moved { epoch, master: cx.id });
         }
     }
 
-    /// Somebody wants something that only the master does.
+    /// Redirects a client to the master, if the master is known.
     pub(super) fn redirect(&self, cx: &mut Cx<'_, Node>, from: NodeId, _: Tag) {
         let epoch = cx.disk().epoch_of_log();
-        let elected = self.elected.as_ref().map(Elected::master);
+        let elected = self.elected.as_ref().map(RaftLog::master);
         if let Some(master) = elected.unwrap_or(Some(cx.disk().journal.master)) {
             cx.send(from, Msg::Moved { epoch, master });
         }

@@ -1,6 +1,7 @@
-//! What clients ask the master: where chunks are, and what is to become of names.
+//! Client requests to the master: chunk lookups and namespace operations.
 //!
-//! Requests lock the paths that they are about. Most are done at once, and then nobody notices; a snapshot has to wait for leases.
+//! A request locks the paths that it involves. Most requests complete within one step, so their locks are
+//! never visible. A snapshot, deletion or rename holds its locks until the leases on its chunks have ended.
 use distlab_components::answered::Session;
 use distlab_components::locks::{Mode, Prevention};
 
@@ -8,28 +9,29 @@ use super::*;
 use crate::gfs::message::{Answer, Ask, Chunk, Found, Located, Lookup, Purpose, Tag, Told};
 use crate::gfs::names::{Change, Name, Verb, locks};
 
-/// A request that has locks, or waits for them.
+/// A client request that holds or waits for namespace locks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Request {
     from: NodeId,
-    what: What,
-    /// How many locks it takes.
+    what: RequestBody,
+    /// Number of locks that the request needs.
     locks: usize,
-    /// Chunks that nobody may write to until it is done, and whether nobody can by now.
+    /// The chunks that must not be written until the request completes, each with whether its lease has
+    /// ended.
     ending: SortedMap<Handle, bool>,
-    /// Whether it has begun.
+    /// Whether the request has acquired its locks and started.
     begun: bool,
 }
 
-/// What somebody wants.
+/// The content of a client request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum What {
+#[serde(rename = "What", rename_all = "snake_case")]
+enum RequestBody {
     Lookup(Arc<Lookup>),
     Names(Arc<Ask>),
 }
 
-impl What {
+impl RequestBody {
     fn tag(&self) -> Tag {
         match self {
             Self::Lookup(lookup) => lookup.tag,
@@ -40,28 +42,34 @@ impl What {
 
 impl Master {
     pub(super) fn on_lookup(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, lookup: Arc<Lookup>) {
-        if !self.leads && (lookup.purpose != Purpose::Read || self.last(cx) < lookup.logged) {
+        if !self.leads && (lookup.purpose != Purpose::Read || self.applied_index(cx) < lookup.logged) {
             return self.redirect(cx, from, lookup.tag);
         }
         if self.locks.is_empty() {
             return self.look_up(cx, from, &lookup);
         }
         let locks = locks(&[&lookup.path], Mode::Shared);
-        self.request(cx, from, What::Lookup(lookup), &locks);
+        self.lock_and_start(cx, from, RequestBody::Lookup(lookup), &locks);
     }
 
     pub(super) fn on_ask(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, ask: Arc<Ask>) {
         if self.names.has_done(&session(from, ask.tag)) {
-            return self.tell(cx, from, ask.tag, Answer::Done);
+            return self.respond(cx, from, ask.tag, Answer::Done);
         }
         let locks = ask.verb.locks();
-        self.request(cx, from, What::Names(ask), &locks);
+        self.lock_and_start(cx, from, RequestBody::Names(ask), &locks);
     }
 
-    /// Takes the locks for a request, in order, and carries it out when it has all.
-    fn request(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, what: What, locks: &[(Arc<str>, Mode)]) {
+    /// Requests the locks for a client request in order, and starts it if all are granted.
+    fn lock_and_start(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        from: NodeId,
+        what: RequestBody,
+        locks: &[(Arc<str>, Mode)],
+    ) {
         if self.requests.values().any(|it| it.from == from && it.what.tag() == what.tag()) {
-            return; // it was sent again
+            return; // a retransmission
         }
         self.last += 1;
         let request = Request { from, what, locks: locks.len(), ending: SortedMap::new(), begun: false };
@@ -69,42 +77,42 @@ impl Master {
         for (path, mode) in locks {
             self.locks.request(self.last, path, *mode, Prevention::Nothing);
         }
-        self.begin(cx, self.last);
+        self.start_if_locked(cx, self.last);
     }
 
-    /// Begins with a request if it has its locks.
-    fn begin(&mut self, cx: &mut Cx<'_, Node>, number: u64) {
+    /// Starts a request if it holds all its locks.
+    fn start_if_locked(&mut self, cx: &mut Cx<'_, Node>, number: u64) {
         let has = self.locks.count(number);
         let ready = |it: &&mut Request| !it.begun && it.locks == has;
         let Some(request) = self.requests.get_mut(&number).filter(ready) else { return };
         request.begun = true;
         let from = request.from;
         match request.what.clone() {
-            What::Lookup(lookup) => {
+            RequestBody::Lookup(lookup) => {
                 self.look_up(cx, from, &lookup);
                 self.release(cx, number);
             }
-            What::Names(ask) => match &ask.verb {
+            RequestBody::Names(ask) => match &ask.verb {
                 verb @ (Verb::Snapshot { path, .. } | Verb::Delete { path } | Verb::Rename { path, .. })
                     if self.names.check(verb).is_ok() =>
                 {
                     self.end_leases(cx, number, path);
                 }
-                _ => self.carry_out(cx, number, from, &ask),
+                _ => self.execute(cx, number, from, &ask),
             },
         }
     }
 
-    /// A request is over: others may have their locks.
+    /// Releases the locks of a completed request, and starts the requests that waited for them.
     fn release(&mut self, cx: &mut Cx<'_, Node>, number: u64) {
         self.requests.remove(&number);
         let granted = self.locks.release(number, Prevention::Nothing).granted;
         let next: SortedSet<u64> = granted.into_iter().map(|(owner, _)| owner).collect();
-        next.into_iter().for_each(|it| self.begin(cx, it));
+        next.into_iter().for_each(|it| self.start_if_locked(cx, it));
     }
 
-    /// Does something to names, or says what there are.
-    fn carry_out(&mut self, cx: &mut Cx<'_, Node>, number: u64, from: NodeId, ask: &Ask) {
+    /// Executes a namespace operation, responds to the client, and releases the locks.
+    fn execute(&mut self, cx: &mut Cx<'_, Node>, number: u64, from: NodeId, ask: &Ask) {
         let answer = match (&ask.verb, self.names.check(&ask.verb)) {
             (_, Err(reason)) => Answer::Refused(reason),
             (Verb::List { path }, Ok(())) => Answer::Names(self.names.list(path).unwrap_or_default()),
@@ -114,16 +122,17 @@ impl Master {
                 Answer::Done
             }
         };
-        self.tell(cx, from, ask.tag, answer);
+        self.respond(cx, from, ask.tag, answer);
         self.release(cx, number);
     }
 
-    fn tell(&mut self, cx: &mut Cx<'_, Node>, to: NodeId, tag: Tag, answer: Answer) {
-        let logged = self.last(cx);
-        self.say(cx, to, Msg::Told(Arc::new(Told { tag, logged, answer })));
+    fn respond(&mut self, cx: &mut Cx<'_, Node>, to: NodeId, tag: Tag, answer: Answer) {
+        let logged = self.applied_index(cx);
+        self.send_when_committed(cx, to, Msg::Told(Arc::new(Told { tag, logged, answer })));
     }
 
-    /// Nobody may write to what is copied, deleted or renamed: leases are taken back, and given to nobody until it is done.
+    /// Revokes the leases on all chunks below `path`, and blocks new ones until the snapshot, deletion or
+    /// rename has completed.
     fn end_leases(&mut self, cx: &mut Cx<'_, Node>, number: u64, path: &str) {
         let files = self.names.below(path).filter_map(|(_, it)| match it {
             Name::File(file) => Some(&file.chunks),
@@ -149,18 +158,19 @@ impl Master {
             }
             self.revoke(cx, handle);
         }
-        self.must_end_still().into_iter().for_each(|it| self.on_lease_over(cx, it));
-        self.see_what_is_over(cx, None);
+        self.chunks_to_fence().into_iter().for_each(|it| self.on_lease_ended(cx, it));
+        self.resume_namespace_ops(cx, None);
     }
 
-    /// Nobody can write to a chunk any more; snapshots that have waited for it may go on.
-    pub(super) fn see_what_is_over(&mut self, cx: &mut Cx<'_, Node>, over: Option<Handle>) {
+    /// Marks the lease on chunk `over` as ended, and executes the namespace operations that no longer wait
+    /// for any lease.
+    pub(super) fn resume_namespace_ops(&mut self, cx: &mut Cx<'_, Node>, over: Option<Handle>) {
         let mut free = Vec::new();
         for (number, request) in &mut self.requests {
             if let Some(it) = over.and_then(|it| request.ending.get_mut(&it)) {
                 *it = true;
             }
-            if let What::Names(ask) = &request.what
+            if let RequestBody::Names(ask) = &request.what
                 && request.begun
                 && request.ending.values().all(|it| *it)
             {
@@ -168,54 +178,55 @@ impl Master {
             }
         }
         for (number, from, ask) in &free {
-            self.carry_out(cx, *number, *from, ask);
+            self.execute(cx, *number, *from, ask);
         }
         if !free.is_empty() {
-            self.go_on_with_all(cx);
+            self.serve_all_writers(cx);
         }
     }
 
-    /// Chunks that nobody leads, as far as the master knows, and that have yet to get a new version before a snapshot.
-    pub(super) fn must_end_still(&self) -> Vec<Handle> {
+    /// Returns the chunks that block a namespace operation, have no lease, and still need a new version to
+    /// fence off their last primary.
+    pub(super) fn chunks_to_fence(&self) -> Vec<Handle> {
         let ending = self.requests.values().flat_map(|it| &it.ending).filter(|it| !it.1).map(|it| *it.0);
         ending.filter(|it| !self.leases.contains_key(it) && !self.rounds.contains_key(it)).collect()
     }
 
-    /// Whether nobody may write to a chunk until a snapshot is done.
-    pub(super) fn must_end(&self, handle: Handle) -> bool {
+    /// Returns `true` if a pending namespace operation blocks writes to a chunk.
+    pub(super) fn is_blocked(&self, handle: Handle) -> bool {
         self.requests.values().any(|it| it.ending.contains_key(&handle))
     }
 
-    /// Says where a chunk is, or has somebody lead it.
+    /// Handles a lookup: responds with the replicas for a read, or queues the client for a lease.
     pub(super) fn look_up(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, lookup: &Lookup) {
         let writes = lookup.purpose != Purpose::Read;
         let file = match self.names.names.get(&lookup.path) {
             Some(Name::File(file)) => file,
             Some(Name::Folder) => {
                 let names = self.names.list(&lookup.path).map_or(0, |it| it.len() as u64);
-                return self.locate(cx, from, lookup.tag, Found::Folder(names));
+                return self.send_located(cx, from, lookup.tag, Found::Folder(names));
             }
             None if lookup.path.as_ref() == "/" => {
                 let names = self.names.list("/").map_or(0, |it| it.len() as u64);
-                return self.locate(cx, from, lookup.tag, Found::Folder(names));
+                return self.send_located(cx, from, lookup.tag, Found::Folder(names));
             }
-            None => return self.locate(cx, from, lookup.tag, Found::Refused(Reason::Missing)),
+            None => return self.send_located(cx, from, lookup.tag, Found::Refused(Reason::Missing)),
         };
         let (id, count) = (file.id, file.chunks.len() as u64);
         let last = count.saturating_sub(1);
         let index = match lookup.index {
-            // Records go to the end, whatever a client knows of that.
+            // An append goes to the last chunk, even if the client's index is out of date.
             Some(index) if lookup.purpose == Purpose::Append => index.max(last),
             index => index.unwrap_or(last),
         };
         if index > count && writes {
-            return self.locate(cx, from, lookup.tag, Found::Refused(Reason::Gap));
+            return self.send_located(cx, from, lookup.tag, Found::Refused(Reason::Gap));
         }
         if index >= count && !writes {
-            return self.locate(cx, from, lookup.tag, Found::End(count));
+            return self.send_located(cx, from, lookup.tag, Found::End(count));
         }
         if index == count {
-            // Whoever appends to what was the last chunk is to hear that it is not any more.
+            // Revoke the lease on the previous last chunk, so that appending clients learn of the new one.
             let last = file.chunks.last().copied().filter(|_| lookup.purpose == Purpose::Write);
             self.log(cx, Record::Chunk { path: lookup.path.clone(), file: id });
             if let Some(last) = last.filter(|it| self.leases.contains_key(it)) {
@@ -225,7 +236,7 @@ impl Master {
         let chunk = self.names.file(&lookup.path).and_then(|it| it.chunks.get(index as usize)).copied();
         let Some(handle) = chunk else { return };
         if !writes {
-            return self.tell_reader(cx, from, lookup, handle, index);
+            return self.respond_to_reader(cx, from, lookup, handle, index);
         }
         if self.names.chunk(handle).is_shared() {
             self.log(cx, Record::Copy { path: lookup.path.clone(), file: id, index });
@@ -233,12 +244,12 @@ impl Master {
         }
         let failed = lookup.failed.filter(|_| lookup.index == Some(index));
         let (path, appends) = (lookup.path.clone(), lookup.purpose == Purpose::Append);
-        let asker = Asker { from, tag: lookup.tag, path, index, appends, failed };
-        self.want(cx, handle, asker);
+        let writer = PendingWrite { from, tag: lookup.tag, path, index, appends, failed };
+        self.request_lease(cx, handle, writer);
     }
 
-    /// Says where a chunk can be read.
-    fn tell_reader(
+    /// Responds to a read lookup with the replicas of a chunk.
+    fn respond_to_reader(
         &mut self,
         cx: &mut Cx<'_, Node>,
         from: NodeId,
@@ -247,22 +258,22 @@ impl Master {
         index: u64,
     ) {
         let known = self.names.chunk(handle);
-        // What is to be a copy is still what it is copied from.
+        // Until a copy-on-write chunk has been created, reads go to its original.
         let source = if known.version == 0 { self.names.copies.get(&handle).copied() } else { Some(handle) };
         let Some(handle) = source else {
-            return self.locate(cx, from, lookup.tag, Found::End(index)); // nobody has written to it yet
+            return self.send_located(cx, from, lookup.tag, Found::End(index)); // the chunk has never been written
         };
         if self.holders(handle).is_empty() {
             if self.reported && self.leads {
-                self.locate(cx, from, lookup.tag, Found::Refused(Reason::Unavailable));
+                self.send_located(cx, from, lookup.tag, Found::Refused(Reason::Unavailable));
             }
-            return; // it asks again, or somebody else
+            return; // the client retries, possibly at another master
         }
         let chunk = self.chunk(handle, index, &lookup.path, None);
-        self.locate(cx, from, lookup.tag, Found::Chunk(chunk));
+        self.send_located(cx, from, lookup.tag, Found::Chunk(chunk));
     }
 
-    /// A chunk as clients know it.
+    /// Builds the description of a chunk for a lookup response.
     pub(super) fn chunk(
         &self,
         handle: Handle,
@@ -272,19 +283,19 @@ impl Master {
     ) -> Arc<Chunk> {
         let count = self.names.file(path).map_or(0, |it| it.chunks.len() as u64);
         let version = self.names.chunk(handle).version;
-        // Whoever writes needs all who have the version, also those who were lost since.
+        // A writer must reach all replicas of the leased version, including those that have failed since.
         let lease = self.leases.get(&handle).filter(|it| primary.is_some() && !it.members.is_empty());
         let members = lease.map_or(self.holders(handle), |it| &it.members);
-        let members = members.iter().map(|it| self.place(*it)).collect();
+        let members = members.iter().map(|it| self.location(*it)).collect();
         Arc::new(Chunk { handle, index, count, version, primary, members })
     }
 
-    pub(super) fn locate(&mut self, cx: &mut Cx<'_, Node>, to: NodeId, tag: Tag, found: Found) {
+    pub(super) fn send_located(&mut self, cx: &mut Cx<'_, Node>, to: NodeId, tag: Tag, found: Found) {
         if let Found::Chunk(chunk) = &found {
             self.told = Some((chunk.handle, chunk.version, chunk.members.iter().map(|it| it.node).collect()));
         }
-        let logged = self.last(cx);
-        self.say(cx, to, Msg::Located(Arc::new(Located { tag, logged, found })));
+        let logged = self.applied_index(cx);
+        self.send_when_committed(cx, to, Msg::Located(Arc::new(Located { tag, logged, found })));
     }
 }
 

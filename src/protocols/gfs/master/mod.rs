@@ -1,17 +1,20 @@
-//! The master: knows names, chunks and who may change them. Where replicas are it does not store, but hears.
+//! The GFS master: manages the namespace, chunk versions and leases. Replica locations are not persistent;
+//! the master learns them from heartbeats.
 //!
 //! ```text
-//!  a chunk:  idle --a client wants to write [want]--> asked --all have the new version [end_round]--> leased
-//!             ^  ^                                                                                      |  |
-//!             |  '--------------------the lease is over [on_timer], or given back [on_revoked]---------'  |
-//!             '--copied [on_beat]-- cloned to where it lacks [order_copy]            its holder is silent: wait
+//!  states of a chunk:
+//!  idle     --a client wants to write [request_lease]--> granting
+//!  granting --all replicas have the new version [end_round]--> leased
+//!  leased   --the lease expires [on_timer], or is given up [on_revoked]--> idle
+//!  idle     --it has too few replicas [assign_clone]--> cloning --the new replica is reported [on_beat]--> idle
 //! ```
-mod elected;
+//! If the lease holder does not respond, the chunk stays leased until the lease expires.
 mod install;
 mod leases;
 mod log;
 mod lookups;
-mod upkeep;
+mod maintenance;
+mod raft_log;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,14 +22,14 @@ use std::sync::Arc;
 use distlab_components::locks::LockTable;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Aside, Chunked, Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
-use elected::Elected;
 pub use leases::Lease;
-use leases::{Asker, Round};
-pub use log::MOST_RECORDS;
-use log::{Progress, Remote};
+use leases::{GrantRound, PendingWrite};
+pub use log::MAX_LOG_RECORDS;
+use log::{Progress, ShadowProgress};
 use lookups::Request;
+use maintenance::{ClonePriority, Cloning, ServerInfo};
+use raft_log::RaftLog;
 use smallvec::SmallVec;
-use upkeep::{Cloning, Known, Need};
 
 use super::Node;
 use super::config::{Config, LogKind, Mutant};
@@ -34,80 +37,85 @@ use super::disk::{Disk, Journal, Write};
 use super::message::{Call, Msg, Place, Reply, Timer};
 use super::names::{Handle, Names, Reason, Record};
 
-/// A master, or a shadow of one. All but `config` and `servers` is volatile; its log is on its disk.
+/// A master or a shadow master. All fields except `config` and `servers` are volatile; the operation log is
+/// on disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Master {
-    /// How it is set up.
+    /// The static configuration.
     pub config: Arc<Config>,
-    /// The servers that there are to begin with.
+    /// The initial chunkservers.
     pub servers: Vec<Place>,
-    /// Whether it is the master, and no shadow.
+    /// `true` on the master, `false` on a shadow.
     #[serde(default)]
     pub leads: bool,
-    /// What its log has led to.
+    /// The namespace and chunk metadata that result from the log.
     #[serde(default)]
     pub names: Names,
-    /// Who has each chunk, as far as they have said.
+    /// For each chunk handle, the chunkservers that have reported a replica.
     #[serde(default)]
     pub places: Chunked<SmallVec<[NodeId; 4]>>,
-    /// Who may change chunks.
+    /// The current lease of each leased chunk.
     #[serde(default)]
     pub leases: SortedMap<Handle, Lease>,
-    /// Chunks that get a new version.
+    /// The version changes in progress, by chunk.
     #[serde(default)]
-    rounds: SortedMap<Handle, Round>,
-    /// Who waits to write to which chunk.
+    rounds: SortedMap<Handle, GrantRound>,
+    /// For each chunk, the clients that wait for a lease so that they can write.
     #[serde(default)]
-    askers: SortedMap<Handle, Vec<Asker>>,
-    /// What it knows of servers.
+    askers: SortedMap<Handle, Vec<PendingWrite>>,
+    /// The state of each chunkserver.
     #[serde(default)]
-    known: SortedMap<NodeId, Known>,
-    /// Chunks that too few have, the neediest first; and by chunk.
+    known: SortedMap<NodeId, ServerInfo>,
+    /// The re-replication queue: under-replicated chunks, the most urgent first. `needs` has the same entries
+    /// by chunk.
     #[serde(default)]
-    needy: SortedSet<(Need, Handle)>,
+    needy: SortedSet<(ClonePriority, Handle)>,
     #[serde(default)]
-    needs: SortedMap<Handle, Need>,
+    needs: SortedMap<Handle, ClonePriority>,
     /// Chunks that are being cloned.
     #[serde(default)]
     clones: SortedMap<Handle, Cloning>,
-    /// A chunk that a server with many has, for one with few.
+    /// The next chunk to move for rebalancing, taken from an overloaded server.
     #[serde(default)]
     movable: Option<Handle>,
-    /// How many replicas a server has on the average, and whether one has hardly any: it is new, or has lost its disk.
+    /// The mean number of replicas per server, and whether some server is far below it because it is new or
+    /// has lost its disk.
     #[serde(default)]
     load: (u64, bool),
-    /// Servers in the order in which they get new replicas.
+    /// A shuffled list of servers, from whose end the servers for new chunks are taken.
     #[serde(default)]
     deck: Vec<NodeId>,
-    /// Whether everybody has reported who will: before that, nothing is missing and nothing too much.
+    /// Whether the initial replica reports are complete or have timed out. Until then, no replica is cloned
+    /// or deleted.
     #[serde(default)]
     reported: bool,
-    /// Whether no lease of an earlier master can last.
+    /// Whether all leases of previous masters have expired.
     #[serde(default)]
     inherited: bool,
-    /// Locks of paths, by request.
+    /// The namespace locks, owned by request numbers.
     #[serde(default)]
     locks: LockTable<u64>,
-    /// Requests that have locks, or wait for them.
+    /// The requests that hold or wait for namespace locks, by number.
     #[serde(default)]
     requests: SortedMap<u64, Request>,
-    /// The name of the last one.
+    /// Number of the last request.
     #[serde(default)]
     last: u64,
-    /// The other masters, and how much of the log each has.
+    /// The other masters, and the replication progress of each.
     #[serde(default)]
-    remotes: Vec<Remote>,
-    /// What rests on records that may still be lost, and so waits.
+    remotes: Vec<ShadowProgress>,
+    /// Messages that wait for a log index to be committed, as `(index, receiver, message)`.
     #[serde(default)]
     held: VecDeque<(u64, NodeId, Msg)>,
-    /// As a shadow of a shipped log: its progress. `None`: the whole log is committed and applied.
+    /// The progress of a shadow through a shipped log. `None` means that the whole log is committed and
+    /// applied.
     #[serde(default)]
     progress: Option<Progress>,
-    /// Its part in Raft, if that keeps the log.
+    /// The Raft node, if Raft replicates the log.
     #[serde(default)]
-    elected: Option<Elected>,
-    /// The chunk that a client was last told of, and who has it.
+    elected: Option<RaftLog>,
+    /// The chunk, version and replicas of the last lookup response. The invariants read it.
     #[serde(default)]
     pub told: Option<(Handle, u32, Vec<NodeId>)>,
     /// Ghost state for invariants: the paths that the last message or timer has created, deleted or renamed.
@@ -116,7 +124,7 @@ pub struct Master {
 }
 
 impl Master {
-    /// A master before its first start.
+    /// Creates a master that has not started yet.
     pub fn new(config: Arc<Config>, servers: Vec<Place>) -> Self {
         Self {
             config,
@@ -148,7 +156,7 @@ impl Master {
         }
     }
 
-    /// What a new one finds on its disk.
+    /// Returns the initial contents of a master's disk.
     pub(super) fn format(&self) -> Disk {
         if self.config.log == LogKind::Raft {
             return Disk { raft: Some(Box::default()), ..Disk::default() };
@@ -162,60 +170,61 @@ impl Master {
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         for place in &self.servers {
-            self.known.insert(place.node, Known::new(place.rack));
+            self.known.insert(place.node, ServerInfo::new(place.rack));
         }
         cx.arm(Timer::Upkeep, Span::exactly(self.config.beat));
         if self.config.log == LogKind::Raft {
-            self.elected = Some(Elected::new(&self.config));
+            self.elected = Some(RaftLog::new(&self.config));
             return self.join_raft(cx);
         }
         let journal = &cx.disk().journal;
         self.names = journal.names();
         let leads = journal.master == cx.id;
         if leads {
-            self.take_over(cx);
+            self.become_master(cx);
         } else {
             self.await_commit(cx);
         }
     }
 
-    /// From now on it is the master.
-    fn take_over(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Takes over as master: discards the replica locations, and starts to wait for reports and for old
+    /// leases to expire.
+    fn become_master(&mut self, cx: &mut Cx<'_, Node>) {
         self.leads = true;
-        self.known.values_mut().for_each(Known::forget);
-        self.places = Chunked::default(); // what was deleted meanwhile a shadow does not know
+        self.known.values_mut().for_each(ServerInfo::forget);
+        self.places = Chunked::default(); // a shadow does not learn which replicas were deleted
         cx.note("master", cx.disk().epoch_of_log().into());
         self.inherited = self.names.chunks.is_empty();
         self.reported = self.config.breaks(Mutant::HastyClones);
         if !self.inherited {
-            cx.arm(Timer::Inherited, Span::exactly(self.config.lease + self.doubt()));
+            cx.arm(Timer::Inherited, Span::exactly(self.config.lease + self.failover_window()));
         }
         cx.arm(
             Timer::Reported,
-            Span::exactly(self.config.beat.saturating_mul(2 * u64::from(upkeep::SILENT))),
+            Span::exactly(self.config.beat.saturating_mul(2 * u64::from(maintenance::MAX_MISSED_BEATS))),
         );
         if self.elected.is_some() {
             return;
         }
         let journal = &cx.disk().journal;
         let others = self.config.masters.iter().filter(|it| **it != cx.id);
-        self.remotes = others.map(|it| Remote::new(*it, journal.shadows.contains(it))).collect();
+        self.remotes = others.map(|it| ShadowProgress::new(*it, journal.shadows.contains(it))).collect();
         self.ship(cx, false);
     }
 
-    /// Somebody else is the master.
+    /// Steps down if `epoch` is newer than this master's.
     fn step_down(&mut self, cx: &mut Cx<'_, Node>, epoch: u32) {
         if !self.leads || self.elected.is_some() || epoch <= cx.disk().journal.epoch {
-            return; // Raft knows better
+            return; // with Raft, only Raft decides who leads
         }
         cx.note("deposed", epoch.into());
-        let progress = Progress { applied: self.last(cx), committed: self.shipped(cx) };
-        self.lay_down(cx);
+        let progress = Progress { applied: self.applied_index(cx), committed: self.committed_index(cx) };
+        self.become_shadow(cx);
         self.progress = Some(progress);
     }
 
-    /// It is the master no more, and forgets what only a master knows.
-    fn lay_down(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Becomes a shadow, and discards all state that only the master needs.
+    fn become_shadow(&mut self, cx: &mut Cx<'_, Node>) {
         let elected = self.elected.take();
         let servers = std::mem::take(&mut self.servers);
         let (known, places) = (std::mem::take(&mut self.known), std::mem::take(&mut self.places));
@@ -253,14 +262,14 @@ impl Master {
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         self.changed.clear();
         match timer {
-            Timer::Upkeep => self.look_after(cx),
+            Timer::Upkeep => self.maintain(cx),
             Timer::Raft(timer) => self.lift(cx, |node, cx| node.on_timer(cx, timer)),
             _ if !self.leads => {}
-            Timer::Lease(handle) => self.on_lease_over(cx, handle),
-            Timer::Grant(handle) => self.ask_again(cx, handle),
+            Timer::Lease(handle) => self.on_lease_ended(cx, handle),
+            Timer::Grant(handle) => self.on_grant_timeout(cx, handle),
             Timer::Inherited => {
                 self.inherited = true;
-                self.go_on_with_all(cx);
+                self.serve_all_writers(cx);
             }
             Timer::Reported => {
                 self.all_have_reported(cx);
@@ -302,7 +311,7 @@ impl Master {
         ]
     }
 
-    /// Puts a record in the log, and does what it says.
+    /// Applies a record to the namespace, and appends it to the log.
     fn log(&mut self, cx: &mut Cx<'_, Node>, record: Record) {
         self.names.apply(&record);
         if let Record::Change(change) = &record {
@@ -316,17 +325,17 @@ impl Master {
         self.ship(cx, false);
     }
 
-    /// Says something when no record that it may rest on can be lost: all are on its disk, and with the other masters.
-    fn say(&mut self, cx: &mut Cx<'_, Node>, to: NodeId, msg: Msg) {
+    /// Sends a message as soon as all log records on which it may depend are committed.
+    fn send_when_committed(&mut self, cx: &mut Cx<'_, Node>, to: NodeId, msg: Msg) {
         if self.config.breaks(Mutant::AnswerFirst) {
             return cx.send_at_once(to, msg);
         }
-        let last = self.last(cx);
-        if self.shipped(cx) >= last { cx.send(to, msg) } else { self.held.push_back((last, to, msg)) }
+        let last = self.applied_index(cx);
+        if self.committed_index(cx) >= last { cx.send(to, msg) } else { self.held.push_back((last, to, msg)) }
     }
 
-    /// The number of the last record that has led to what it knows.
-    fn last(&self, cx: &Cx<'_, Node>) -> u64 {
+    /// Returns the index of the last record that has been applied to the namespace.
+    fn applied_index(&self, cx: &Cx<'_, Node>) -> u64 {
         match (&self.elected, self.progress) {
             (Some(elected), _) => elected.known,
             (None, Some(progress)) => progress.applied,
@@ -334,12 +343,12 @@ impl Master {
         }
     }
 
-    /// Who has a chunk.
+    /// Returns the chunkservers that have a replica of a chunk.
     fn holders(&self, handle: Handle) -> &[NodeId] {
         self.places.get(handle as usize).map_or(&[], |it| it)
     }
 
-    /// Who has a chunk from now on.
+    /// Replaces the replica locations of a chunk, and updates its re-replication priority.
     fn set_holders(&mut self, handle: Handle, holders: impl IntoIterator<Item = NodeId>) {
         while self.places.len() <= handle as usize {
             self.places.push(SmallVec::new());
@@ -347,10 +356,10 @@ impl Master {
         if let Some(places) = self.places.get_mut(handle as usize) {
             *places = holders.into_iter().collect();
         }
-        self.assess(handle);
+        self.update_priority(handle);
     }
 
-    fn place(&self, node: NodeId) -> Place {
+    fn location(&self, node: NodeId) -> Place {
         Place { node, rack: self.known.get(&node).map_or(0, |it| it.rack) }
     }
 }

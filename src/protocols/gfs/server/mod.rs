@@ -1,23 +1,25 @@
-//! A chunkserver: keeps replicas, and leads the changes of those for which it has a lease.
+//! The GFS chunkserver: stores replicas, and acts as primary for the chunks on which it holds a lease.
 //!
 //! ```text
-//!  Grant [on_grant] -> has the version, and asks for the lease --Commit [on_commit]--> leads it
-//!                                                     '--somebody else is told to--> follows [on_apply]
-//!  leads --Revoke, and nothing under way [on_revoke]; its term is over [on_timer]; a later version--> does not
+//!  role of a server for one chunk:
+//!  Grant [on_grant] --> has the version --Commit from a client [on_commit]--> primary
+//!                                       --Apply from the primary [on_apply]--> secondary
+//!  primary --Revoke, with no mutation in flight [on_revoke]; lease expiry [on_timer]; newer version--> not primary
 //! ```
-//! A lease counts from when the server has asked for it: when it said that it has the version, or in a heartbeat. That the
-//! master has granted it, it hears from the first client that was told so.
-mod changes;
-mod upkeep;
+//! A server counts a lease from the time at which it acknowledged the version, and an extension from the
+//! heartbeat that requested it. It learns that the master chose it as primary from the first client that
+//! sends it a `Commit`.
+mod heartbeat;
+mod mutations;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-pub use changes::Lead;
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Aside, Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Work};
-use upkeep::Making;
+use heartbeat::IncomingClone;
+pub use mutations::PrimaryState;
 
 use super::Node;
 use super::config::Config;
@@ -25,43 +27,44 @@ use super::disk::{Replica, Write};
 use super::message::{Call, Data, DataId, Grant, Msg, Origin, Pushing, Read, Reply, Tag, Timer};
 use super::names::{Handle, Reason};
 
-/// How many pushes wait for what is to be done with them; the oldest are forgotten.
-const MOST_PUSHED: usize = 4_096;
+/// Capacity of the buffer for pushed data, in entries. The oldest entry is evicted first.
+const PUSH_BUFFER_CAPACITY: usize = 4_096;
 
-/// A chunkserver. All but `config` is volatile; what it keeps is on its disk.
+/// A chunkserver. All fields except `config` are volatile; the replicas are on disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Server {
-    /// How it is set up.
+    /// The static configuration.
     pub config: Arc<Config>,
-    /// What it may do with chunks.
+    /// The server's role for each chunk whose version it has adopted since it started.
     #[serde(default)]
     pub roles: SortedMap<Handle, Role>,
-    /// The number of its last heartbeat, and when that was.
+    /// Sequence number and local send time of the last heartbeat.
     #[serde(default)]
     beat: (u64, Reading),
-    /// Whether the master has heard what it has: until then its replicas may be stale.
+    /// Whether the master has responded to a heartbeat. Until then the replicas may be stale, and reads are
+    /// refused.
     #[serde(default)]
     confirmed: bool,
-    /// Data that waits, and its names by age.
+    /// The buffer of pushed data, and its IDs in arrival order.
     #[serde(default)]
     pushed: (SortedMap<DataId, Content>, VecDeque<DataId>),
-    /// Replicas whose bytes have changed by themselves.
+    /// The replicas that failed a checksum test.
     #[serde(default)]
     bad: SortedSet<Handle>,
-    /// Replicas that it copies from others.
+    /// The replicas that are being cloned from other servers.
     #[serde(default)]
-    making: SortedMap<Handle, Making>,
-    /// Replicas that the master does not know of yet.
+    making: SortedMap<Handle, IncomingClone>,
+    /// Newly cloned replicas that have not been reported to the master yet.
     #[serde(default)]
     new: Vec<Handle>,
-    /// The replica that was reported last.
+    /// The handle after which the next partial report continues.
     #[serde(default)]
     reported: Handle,
-    /// What leaves when the disk has done something.
+    /// The message to send when each pending disk operation completes, by operation number.
     #[serde(default)]
     working: SortedMap<u64, (NodeId, Msg)>,
-    /// How much that has been.
+    /// Number of disk operations started so far.
     #[serde(default)]
     works: u64,
     /// Ghost state: the chunks whose role the last message may have changed. The invariants check only these.
@@ -69,23 +72,25 @@ pub struct Server {
     pub(super) touched: Aside<Vec<Handle>>,
 }
 
-/// What a server may do with a chunk, since it has a version of it.
+/// A server's role for one version of a chunk: primary, secondary, or not yet determined.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Role {
-    /// The version.
+    /// The chunk version.
     pub version: u32,
-    /// Until when it can lead, if it does; none: not any more.
+    /// Local time until which the server may act as primary, or `None` if the lease has ended.
     pub until: Option<Reading>,
-    /// What it leads.
-    pub lead: Option<Lead>,
-    /// As a follower: changes that may still be overtaken, with the bytes that they are about.
+    /// The primary's state, or `None` if the server has not acted as primary.
+    pub lead: Option<PrimaryState>,
+    /// On a secondary, the applied mutations that are not settled yet, as `(serial, start, end)`. An earlier
+    /// mutation may still arrive after them.
     recent: Vec<(u64, u64, u64)>,
-    /// Up to which change all is settled.
+    /// All mutations up to this serial number have succeeded or failed.
     settled: u64,
 }
 
 impl Role {
-    /// Whether it leads, by the clock of its server.
+    /// Returns `true` if the server is primary at local time `now`. With `None`, the expiry time is not
+    /// compared.
     pub fn leads(&self, now: Option<Reading>) -> bool {
         let in_time = self.until.is_some_and(|until| now.is_none_or(|now| now < until));
         in_time && self.lead.as_ref().is_some_and(|it| !it.ending)
@@ -93,7 +98,7 @@ impl Role {
 }
 
 impl Server {
-    /// A server before its first start.
+    /// Creates a chunkserver that has not started yet.
     pub fn new(config: Arc<Config>) -> Self {
         let (pushed, working) = Default::default();
         Self {
@@ -113,8 +118,8 @@ impl Server {
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
-        self.tell(cx, true);
-        cx.arm(Timer::Beat, Span { min: 0, max: self.config.beat }); // not all at once
+        self.send_heartbeat(cx, true);
+        cx.arm(Timer::Beat, Span { min: 0, max: self.config.beat }); // spread the servers' heartbeats
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
@@ -140,8 +145,8 @@ impl Server {
             Msg::Copied(copied) => self.on_copied(cx, from, &copied),
             Msg::Stock(stock) => store(cx, Arc::unwrap_or_clone(stock).0),
             Msg::Moved { epoch, .. } => {
-                if self.obeys(cx, from, epoch) {
-                    self.tell(cx, true);
+                if self.accept_epoch(cx, from, epoch) {
+                    self.send_heartbeat(cx, true);
                 }
             }
             _ => cx.note("message for another role", 0),
@@ -151,7 +156,7 @@ impl Server {
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         match timer {
             Timer::Beat => {
-                self.tell(cx, false);
+                self.send_heartbeat(cx, false);
                 cx.arm(Timer::Beat, Span::exactly(self.config.beat));
             }
             Timer::Term(handle) => {
@@ -159,13 +164,13 @@ impl Server {
                     role.until = None;
                 }
             }
-            Timer::Change(handle, serial) => self.give_up(cx, handle, serial),
+            Timer::Change(handle, serial) => self.on_mutation_timeout(cx, handle, serial),
             Timer::Disk(number) => {
                 let Some((to, msg)) = self.working.remove(&number) else { return };
-                let own = to == cx.id && matches!(msg, Msg::Applied { .. }); // else its node is a client, too
+                let own = to == cx.id && matches!(msg, Msg::Applied { .. }); // the node may also run a client
                 if own { self.on_message(cx, to, msg) } else { cx.send(to, msg) }
             }
-            Timer::Copy(handle) => self.go_on_copying(cx, handle),
+            Timer::Copy(handle) => self.continue_clone(cx, handle),
             _ => {}
         }
     }
@@ -201,14 +206,14 @@ impl Server {
         ]
     }
 
-    /// Has the disk read or write, and then sends something.
+    /// Starts a disk operation of `bytes` bytes, and sends `msg` when it completes.
     fn after_disk(&mut self, cx: &mut Cx<'_, Node>, bytes: u64, to: NodeId, msg: Msg) {
         self.works += 1;
         self.working.insert(self.works, (to, msg));
         cx.work(Timer::Disk(self.works), Work::disk(bytes));
     }
 
-    /// Keeps data, and hands it on.
+    /// Buffers pushed data, forwards it along the chain, and acknowledges it to the client.
     fn on_push(&mut self, cx: &mut Cx<'_, Node>, pushing: &Pushing) {
         let Pushing { data, content, next, relay } = pushing;
         if let Some((first, next)) = next.split_first() {
@@ -219,7 +224,7 @@ impl Server {
         if contents.insert(*data, content.clone()).is_none() {
             names.push_back(*data);
         }
-        if names.len() > MOST_PUSHED
+        if names.len() > PUSH_BUFFER_CAPACITY
             && let Some(oldest) = names.pop_front()
         {
             contents.remove(&oldest);
@@ -227,7 +232,7 @@ impl Server {
         cx.send_at_once(data.client, Msg::Pushed(data.tag));
     }
 
-    /// A client wants bytes.
+    /// Serves a read, if the replica is current and passes its checksums.
     fn on_read(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, read: &Read) {
         let Read { tag, handle, version, from: at, len } = *read;
         let refuse = |tag: Tag| Msg::Data(Arc::new(Data { tag, content: None, size: 0, version: 0 }));
@@ -235,7 +240,7 @@ impl Server {
         let Some(replica) = replica else { return cx.send(from, refuse(tag)) };
         let to = at.saturating_add(len).min(replica.size());
         if !replica.is_sound(at, to, self.config.block_size) {
-            self.find_damaged(cx, handle);
+            self.mark_corrupt(cx, handle);
             return cx.send(from, refuse(tag));
         }
         let (content, size, version) = (replica.data.slice(at..to), replica.size(), replica.version);
@@ -243,38 +248,39 @@ impl Server {
         self.after_disk(cx, bytes, from, Msg::Data(Arc::new(Data { tag, content, size, version })));
     }
 
-    /// Bytes of a replica have changed by themselves: nobody gets it any more.
-    fn find_damaged(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+    /// Records that a replica is corrupted, so that the next heartbeat reports it.
+    fn mark_corrupt(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         if self.bad.insert(handle) {
             cx.note("damaged", handle);
         }
     }
 
-    /// The master has a chunk get a new version.
+    /// Adopts a new chunk version, and responds to the master.
     fn on_grant(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, grant: &Grant) {
         let Grant { epoch, handle, version, origin } = *grant;
-        if !self.obeys(cx, from, epoch) {
+        if !self.accept_epoch(cx, from, epoch) {
             return;
         }
         let replicas = &cx.disk().replicas;
         let own = replicas.get(&handle);
         if own.is_some_and(|it| it.version > version) {
-            return; // it is late
+            return; // an outdated request
         }
         if self.roles.get(&handle).is_some_and(|it| it.version == version) {
-            return cx.send(from, Msg::Granted { handle, version, ok: true }); // it was asked again
+            return cx.send(from, Msg::Granted { handle, version, ok: true }); // a retransmission
         }
         let block_size = self.config.block_size;
-        // What is damaged is no basis for anything.
+        // A corrupted replica must not become the basis of a new version.
         let sound = |it: &&Replica| it.is_sound(0, it.size(), block_size);
         let basis = match origin {
-            // It has had it before it came up again, or this is late: what it has may be more than that by now.
+            // The version was adopted before a restart, or this request is delayed. Keep the replica, which
+            // may have been written since.
             _ if own.is_some_and(|it| it.version == version) => own.filter(sound).cloned(),
             Origin::Nothing => Some(Replica::default()),
             Origin::Same => own.filter(sound).filter(|_| !self.bad.contains(&handle)).cloned(),
             Origin::CopyOf(old) => replicas.get(&old).filter(sound).cloned(),
         };
-        self.give_back(cx, handle);
+        self.drop_role(cx, handle);
         let ok = basis.is_some();
         let bytes = match (&basis, origin) {
             (Some(replica), Origin::CopyOf(_)) => replica.size(),
@@ -291,8 +297,9 @@ impl Server {
         if bytes > 0 { self.after_disk(cx, bytes, from, msg) } else { cx.send(from, msg) }
     }
 
-    /// Whether somebody is the master. Who is not any more is told who is.
-    fn obeys(&self, cx: &mut Cx<'_, Node>, from: NodeId, epoch: u32) -> bool {
+    /// Returns `true` if `epoch` is current, and stores it if it is new. A sender with an older epoch is sent
+    /// the current master.
+    fn accept_epoch(&self, cx: &mut Cx<'_, Node>, from: NodeId, epoch: u32) -> bool {
         let (known, master) = cx.disk().epoch;
         if epoch > known {
             cx.write(Write::Epoch(epoch, from));

@@ -1,11 +1,13 @@
-//! Masters that keep their log by Raft: a majority of them is enough, and whoever leads there is the master.
+//! Replication of the operation log with Raft. The Raft leader is the master, and a majority of the masters
+//! is enough to make progress.
 //!
 //! ```text
-//!  shadow --is elected [mind_office]--> master --another term, no majority, or hands over [mind_office]--> shadow
+//!  shadow --wins an election [sync_role]--> master
+//!  master --sees a higher term, loses its majority, or transfers the leadership [sync_role]--> shadow
 //! ```
-//! A master does what it puts in the log at once, as if that were committed; nobody is told of it before it is, and while somebody
-//! else could have been elected (`Master::shipped`). One that is deposed goes back to what was committed. Shadows follow, and may be
-//! a little behind.
+//! The master applies a record as soon as it proposes it. It holds back responses until the record is
+//! committed, and whenever its leader lease has expired (`Master::committed_index`). A deposed master rolls
+//! back to the committed state. Shadows apply only committed records, and may lag slightly.
 use distlab_components::store::{Machine, Op};
 use distlab_sim::Effect;
 
@@ -14,25 +16,27 @@ use crate::gfs::config::Config;
 use crate::gfs::message::Purpose;
 use crate::raft;
 
-/// What Raft is asked, by the numbers under which it answers.
+/// The operation IDs of the two kinds of calls to Raft, by which their replies are recognized.
 const PROPOSE: OpId = OpId(0);
 const HAND_OVER: OpId = OpId(1);
-/// So many questions wait until there is a master; clients ask again anyway.
-const MOST_EARLY: usize = 1_000;
+/// Maximum number of requests that are queued while no master is known. Further ones are dropped, and the
+/// clients retry them.
+const MAX_QUEUED_REQUESTS: usize = 1_000;
 
-/// A master's part in keeping the log.
+/// The Raft node of a master, and the state that connects it to GFS.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Elected {
+#[serde(rename = "Elected")]
+pub struct RaftLog {
     raft: Box<raft::Node>,
-    /// Up to which entry the log has led to what the master knows.
+    /// Index of the last entry that has been applied to the master's namespace.
     pub(super) known: u64,
-    /// Who wants it to hand its office over.
+    /// The pending call that requested a leadership transfer.
     handing: Option<OpId>,
-    /// What clients have asked while nobody knew who the master is.
+    /// Client requests that arrived while no master was known.
     early: Vec<(NodeId, Msg)>,
 }
 
-impl Elected {
+impl RaftLog {
     pub fn new(config: &Config) -> Self {
         let server = raft::Server::new(config.raft());
         Self { raft: Box::new(raft::Node::Server(server)), known: 0, handing: None, early: Vec::new() }
@@ -41,21 +45,22 @@ impl Elected {
     fn server(&self) -> &raft::Server {
         match &*self.raft {
             raft::Node::Server(server) => server,
-            raft::Node::Client(_) => unreachable!("it was made a server"),
+            raft::Node::Client(_) => unreachable!("a master's Raft node is always a server"),
         }
     }
 
-    /// Whether it leads, and wants to.
+    /// Returns `true` if this node is the Raft leader and is not transferring the leadership.
     fn leads(&self) -> bool {
         self.handing.is_none() && matches!(self.server().role, raft::Role::Leader(_))
     }
 
-    /// Whom it takes for the master.
+    /// Returns the last known leader.
     pub fn master(&self) -> Option<NodeId> {
         self.server().leader
     }
 
-    /// Up to which entry everything is on a majority of disks, if nobody else can have been elected yet; 0 if somebody can.
+    /// Returns the commit index while this node holds the leader lease, and 0 if another leader may have been
+    /// elected.
     pub fn committed(&self, cx: &Cx<'_, Node>) -> u64 {
         let (server, disk) = (self.server(), cx.disk().raft.as_deref());
         let until = disk.and_then(|it| server.lease_until(cx.id, it));
@@ -78,7 +83,8 @@ impl Elected {
 }
 
 impl Master {
-    /// It comes up. New masters begin as if all had voted for the first one, and heard from it: so there is one from the start.
+    /// Starts Raft. On the first boot, all masters act as if they had elected the first one, so that the
+    /// cluster has a master from the start.
     pub(super) fn join_raft(&mut self, cx: &mut Cx<'_, Node>) {
         let (me, is_new) = (cx.id, cx.boots() == 1);
         let first = self.config.masters.first().copied();
@@ -91,13 +97,13 @@ impl Master {
         if is_new && first == Some(me) {
             self.lift(cx, |node, cx| node.on_message(cx, me, raft::Msg::TimeoutNow { term: 0 }));
             let vote = |_| raft::Msg::RequestVoteReply { term: 1, vote_granted: true };
-            self.hear_all(cx, vote);
+            self.fake_responses(cx, vote);
             if !self.leads {
                 // With fewer than two shadows its own vote is needed, which would count only after a disk sync.
                 self.lift(cx, |node, cx| node.on_message(cx, me, vote(0)));
             }
             let (hint_index, hint_term) = (0, 0);
-            self.hear_all(cx, |round| raft::Msg::AppendEntriesReply {
+            self.fake_responses(cx, |round| raft::Msg::AppendEntriesReply {
                 term: 1,
                 success: true,
                 index: 1,
@@ -108,8 +114,8 @@ impl Master {
         }
     }
 
-    /// Takes something for said by all other masters, in answer to the latest round of messages.
-    fn hear_all(&mut self, cx: &mut Cx<'_, Node>, msg: impl Fn(u32) -> raft::Msg) {
+    /// Delivers a fabricated response from each other master for the leader's current round.
+    fn fake_responses(&mut self, cx: &mut Cx<'_, Node>, msg: impl Fn(u32) -> raft::Msg) {
         let (me, config) = (cx.id, self.config.clone());
         let role = self.elected.as_ref().map(|it| &it.server().role);
         let round = if let Some(raft::Role::Leader(it)) = role { it.round } else { 0 };
@@ -118,7 +124,8 @@ impl Master {
         }
     }
 
-    /// Whether a question has to wait until there is a master. Shadows that know anything tell readers what they know.
+    /// Queues a client request that must wait for a master to be known, and returns `true` if it must wait. A
+    /// shadow that is sufficiently up to date serves read lookups at once.
     pub(super) fn defers(&mut self, cx: &Cx<'_, Node>, from: NodeId, msg: &Msg) -> bool {
         let me = cx.id;
         let Some(elected) = self.elected.as_mut().filter(|it| it.master().is_none_or(|it| it == me)) else {
@@ -129,56 +136,57 @@ impl Master {
             Msg::Ask(_) => true,
             _ => false,
         };
-        if waits && elected.early.len() < MOST_EARLY {
+        if waits && elected.early.len() < MAX_QUEUED_REQUESTS {
             elected.early.push((from, msg.clone()));
         }
         waits
     }
 
-    /// There is a master: what clients have asked meanwhile is answered, or they are told who it is.
-    fn answer_early(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Serves or redirects the queued client requests, once a master is known.
+    fn serve_queued(&mut self, cx: &mut Cx<'_, Node>) {
         let (me, leads) = (cx.id, self.leads);
-        let is_known = |it: &&mut Elected| it.master().is_some_and(|master| leads || master != me);
+        let is_known = |it: &&mut RaftLog| it.master().is_some_and(|master| leads || master != me);
         let Some(elected) = self.elected.as_mut().filter(is_known) else { return };
         for (from, msg) in std::mem::take(&mut elected.early) {
             self.handle(cx, from, msg);
         }
     }
 
-    /// Hands something to Raft, and sees what has become of the office.
+    /// Runs a handler of the Raft node, and then reacts to any change of its role.
     pub(super) fn lift(
         &mut self,
         cx: &mut Cx<'_, Node>,
         body: impl FnOnce(&mut raft::Node, &mut Cx<'_, raft::Node>),
     ) {
-        let Some(Elected { raft, handing, .. }) = &mut self.elected else { return };
-        let mut handed = None;
+        let Some(RaftLog { raft, handing, .. }) = &mut self.elected else { return };
+        let mut transferred = None;
         let wrap = |effect| match effect {
             Effect::Reply(op, reply, _) => {
                 if op == HAND_OVER {
-                    handed = Some(matches!(reply, raft::Reply::Done { .. }));
+                    transferred = Some(matches!(reply, raft::Reply::Done { .. }));
                 }
-                None // of a record, how far the log is committed says enough
+                None // proposals are tracked through the commit index instead
             }
             other => {
                 Some(other.map(|msg| Msg::Raft(Box::new(msg)), Timer::Raft, |_| Reply::Done, Write::Raft))
             }
         };
         cx.lift_through(|disk| disk.raft.get_or_insert_default().as_mut(), wrap, |cx| body(raft, cx));
-        if let Some(handed) = handed
+        if let Some(transferred) = transferred
             && let Some(op) = handing.take()
         {
             let refused = Reply::Refused { reason: Reason::Unavailable };
-            cx.reply_at_once(op, if handed { Reply::Done } else { refused });
-            if !handed && self.elected.as_ref().is_some_and(Elected::leads) {
-                return self.run_again(cx);
+            cx.reply_at_once(op, if transferred { Reply::Done } else { refused });
+            if !transferred && self.elected.as_ref().is_some_and(RaftLog::leads) {
+                return self.start_new_term(cx);
             }
         }
-        self.mind_office(cx);
+        self.sync_role(cx);
     }
 
-    /// Whoever has asked another one to take over may have a successor for the rest of its term; so it begins a new one.
-    fn run_again(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Starts a new term after a failed leadership transfer. The target could still take over at any time in
+    /// the old term, so the leader lease is no longer safe.
+    fn start_new_term(&mut self, cx: &mut Cx<'_, Node>) {
         let (me, term) = (cx.id, cx.disk().raft.as_ref().map_or(0, |it| it.term) + 1);
         self.lift(cx, |node, cx| {
             node.on_message(cx, me, raft::Msg::PreVoteReply { term, asked: 0, granted: false });
@@ -186,62 +194,62 @@ impl Master {
         });
     }
 
-    /// Sees whether it is the master now, and what others have put in the log.
-    fn mind_office(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Makes the GFS role follow the Raft role, and applies newly committed entries.
+    fn sync_role(&mut self, cx: &mut Cx<'_, Node>) {
         let Some(elected) = &self.elected else { return };
         let (leads, applied) = (elected.leads(), elected.server().applied);
         match (self.leads, leads) {
-            (true, true) => self.say_what_was_held(cx),
-            (true, false) => self.go_back(cx),
+            (true, true) => self.send_held(cx),
+            (true, false) => self.roll_back(cx),
             (false, false) => self.catch_up(cx, applied),
             (false, true) => {
                 let last = cx.disk().last_of_log();
                 self.catch_up(cx, last);
-                self.take_over(cx);
-                self.tell_of_office(cx);
-                // Only an answered heartbeat shows that nobody else is elected.
+                self.become_master(cx);
+                self.announce_master(cx);
+                // The leader lease starts only when a heartbeat is acknowledged, so send one now.
                 self.lift(cx, |node, cx| node.on_timer(cx, raft::Timer::Heartbeat));
             }
         }
-        self.answer_early(cx);
+        self.serve_queued(cx);
     }
 
-    /// Carries out what the log has up to an entry.
+    /// Applies the log entries up to index `last` to the namespace.
     fn catch_up(&mut self, cx: &Cx<'_, Node>, last: u64) {
         while let Some(elected) = self.elected.as_mut().filter(|it| it.known < last) {
             let log = cx.disk().raft.as_ref().map(|it| &it.log);
             let Some(entry) = log.and_then(|it| it.entry(elected.known + 1)) else {
-                // A snapshot has taken its place.
+                // The entry has been compacted into a snapshot.
                 return self.restore(cx, last);
             };
             elected.known += 1;
             if let raft::Command::Apply { op: Op::Files(record), .. } = &*entry.command {
-                self.follow(record);
+                self.apply_record(record);
             }
         }
     }
 
-    /// Goes on from what is committed, and applied.
+    /// Resets the namespace to Raft's state machine, and then applies the entries up to index `last`.
     fn restore(&mut self, cx: &Cx<'_, Node>, last: u64) {
         let Some(elected) = &mut self.elected else { return };
         let server = elected.server();
         let (applied, machine) = (server.applied, &server.replica.machine);
         self.names = if let Machine::Files(names) = machine { names.clone() } else { Names::default() };
-        self.places = Chunked::default(); // servers will tell
+        self.places = Chunked::default(); // rebuilt from heartbeats
         elected.known = applied;
         if applied < last {
             self.catch_up(cx, last);
         }
     }
 
-    /// Somebody else is the master, or nobody: what was not committed may never be.
-    fn go_back(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Becomes a shadow, and rolls back the uncommitted records, which may be lost.
+    fn roll_back(&mut self, cx: &mut Cx<'_, Node>) {
         let applied = self.elected.as_ref().map_or(0, |it| it.server().applied);
-        self.lay_down(cx);
+        self.become_shadow(cx);
         self.restore(cx, applied);
     }
 
-    /// Puts a record in the log.
+    /// Proposes a record to Raft.
     pub(super) fn propose(&mut self, cx: &mut Cx<'_, Node>, record: Record) {
         let call = raft::Call::Propose { op: Op::Files(Arc::new(record)) };
         if let Some(elected) = &mut self.elected {
@@ -250,11 +258,11 @@ impl Master {
         self.lift(cx, |node, cx| node.on_call(cx, PROPOSE, call));
     }
 
-    /// Has another one be the master.
+    /// Transfers the leadership to `to`.
     pub(super) fn hand_over(&mut self, cx: &mut Cx<'_, Node>, op: OpId, to: NodeId) {
         let Some(elected) = &mut self.elected else { return };
         elected.handing = Some(op);
-        self.mind_office(cx); // nothing new comes into the log meanwhile
+        self.sync_role(cx); // step down first, so that no new record is proposed
         self.lift(cx, |node, cx| node.on_call(cx, HAND_OVER, raft::Call::Transfer { to }));
     }
 }

@@ -1,56 +1,60 @@
-//! Heartbeats, and what the master has a server do: delete what is of no use, and copy what too few have.
+//! A chunkserver's heartbeats, and the execution of the master's instructions: lease extension, deletion and
+//! cloning.
 use super::*;
 use crate::gfs::config::Mutant;
 use crate::gfs::disk::Marks;
 use crate::gfs::message::{Beat, Copied, Copying, Orders};
 
-/// How many replicas a heartbeat reports: all of them in turn.
-const REPORTED: usize = 64;
-/// How many bytes a server asks another one for at a time.
-const PIECE: u64 = 16 << 20;
+/// Number of replicas in a partial report. Successive heartbeats cycle through all replicas.
+const REPLICAS_PER_REPORT: usize = 64;
+/// Number of bytes that are requested at a time during a clone.
+const CLONE_PIECE_BYTES: u64 = 16 << 20;
 
-/// A replica that is copied from another server.
+/// A replica that is being cloned from another server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Making {
+#[serde(rename = "Making")]
+pub struct IncomingClone {
     version: u32,
     from: NodeId,
     got: Content,
     marks: Option<Arc<Marks>>,
-    /// How many bytes there are; none: it has not heard since it last asked.
+    /// Size of the source replica in bytes, or `None` while a request is outstanding.
     size: Option<u64>,
-    /// When it last asked.
+    /// Local time of the last request.
     asked: Reading,
 }
 
 impl Server {
-    /// Tells the masters that it lives, and what it has: everything, or some.
-    pub(super) fn tell(&mut self, cx: &mut Cx<'_, Node>, whole: bool) {
+    /// Sends a heartbeat to all masters, with a full replica report if `whole` is set, and a partial one
+    /// otherwise.
+    pub(super) fn send_heartbeat(&mut self, cx: &mut Cx<'_, Node>, whole: bool) {
         let now = cx.now();
         self.beat = (self.beat.0 + 1, now);
         let (replicas, block_size, mut damaged) = (&cx.disk().replicas, self.config.block_size, Vec::new());
-        // What it reports it has looked at.
-        let look = |(handle, it): (&Handle, &Replica)| {
+        // Verify the checksums of each reported replica (scrubbing).
+        let scrub = |(handle, it): (&Handle, &Replica)| {
             if it.marks.is_some() && !it.is_sound(0, it.size(), block_size) {
                 damaged.push(*handle);
             }
             (*handle, it.version)
         };
         let mut held: Vec<(Handle, u32)> = if whole {
-            replicas.iter().map(look).collect()
+            replicas.iter().map(scrub).collect()
         } else {
-            replicas.iter_after(self.reported).take(REPORTED).map(look).collect()
+            replicas.iter_after(self.reported).take(REPLICAS_PER_REPORT).map(scrub).collect()
         };
         self.reported = held.last().map_or(0, |it| it.0);
         let new = std::mem::take(&mut self.new);
         held.extend(new.iter().filter_map(|it| Some((*it, replicas.get(it)?.version))));
         let count = replicas.len() as u64;
-        damaged.into_iter().for_each(|it| self.find_damaged(cx, it));
+        damaged.into_iter().for_each(|it| self.mark_corrupt(cx, it));
         let half = now.saturating_add_unsigned(self.config.term() / 2);
-        let wants = |role: &Role| {
+        let needs_extension = |role: &Role| {
             let used = role.lead.as_ref().is_some_and(|it| it.used) && role.until.is_some_and(|it| it < half);
             role.leads(Some(now)) && (whole || used)
         };
-        let leads = self.roles.iter().filter(|(_, it)| wants(it)).map(|(handle, it)| (*handle, it.version));
+        let leads =
+            self.roles.iter().filter(|(_, it)| needs_extension(it)).map(|(handle, it)| (*handle, it.version));
         let beat = Arc::new(Beat {
             number: self.beat.0,
             boot: cx.boots(),
@@ -67,21 +71,22 @@ impl Server {
         }
     }
 
-    /// The master has heard that, and says what is to be done.
+    /// Executes the instructions in the master's response to a heartbeat.
     pub(super) fn on_orders(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, orders: &Orders) {
-        if !self.obeys(cx, from, orders.epoch) {
+        if !self.accept_epoch(cx, from, orders.epoch) {
             return;
         }
         self.confirmed = true;
         for handle in &orders.extended {
-            self.extend(cx, *handle, orders.number);
+            self.extend_lease(cx, *handle, orders.number);
         }
-        // It has told the master again what it has: that may count on it by now.
+        // Ignore deletions if a newer heartbeat has been sent: the master may rely on the replicas that it
+        // reported.
         let delete = if orders.number == self.beat.0 { &orders.delete[..] } else { &[] };
         for (handle, version) in delete {
             let role = self.roles.get(handle).map_or(0, |it| it.version);
             if role <= *version && cx.disk().replicas.get(handle).is_some_and(|it| it.version <= *version) {
-                self.give_back(cx, *handle);
+                self.drop_role(cx, *handle);
                 self.bad.remove(handle);
                 cx.write(Write::Replica(*handle, None));
                 cx.note("deleted", *handle);
@@ -89,17 +94,17 @@ impl Server {
         }
         for (handle, version, source) in &orders.copy {
             let (from, got) = (*source, Content::default());
-            let making = Making { version: *version, from, got, marks: None, size: None, asked: 0 };
+            let making = IncomingClone { version: *version, from, got, marks: None, size: None, asked: 0 };
             self.making.insert(*handle, making);
-            self.ask_for_piece(cx, *handle);
+            self.request_piece(cx, *handle);
         }
         if orders.whole {
-            self.tell(cx, true);
+            self.send_heartbeat(cx, true);
         }
     }
 
-    /// A lease lasts longer: from when it was asked for.
-    fn extend(&mut self, cx: &mut Cx<'_, Node>, handle: Handle, number: u64) {
+    /// Extends a lease, counted from the send time of the heartbeat that requested the extension.
+    fn extend_lease(&mut self, cx: &mut Cx<'_, Node>, handle: Handle, number: u64) {
         let now = cx.now();
         let late = self.config.breaks(Mutant::LateLease);
         let asked = if late { now } else { self.beat.1 };
@@ -114,34 +119,35 @@ impl Server {
         }
     }
 
-    fn ask_for_piece(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+    fn request_piece(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         let now = cx.now();
         let Some(making) = self.making.get_mut(&handle) else { return };
         (making.size, making.asked) = (None, now);
-        let copying = Copying { handle, version: making.version, from: making.got.len(), len: PIECE };
+        let copying =
+            Copying { handle, version: making.version, from: making.got.len(), len: CLONE_PIECE_BYTES };
         cx.send(making.from, Msg::Copy(Arc::new(copying)));
-        cx.arm(Timer::Copy(handle), self.config.patience(PIECE));
+        cx.arm(Timer::Copy(handle), self.config.transfer_timeout(CLONE_PIECE_BYTES));
     }
 
-    /// Another server wants a piece of a replica.
-    pub(super) fn on_copy(&mut self, cx: &mut Cx<'_, Node>, asker: NodeId, copying: &Copying) {
+    /// Serves a request for one piece of a replica.
+    pub(super) fn on_copy(&mut self, cx: &mut Cx<'_, Node>, requester: NodeId, copying: &Copying) {
         let Copying { handle, version, from, len } = *copying;
-        // With another version somebody may be writing to it.
+        // Require the exact version, because a newer one may be receiving writes.
         let replica = cx.disk().replicas.get(&handle).filter(|it| it.version == version);
         let to = |it: &Replica| (from + len).min(it.size());
         let sound = |it: &&Replica| it.is_sound(from, to(it), self.config.block_size);
         let found = replica.filter(sound).cloned();
         if replica.is_some() && found.is_none() {
-            self.find_damaged(cx, handle);
+            self.mark_corrupt(cx, handle);
         }
         let content = found.as_ref().map(|it| it.data.slice(from..to(it)));
         let bytes = content.as_ref().map_or(0, Content::len);
         let (size, marks) = found.map_or((0, None), |it| (it.size(), it.marks));
         let copied = Copied { handle, version, from, content, size, marks };
-        self.after_disk(cx, bytes, asker, Msg::Copied(Arc::new(copied)));
+        self.after_disk(cx, bytes, requester, Msg::Copied(Arc::new(copied)));
     }
 
-    /// A piece has come. The next one is due when this one has taken the time that it may.
+    /// Stores a received piece, and delays the next request to stay within `Config::clone_rate`.
     pub(super) fn on_copied(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, copied: &Copied) {
         let now = cx.now();
         let Some(making) = self.making.get_mut(&copied.handle) else { return };
@@ -154,24 +160,26 @@ impl Server {
         };
         making.got = making.got.then(content);
         (making.size, making.marks) = (Some(copied.size), copied.marks.clone());
-        let takes = u128::from(content.len()) * 1_000_000_000 / u128::from(self.config.clone_rate.max(1));
-        let (takes, took) = (takes as u64, now.abs_diff(making.asked));
+        let min_duration =
+            u128::from(content.len()) * 1_000_000_000 / u128::from(self.config.clone_rate.max(1));
+        let (min_duration, elapsed) = (min_duration as u64, now.abs_diff(making.asked));
         self.works += 1;
         cx.work(Timer::Disk(self.works), Work::disk(content.len()));
-        cx.arm(Timer::Copy(copied.handle), Span::exactly(takes.saturating_sub(took)));
+        cx.arm(Timer::Copy(copied.handle), Span::exactly(min_duration.saturating_sub(elapsed)));
     }
 
-    /// The next piece, or there is none.
-    pub(super) fn go_on_copying(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+    /// Requests the next piece of a clone, stores the complete replica, or abandons the clone after a
+    /// timeout.
+    pub(super) fn continue_clone(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         let Some(making) = self.making.get(&handle) else { return };
         match making.size {
-            Some(size) if making.got.len() < size => self.ask_for_piece(cx, handle),
+            Some(size) if making.got.len() < size => self.request_piece(cx, handle),
             size => {
-                let Making { version, got, marks, .. } =
-                    self.making.remove(&handle).expect("it was just there");
+                let IncomingClone { version, got, marks, .. } =
+                    self.making.remove(&handle).expect("the clone was found above");
                 let own = cx.disk().replicas.get(&handle).map_or(0, |it| it.version);
                 if size.is_some() && own < version {
-                    self.give_back(cx, handle);
+                    self.drop_role(cx, handle);
                     self.bad.remove(&handle);
                     cx.write(Write::Replica(handle, Some(Replica { version, data: got, marks })));
                     self.new.push(handle);

@@ -1,80 +1,85 @@
-//! Changes of a chunk: put in order by whoever leads them, and carried out by all in that order.
+//! Mutations of a chunk: the primary assigns serial numbers, and all replicas apply the mutations in that
+//! order.
 //!
-//! Links may change the order of messages. So each change has a number, and one that was overtaken changes only what no later
-//! one has changed: the outcome is as if all had come in order, and nobody waits.
+//! The network may reorder messages. A secondary therefore applies a late mutation only to the bytes that no
+//! higher-numbered mutation has written. The result equals that of applying them in order, and no mutation
+//! has to wait.
 //!
-//! A follower is told once. If it has not heard, or cannot, the client is told that the change has failed, and has it made again.
-//! A record then gets another place, the same on all; what is left of the first is a gap on some, and bytes on others.
+//! The primary sends each mutation to the secondaries once. If a secondary fails or does not respond, the
+//! client gets an error and retries. A retried record gets a new offset, which is the same on all replicas.
+//! The failed attempt leaves a copy of the record on some replicas and a hole on the others.
 use super::*;
 use crate::gfs::config::{Ack, Mutant};
 use crate::gfs::message::{Apply, Commit, Ended, Whole};
 
-/// What a server leads.
+/// The state of the primary of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Lead {
-    /// All that have a replica, itself included.
+#[serde(rename = "Lead")]
+pub struct PrimaryState {
+    /// All replicas, including the primary.
     members: Vec<NodeId>,
-    /// The number of the last change.
+    /// Serial number of the last mutation.
     pub serial: u64,
-    /// Changes that not all have answered about.
-    open: SortedMap<u64, Open>,
-    /// Whether it takes no more changes, since the master wants the lease back.
+    /// The mutations in flight, by serial number.
+    open: SortedMap<u64, PendingMutation>,
+    /// Whether the lease is being revoked, so that new mutations are refused.
     pub ending: bool,
-    /// Whether there were changes since the lease was last made longer.
+    /// Whether a mutation has arrived since the lease was last extended.
     pub used: bool,
-    /// Whether a change has failed: some may have it, and some not.
+    /// Whether a mutation has failed, so that the replicas may differ.
     flawed: bool,
 }
 
-impl Lead {
-    /// All that carry out the changes.
+impl PrimaryState {
+    /// Returns all replicas, including the primary.
     pub fn members(&self) -> &[NodeId] {
         &self.members
     }
 
-    /// Whether every change so far has happened everywhere.
+    /// Returns `true` if every mutation so far has succeeded on all replicas.
     pub fn is_settled(&self) -> bool {
         self.open.is_empty() && !self.flawed
     }
 }
 
 impl Role {
-    /// Changes that were carried out last, by number, and where.
-    pub fn carried_out(&self) -> impl DoubleEndedIterator<Item = (u64, u64)> {
+    /// Iterates over the recently applied mutations, as serial number and offset.
+    pub fn recent_mutations(&self) -> impl DoubleEndedIterator<Item = (u64, u64)> {
         let led = self.lead.iter().flat_map(|it| &it.open).map(|(serial, open)| (*serial, open.at));
         led.chain(self.recent.iter().map(|it| (it.0, it.1)))
     }
 }
 
-/// A change that not all have answered about.
+/// A mutation that some replicas have not acknowledged yet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Open {
-    /// Who is to be told how it ended; none: nobody any more.
+#[serde(rename = "Open")]
+struct PendingMutation {
+    /// The client request to respond to, or `None` if no response is due.
     asker: Option<(NodeId, Tag)>,
-    /// Where in the chunk.
+    /// Offset within the chunk.
     at: u64,
-    /// Who has not answered.
+    /// The replicas that have not responded yet.
     left: Vec<NodeId>,
 }
 
-/// What to do with a chunk.
-struct Change {
+/// A mutation that the primary is about to apply.
+struct Mutation {
     at: u64,
-    /// The data; none: the rest of the chunk stays empty.
+    /// The data, or `None` to pad the chunk to its full size.
     data: Option<(DataId, Content)>,
     by: Option<Whole>,
     asker: Option<(NodeId, Tag)>,
 }
 
 impl Server {
-    /// A client wants a change of a chunk that this server leads.
+    /// Handles a client's write or append request on the primary.
     pub(super) fn on_commit(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, commit: &Commit) {
         let (tag, handle, now) = (commit.tag, commit.handle, cx.now());
         let refused = Msg::Done { tag, ended: Ended::Refused };
         let in_time =
             |it: &&mut Role| it.version == commit.version && it.until.is_some_and(|until| now < until);
         let Some(role) = self.roles.get_mut(&handle).filter(in_time) else { return cx.send(from, refused) };
-        let lead = role.lead.get_or_insert_with(|| Lead {
+        let lead = role.lead.get_or_insert_with(|| PrimaryState {
             members: commit.members.clone(),
             serial: 0,
             open: SortedMap::new(),
@@ -83,7 +88,7 @@ impl Server {
             flawed: false,
         });
         if lead.open.values().any(|it| it.asker == Some((from, tag))) {
-            return; // it came twice
+            return; // a duplicate
         }
         let content = self.pushed.0.get(&commit.data).filter(|_| !lead.ending).cloned();
         lead.used = true;
@@ -95,27 +100,28 @@ impl Server {
         let to = at.saturating_add(content.len());
         if to > chunk_size {
             if commit.at.is_none() && size < chunk_size {
-                self.carry_out(cx, handle, Change { at: size, data: None, by: None, asker: None });
+                self.start_mutation(cx, handle, Mutation { at: size, data: None, by: None, asker: None });
             }
             return cx.send(from, if commit.at.is_none() { Msg::Full(tag) } else { refused });
         }
         if !self.may_overwrite(replica, at, to) {
-            self.find_damaged(cx, handle);
+            self.mark_corrupt(cx, handle);
             return cx.send(from, refused);
         }
         let (data, asker) = (Some((commit.data, content)), Some((from, tag)));
-        self.carry_out(cx, handle, Change { at, data, by: commit.by, asker });
+        self.start_mutation(cx, handle, Mutation { at, data, by: commit.by, asker });
     }
 
-    /// Whether what stays of the first and the last block is what it was written as: they get new checksums.
+    /// Verifies the blocks that a write overwrites only in part. Their new checksums would otherwise hide
+    /// existing corruption.
     fn may_overwrite(&self, replica: &Replica, from: u64, to: u64) -> bool {
         self.config.breaks(Mutant::UncheckedBlocks)
             || replica.has_sound_edges(from, to, self.config.block_size)
     }
 
-    /// Numbers a change, carries it out, and has all others do so.
-    fn carry_out(&mut self, cx: &mut Cx<'_, Node>, handle: Handle, change: Change) {
-        let Change { at, data, by, asker } = change;
+    /// Assigns the next serial number to a mutation, applies it, and sends it to the secondaries.
+    fn start_mutation(&mut self, cx: &mut Cx<'_, Node>, handle: Handle, mutation: Mutation) {
+        let Mutation { at, data, by, asker } = mutation;
         let (own, chunk_size, block_size) = (cx.id, self.config.chunk_size, self.config.block_size);
         let Some(role) = self.roles.get_mut(&handle) else { return };
         let (version, Some(lead)) = (role.version, &mut role.lead) else { return };
@@ -123,7 +129,7 @@ impl Server {
         lead.serial += 1;
         let serial = lead.serial;
         let settled = lead.open.first_key_value().map_or(serial, |(first, _)| *first) - 1;
-        lead.open.insert(serial, Open { asker, at, left: lead.members.clone() });
+        lead.open.insert(serial, PendingMutation { asker, at, left: lead.members.clone() });
         let name = data.as_ref().map(|(name, _)| *name);
         let apply = Arc::new(Apply { handle, version, serial, settled, at, data: name, by });
         for other in lead.members.iter().filter(|it| **it != own) {
@@ -141,11 +147,11 @@ impl Server {
             }
         };
         cx.write(Write::Replica(handle, Some(replica)));
-        cx.arm(Timer::Change(handle, serial), self.config.patience(bytes));
+        cx.arm(Timer::Change(handle, serial), self.config.transfer_timeout(bytes));
         self.after_disk(cx, bytes, own, Msg::Applied { handle, version, serial, ok: true });
     }
 
-    /// Whoever leads has this server carry out a change.
+    /// Applies a mutation from the primary on a secondary.
     pub(super) fn on_apply(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, apply: &Apply) {
         let Apply { handle, version, serial, settled, at, data, by } = *apply;
         let answer = |ok| Msg::Applied { handle, version, serial, ok };
@@ -153,10 +159,10 @@ impl Server {
         let role = self.roles.get_mut(&handle).filter(|it| it.version == version || any);
         let Some(role) = role else { return cx.send(from, answer(false)) };
         if serial <= role.settled {
-            return; // nobody waits for it any more
+            return; // the primary no longer waits for this mutation
         }
         if role.recent.iter().any(|it| it.0 == serial) {
-            return cx.send(from, answer(true)); // it came twice
+            return cx.send(from, answer(true)); // a duplicate
         }
         role.settled = role.settled.max(settled);
         role.recent.retain(|it| it.0 > settled);
@@ -172,10 +178,10 @@ impl Server {
         let at = if own_end { replica.size() } else { at };
         let to = at + content.len();
         let later = role.recent.iter().filter(|it| it.0 > serial && !self.config.breaks(Mutant::AsItComes));
-        let parts = without((at, to), later.map(|it| (it.1, it.2)));
+        let parts = subtract_ranges((at, to), later.map(|it| (it.1, it.2)));
         role.recent.push((serial, at, to));
         if !self.may_overwrite(&replica, at, to) {
-            self.find_damaged(cx, handle);
+            self.mark_corrupt(cx, handle);
             return cx.send(from, answer(false));
         }
         for (first, end) in parts {
@@ -186,7 +192,7 @@ impl Server {
         self.after_disk(cx, content.len(), from, answer(true));
     }
 
-    /// A server has carried out a change of a chunk under a version, or cannot.
+    /// Handles a replica's result for a mutation, and responds to the client once the outcome is known.
     pub(super) fn on_applied(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -210,12 +216,12 @@ impl Server {
         if all {
             lead.open.remove(&serial);
             cx.disarm(Timer::Change(handle, serial));
-            self.see_whether_over(cx, handle);
+            self.finish_revocation(cx, handle);
         }
     }
 
-    /// Some have not answered about a change for long.
-    pub(super) fn give_up(&mut self, cx: &mut Cx<'_, Node>, handle: Handle, serial: u64) {
+    /// Fails a mutation that some replicas have not acknowledged in time.
+    pub(super) fn on_mutation_timeout(&mut self, cx: &mut Cx<'_, Node>, handle: Handle, serial: u64) {
         let lead = self.roles.get_mut(&handle).and_then(|it| it.lead.as_mut());
         let Some(lead) = lead else { return };
         let Some(open) = lead.open.remove(&serial) else { return };
@@ -223,10 +229,10 @@ impl Server {
         if let Some((asker, tag)) = open.asker {
             cx.send(asker, Msg::Done { tag, ended: Ended::Failed });
         }
-        self.see_whether_over(cx, handle);
+        self.finish_revocation(cx, handle);
     }
 
-    /// The master wants a lease back: nothing more begins, and what has begun ends.
+    /// Handles a revocation: refuses new mutations, and gives up the lease once those in flight have ended.
     pub(super) fn on_revoke(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -235,14 +241,14 @@ impl Server {
         handle: Handle,
         version: u32,
     ) {
-        if !self.obeys(cx, from, epoch) {
+        if !self.accept_epoch(cx, from, epoch) {
             return;
         }
         match self.roles.get_mut(&handle) {
             Some(role) if role.version > version => cx.send(from, Msg::Revoked { handle, version }),
             Some(Role { lead: Some(lead), .. }) => {
                 lead.ending = true;
-                self.see_whether_over(cx, handle);
+                self.finish_revocation(cx, handle);
             }
             Some(role) => {
                 role.until = None;
@@ -252,8 +258,8 @@ impl Server {
         }
     }
 
-    /// Gives a lease back if the master wants it, and nothing is under way.
-    fn see_whether_over(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+    /// Gives up a revoked lease if no mutation is in flight.
+    fn finish_revocation(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         let Some(role) = self.roles.get_mut(&handle) else { return };
         if role.lead.as_ref().is_some_and(|it| it.ending && it.open.is_empty()) {
             role.until = None;
@@ -263,8 +269,8 @@ impl Server {
         }
     }
 
-    /// It has nothing more to do with a chunk, under the version that it had.
-    pub(super) fn give_back(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
+    /// Drops the server's role for a chunk, and fails its mutations in flight.
+    pub(super) fn drop_role(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         let Some(Role { lead: Some(lead), .. }) = self.roles.remove(&handle) else { return };
         for (serial, open) in lead.open {
             cx.disarm(Timer::Change(handle, serial));
@@ -275,8 +281,8 @@ impl Server {
     }
 }
 
-/// What is left of a range without others.
-fn without(range: (u64, u64), others: impl Iterator<Item = (u64, u64)>) -> Vec<(u64, u64)> {
+/// Subtracts `others` from `range`, and returns the remaining ranges.
+fn subtract_ranges(range: (u64, u64), others: impl Iterator<Item = (u64, u64)>) -> Vec<(u64, u64)> {
     let mut parts = vec![range];
     for (from, to) in others {
         let cut = |(first, end): (u64, u64)| [(first, end.min(from)), (first.max(to), end)];
@@ -290,8 +296,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_overtaken_changes_only_the_rest() {
-        let parts = |others: &[(u64, u64)]| without((10, 20), others.iter().copied());
+    fn a_late_mutation_skips_the_ranges_of_later_ones() {
+        let parts = |others: &[(u64, u64)]| subtract_ranges((10, 20), others.iter().copied());
         assert_eq!(parts(&[]), [(10, 20)]);
         assert_eq!(parts(&[(0, 5), (20, 30), (12, 12)]), [(10, 12), (12, 20)]);
         assert_eq!(parts(&[(12, 15), (14, 16)]), [(10, 12), (16, 20)]);

@@ -1,43 +1,46 @@
-//! Who lives, who has what, and what is to be done about it: clones where too few have a chunk, and away with what is too much.
+//! Tracks chunkservers and their replicas, re-replicates and rebalances chunks, and deletes stale or surplus
+//! replicas.
 //!
-//! Everything is said in heartbeats, and ordered in the answers to them.
+//! Chunkservers report their state in heartbeats, and the master gives its instructions in the responses.
 use super::*;
 use crate::gfs::message::{Beat, Orders, Origin};
 use crate::gfs::names::Trashed;
 
-/// After so many heartbeats without a word a server is lost.
-pub const SILENT: u32 = 5;
-/// How many needy chunks are looked at for a server that could have one.
-const LOOKED_AT: usize = 64;
+/// A server counts as failed once it has been silent for more than this many heartbeat intervals.
+pub const MAX_MISSED_BEATS: u32 = 5;
+/// Number of chunks at the front of the re-replication queue that are examined in one step.
+const SCAN_LIMIT: usize = 64;
 
-/// What the master knows of a server.
+/// The master's record of one chunkserver.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Known {
+#[serde(rename = "Known")]
+pub struct ServerInfo {
     pub rack: u32,
-    /// Which of its lives; none: it has not been heard of.
+    /// The server's incarnation, or `None` before its first heartbeat.
     boot: Option<u32>,
-    /// The number of its last heartbeat in that life.
+    /// Sequence number of its last heartbeat in that incarnation.
     #[serde(default)]
     number: u64,
-    /// How many heartbeats it has missed.
+    /// Number of heartbeat intervals since its last heartbeat.
     silent: u32,
-    /// How many replicas it has.
+    /// Number of replicas on the server.
     count: u64,
-    /// Whether it has told everything it has.
+    /// Whether the server has sent a full report.
     whole: bool,
     /// The chunk that it is cloning.
     #[serde(default)]
     cloning: Option<Handle>,
 }
 
-/// How much a chunk needs another replica: the least is the first to get one.
+/// The re-replication priority of a chunk. The smallest value is the most urgent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Need {
-    /// Whether no client waits for it.
+#[serde(rename = "Need")]
+pub struct ClonePriority {
+    /// Whether no client is waiting to write to the chunk.
     calm: bool,
-    /// How many have it.
+    /// Number of remaining replicas.
     left: usize,
-    /// Whether it is only a part of deleted files.
+    /// Whether the chunk belongs only to deleted files.
     trashed: bool,
 }
 
@@ -46,45 +49,46 @@ pub struct Need {
 pub struct Cloning {
     to: NodeId,
     from: NodeId,
-    /// The heartbeat in answer to which that was ordered.
+    /// Sequence number of the heartbeat whose response ordered the clone.
     since: u64,
 }
 
-/// By how much a server may differ from the average before anything is moved.
+/// Returns the deviation from the mean replica count that is tolerated without rebalancing.
 fn slack(average: u64) -> u64 {
     average / 4 + 4
 }
 
-impl Known {
+impl ServerInfo {
     pub fn new(rack: u32) -> Self {
         Self { rack, boot: None, number: 0, silent: 0, count: 0, whole: false, cloning: None }
     }
 
-    /// What it has, it is to tell again.
+    /// Discards the server's report, so that a full one is requested again.
     pub fn forget(&mut self) {
         (self.whole, self.cloning) = (false, None);
     }
 
     fn is_up(&self) -> bool {
-        self.silent <= SILENT
+        self.silent <= MAX_MISSED_BEATS
     }
 }
 
 impl Master {
-    /// How many servers are not lost.
+    /// Returns the number of chunkservers that are considered to be up.
     pub(super) fn count_up(&self) -> usize {
         self.known.values().filter(|it| it.is_up()).count()
     }
 
-    /// A server lives.
+    /// Handles a heartbeat: updates replica locations, extends leases, and responds with deletions and
+    /// clones.
     pub(super) fn on_beat(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, beat: &Beat) {
         let epoch = cx.disk().epoch_of_log();
         self.step_down(cx, beat.epoch);
-        let known = self.known.entry(from).or_insert_with(|| Known::new(0));
+        let known = self.known.entry(from).or_insert_with(|| ServerInfo::new(0));
         let restarted = known.boot.is_some_and(|it| it < beat.boot);
         let is_late = known.boot == Some(beat.boot) && beat.number <= known.number;
         if is_late || known.boot.is_some_and(|it| it > beat.boot) {
-            return; // what it had then may be deleted by now
+            return; // an outdated report may list deleted replicas
         }
         known.number = beat.number;
         if restarted || !known.is_up() {
@@ -94,11 +98,11 @@ impl Master {
         (known.boot, known.silent, known.count) = (Some(beat.boot), 0, beat.count);
         let whole = !known.whole;
         if restarted {
-            self.lose(cx, from); // what it still has it tells
+            self.forget_replicas(cx, from); // its full report will list the remaining replicas
         }
         let mut orders = Orders { number: beat.number, epoch, whole, ..Orders::default() };
-        let as_known = beat.bad.is_empty() && self.has_as_known(from, &beat.held);
-        for (handle, version) in beat.held.iter().filter(|_| !as_known) {
+        let matches_records = beat.bad.is_empty() && self.report_matches(from, &beat.held);
+        for (handle, version) in beat.held.iter().filter(|_| !matches_records) {
             if beat.bad.contains(handle) {
                 let holders: Vec<NodeId> =
                     self.holders(*handle).iter().copied().filter(|it| *it != from).collect();
@@ -106,7 +110,7 @@ impl Master {
                     self.set_holders(*handle, holders);
                     orders.delete.push((*handle, *version));
                 }
-            } else if self.hear(cx, from, *handle, *version) {
+            } else if self.process_replica(cx, from, *handle, *version) {
                 orders.delete.push((*handle, *version));
             }
         }
@@ -117,7 +121,7 @@ impl Master {
             self.all_have_reported(cx);
         }
         for (handle, version) in &beat.leads {
-            if self.extend(cx, from, *handle, *version) {
+            if self.extend_lease(cx, from, *handle, *version) {
                 orders.extended.push(*handle);
             }
         }
@@ -128,37 +132,38 @@ impl Master {
         let cloning = self.known.get(&from).and_then(|it| it.cloning);
         if let Some(handle) = cloning.filter(is_forgotten) {
             self.end_clone(handle);
-            self.go_on(cx, handle);
+            self.serve_writers(cx, handle);
         }
-        self.balance(from, beat);
-        if let Some(copy) = self.order_copy(from, beat.number) {
+        self.pick_chunk_to_move(from, beat);
+        if let Some(copy) = self.assign_clone(from, beat.number) {
             orders.copy.push(copy);
         }
-        // What the log may still lose is no reason to delete anything.
-        if !self.reported || self.shipped(cx) < self.last(cx) {
+        // Do not delete replicas on the basis of incomplete reports or uncommitted records.
+        if !self.reported || self.committed_index(cx) < self.applied_index(cx) {
             orders.delete.clear();
         }
         cx.send(from, Msg::Orders(Arc::new(orders)));
     }
 
-    /// Whether everything that a server says it has is as it should be, as it almost always is. No step waits for another one: so
-    /// a processor looks for the next chunks while memory is still asked for the first.
-    fn has_as_known(&self, server: NodeId, held: &[(Handle, u32)]) -> bool {
-        let most = self.config.replicas as usize;
+    /// Returns `true` if a report matches the master's records, which is the common case. The loop has no
+    /// short-circuit branches, so that the cache misses of successive chunks overlap.
+    fn report_matches(&self, server: NodeId, held: &[(Handle, u32)]) -> bool {
+        let limit = self.config.replicas as usize;
         held.iter().fold(true, |all, (handle, version)| {
             let (known, holders) = (self.names.chunk(*handle), self.holders(*handle));
             let holds = holders.iter().fold(false, |found, it| found | (*it == server));
-            all & holds & known.is_needed() & (known.version == *version) & (holders.len() <= most)
+            all & holds & known.is_needed() & (known.version == *version) & (holders.len() <= limit)
         })
     }
 
-    /// A server has a replica. Whether it is of no use.
-    fn hear(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, handle: Handle, version: u32) -> bool {
+    /// Processes the report of one replica. Returns `true` if the replica is garbage, stale or surplus, and
+    /// should be deleted.
+    fn process_replica(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, handle: Handle, version: u32) -> bool {
         let known = self.names.chunk(handle);
-        let (most, holders) = (self.config.replicas as usize, self.holders(handle));
+        let (limit, holders) = (self.config.replicas as usize, self.holders(handle));
         let holds = holders.contains(&from);
-        if holds && known.is_needed() && known.version == version && holders.len() <= most {
-            return false; // as it should be
+        if holds && known.is_needed() && known.version == version && holders.len() <= limit {
+            return false; // the report matches the records
         }
         let mut holders = holders.to_vec();
         let busy = self.rounds.contains_key(&handle);
@@ -166,10 +171,10 @@ impl Master {
             return true;
         }
         if known.version == 0 {
-            return false; // it is just being made
+            return false; // the chunk is being created
         }
         if version < known.version {
-            // It may have been said before the version grew.
+            // The report may have been sent before the server adopted the new version.
             let late = (holds || busy) && !self.config.breaks(Mutant::LateReports);
             if !late {
                 holders.retain(|it| *it != from);
@@ -185,12 +190,12 @@ impl Master {
             self.set_holders(handle, holders);
             if self.clones.get(&handle).is_some_and(|it| it.to == from) {
                 self.end_clone(handle);
-                self.go_on(cx, handle);
+                self.serve_writers(cx, handle);
             }
             return false;
         }
-        // Where more have it than need to, the one with the most replicas does without.
-        let many = holders.len() > most && self.reported && self.leads;
+        // If the chunk is over-replicated, delete the replica on the fullest server.
+        let many = holders.len() > limit && self.reported && self.leads;
         let idle = !busy && !self.leases.contains_key(&handle) && !self.clones.contains_key(&handle);
         let load = |it: &NodeId| (self.known.get(it).map_or(0, |it| it.count), *it);
         let surplus = holds && many && idle && holders.iter().max_by_key(|it| load(it)) == Some(&from);
@@ -201,8 +206,9 @@ impl Master {
         surplus
     }
 
-    /// A server wants to lead a chunk for longer. Not if the chunk is to be cloned, which is done while nobody writes.
-    fn extend(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, handle: Handle, version: u32) -> bool {
+    /// Extends a lease if possible, and returns whether it did. The lease on an under-replicated chunk is not
+    /// extended, because cloning requires that writes stop.
+    fn extend_lease(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, handle: Handle, version: u32) -> bool {
         let extends = match self.leases.get(&handle) {
             Some(lease) => {
                 let own = (lease.holder, lease.version) == (from, version);
@@ -210,41 +216,41 @@ impl Master {
                     && !self.needs.contains_key(&handle)
                     && !self.rounds.contains_key(&handle)
             }
-            // An earlier master has given it.
+            // The lease was granted by a previous master.
             None => {
                 let known = self.names.chunk(handle);
                 let latest = (known.version, known.holder) == (version, Some(from));
                 latest && !self.inherited && !self.rounds.contains_key(&handle)
             }
         };
-        if extends && self.is_sole(cx) {
+        if extends && self.is_unchallenged(cx) {
             let members = self.leases.get(&handle).map(|it| it.members.clone()).unwrap_or_default();
-            self.lease(cx, handle, from, version, members);
-            self.go_on(cx, handle);
+            self.record_lease(cx, handle, from, version, members);
+            self.serve_writers(cx, handle);
             return true;
         }
         false
     }
 
-    /// Everybody has said what there is: now something can be missing.
+    /// Ends the wait for initial reports, and queues all under-replicated chunks.
     pub(super) fn all_have_reported(&mut self, cx: &mut Cx<'_, Node>) {
-        if !self.knows_its_log() {
-            return; // what it has forgotten would look like garbage
+        if !self.shadows_confirm_log() {
+            return; // replicas of chunks missing from a lost log would look like garbage
         }
         self.reported = true;
-        (0..self.names.chunks.len() as Handle).for_each(|it| self.assess(it));
-        self.go_on_with_all(cx);
+        (0..self.names.chunks.len() as Handle).for_each(|it| self.update_priority(it));
+        self.serve_all_writers(cx);
     }
 
-    /// Sees whether a chunk needs another replica, and how much.
-    pub(super) fn assess(&mut self, handle: Handle) {
+    /// Updates the entry of a chunk in the re-replication queue.
+    pub(super) fn update_priority(&mut self, handle: Handle) {
         if !self.leads || !self.reported {
             return;
         }
         let (known, left) = (self.names.chunk(handle), self.holders(handle).len());
         let lacks = known.version > 0 && known.is_needed() && left < self.config.replicas as usize;
         let calm = !self.askers.contains_key(&handle);
-        let need = lacks.then_some(Need { calm, left, trashed: known.live == 0 });
+        let need = lacks.then_some(ClonePriority { calm, left, trashed: known.live == 0 });
         let before = self.needs.get(&handle).copied();
         if before == need {
             return;
@@ -259,37 +265,40 @@ impl Master {
         }
     }
 
-    /// A chunk is cloned when nobody can write to it, and all who have it have one version. That its lease is over is not enough:
-    /// a former master may have extended it, and a primary that has not heard of this one goes on. A new version makes void
-    /// whatever they do.
-    fn settle_versions(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Gives new versions to the chunks that are about to be cloned. A chunk can be cloned only when no
+    /// server can write to it and all replicas have the same version. An expired lease is not enough: a
+    /// previous master may have extended it, and its primary may not know of the failover. The new version
+    /// fences off that primary.
+    fn fence_before_cloning(&mut self, cx: &mut Cx<'_, Node>) {
         if !self.reported || !self.inherited {
             return;
         }
         let first =
-            self.needy.iter().map(|it| it.1).filter(|it| !self.clones.contains_key(it)).take(LOOKED_AT);
+            self.needy.iter().map(|it| it.1).filter(|it| !self.clones.contains_key(it)).take(SCAN_LIMIT);
         let open: SmallVec<[Handle; 4]> =
-            first.chain(self.movable).filter(|it| self.can_settle(*it)).collect();
+            first.chain(self.movable).filter(|it| self.can_fence(*it)).collect();
         for handle in open {
             let holders = self.holders(handle).to_vec();
             self.start_round(cx, handle, holders, Origin::Same);
         }
     }
 
-    /// Whether a chunk needs a new version before it is cloned, and can have one.
-    fn can_settle(&self, handle: Handle) -> bool {
+    /// Returns `true` if a chunk needs a new version before it is cloned, and the version change can start
+    /// now.
+    fn can_fence(&self, handle: Handle) -> bool {
         let busy = self.leases.contains_key(&handle) || self.rounds.contains_key(&handle);
         !self.names.chunk(handle).is_settled() && !busy && !self.holders(handle).is_empty()
     }
 
-    /// What a server is to copy, if there is anything and it has time.
-    fn order_copy(&mut self, to: NodeId, since: u64) -> Option<(Handle, u32, NodeId)> {
-        let most = self.config.clones as usize;
+    /// Chooses a chunk for server `to` to clone, if the server is idle and the clone limit allows it. Returns
+    /// the chunk, its version and the source.
+    fn assign_clone(&mut self, to: NodeId, since: u64) -> Option<(Handle, u32, NodeId)> {
+        let limit = self.config.clones as usize;
         let is_busy = self.known.get(&to).is_none_or(|it| it.cloning.is_some());
-        if !self.reported || self.clones.len() >= most || is_busy {
+        if !self.reported || self.clones.len() >= limit || is_busy {
             return None;
         }
-        self.forget_what_is_needed_no_more();
+        self.drop_unreferenced_chunks();
         let has_few = self.known.get(&to).is_some_and(|it| it.count < self.load.0);
         let movable = self.movable.filter(|_| self.needy.is_empty() && has_few);
         let candidates = self
@@ -297,9 +306,9 @@ impl Master {
             .iter()
             .map(|it| it.1)
             .filter(|it| !self.clones.contains_key(it))
-            .take(LOOKED_AT)
+            .take(SCAN_LIMIT)
             .chain(movable);
-        let handle = candidates.into_iter().find(|it| self.could_have(to, *it))?;
+        let handle = candidates.into_iter().find(|it| self.can_clone(to, *it))?;
         if movable == Some(handle) {
             self.movable = None;
         }
@@ -312,7 +321,7 @@ impl Master {
         Some((handle, self.names.chunk(handle).version, from))
     }
 
-    /// A chunk is not cloned any more.
+    /// Removes the record of a finished or aborted clone.
     fn end_clone(&mut self, handle: Handle) {
         let clone = self.clones.remove(&handle);
         if let Some(known) = clone.and_then(|it| self.known.get_mut(&it.to)) {
@@ -320,28 +329,29 @@ impl Master {
         }
     }
 
-    /// Files may be gone, and copies made, since chunks were found to lack replicas.
-    fn forget_what_is_needed_no_more(&mut self) {
-        let first = self.needy.iter().map(|it| it.1).take(LOOKED_AT);
+    /// Removes chunks that no file references any more from the front of the re-replication queue.
+    fn drop_unreferenced_chunks(&mut self) {
+        let first = self.needy.iter().map(|it| it.1).take(SCAN_LIMIT);
         let over: SmallVec<[Handle; 4]> = first.filter(|it| !self.names.chunk(*it).is_needed()).collect();
-        over.into_iter().for_each(|it| self.assess(it));
+        over.into_iter().for_each(|it| self.update_priority(it));
     }
 
-    /// Whether a server could get a replica of a chunk now.
-    fn could_have(&self, node: NodeId, handle: Handle) -> bool {
+    /// Returns `true` if `node` may clone a chunk now. A server in the only rack that has the chunk is not
+    /// eligible while another rack is up.
+    fn can_clone(&self, node: NodeId, handle: Handle) -> bool {
         let holders = self.holders(handle);
         let busy = !self.names.chunk(handle).is_settled()
             || self.rounds.contains_key(&handle)
             || self.clones.contains_key(&handle);
-        let rack = self.place(node).rack;
-        let alone = holders.iter().all(|it| self.place(*it).rack == rack);
-        let elsewhere = || self.known.values().any(|it| it.is_up() && it.rack != rack);
-        let fits = !holders.is_empty() && !holders.contains(&node) && (!alone || !elsewhere());
+        let rack = self.location(node).rack;
+        let same_rack = holders.iter().all(|it| self.location(*it).rack == rack);
+        let other_rack_is_up = || self.known.values().any(|it| it.is_up() && it.rack != rack);
+        let fits = !holders.is_empty() && !holders.contains(&node) && (!same_rack || !other_rack_is_up());
         fits && !busy
     }
 
-    /// Sees how much servers have.
-    fn weigh(&mut self) {
+    /// Updates the load statistics for rebalancing.
+    fn update_load(&mut self) {
         let up = self.known.values().filter(|it| it.is_up());
         let (servers, all, fewest) = up.fold((0, 0, u64::MAX), |(servers, all, fewest), it| {
             (servers + 1, all + it.count, fewest.min(it.count))
@@ -350,23 +360,24 @@ impl Master {
         self.load = (average, fewest.saturating_add(slack(average)) < average);
     }
 
-    /// Remembers a chunk of a server that has many, for one that has few.
-    fn balance(&mut self, from: NodeId, beat: &Beat) {
+    /// Picks a chunk from the report of an overloaded server, to be moved to an underloaded one.
+    fn pick_chunk_to_move(&mut self, from: NodeId, beat: &Beat) {
         let (average, has_room) = self.load;
-        let has_many = beat.count > average + slack(average) && beat.number.is_multiple_of(8); // there is no hurry
+        let has_many = beat.count > average + slack(average) && beat.number.is_multiple_of(8); // rebalance slowly
         if !self.needy.is_empty() || !(has_many || has_room && beat.count > average) {
             return;
         }
         let replicas = self.config.replicas as usize;
         let fits =
             |it: &&(Handle, u32)| self.holders(it.0).len() == replicas && self.holders(it.0).contains(&from);
-        // Another one each time: whoever lacks replicas may have the first.
+        // Start at a different position each time, because the underloaded server may already have the first
+        // chunk.
         let (before, after) = beat.held.split_at(beat.number as usize % beat.held.len().max(1));
         self.movable = after.iter().chain(before).find(fits).map(|it| it.0);
     }
 
-    /// A server is lost, or has begun anew: nobody knows what it has.
-    fn lose(&mut self, cx: &mut Cx<'_, Node>, server: NodeId) {
+    /// Forgets the replicas of a server that has failed or restarted, and aborts its clones.
+    fn forget_replicas(&mut self, cx: &mut Cx<'_, Node>, server: NodeId) {
         self.deck.clear();
         for handle in 0..self.places.len() as Handle {
             if self.holders(handle).contains(&server) {
@@ -379,34 +390,35 @@ impl Master {
         let lost: Vec<Handle> = self.clones.iter().filter(|it| gone(it.1)).map(|it| *it.0).collect();
         for handle in lost {
             self.end_clone(handle);
-            self.go_on(cx, handle);
+            self.serve_writers(cx, handle);
         }
     }
 
-    /// What is to be done from time to time.
-    pub(super) fn look_after(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Runs periodic maintenance: detects failed servers, retries revocations and log shipping, and purges
+    /// expired files from the trash.
+    pub(super) fn maintain(&mut self, cx: &mut Cx<'_, Node>) {
         cx.arm(Timer::Upkeep, Span::exactly(self.config.beat));
         let mut lost = Vec::new();
         for (server, known) in &mut self.known {
             known.silent = known.silent.saturating_add(1);
-            if known.silent == SILENT + 1 {
+            if known.silent == MAX_MISSED_BEATS + 1 {
                 lost.push(*server);
             }
         }
         for server in &lost {
             cx.note("lost", server.0.into());
-            self.lose(cx, *server);
+            self.forget_replicas(cx, *server);
         }
         if !self.leads {
             return;
         }
-        self.weigh();
-        self.go_on_with_all(cx); // servers may be lost, or back
-        self.settle_versions(cx);
-        self.must_end_still().into_iter().for_each(|it| self.on_lease_over(cx, it));
+        self.update_load();
+        self.serve_all_writers(cx); // servers may have failed or recovered
+        self.fence_before_cloning(cx);
+        self.chunks_to_fence().into_iter().for_each(|it| self.on_lease_ended(cx, it));
         let ending: Vec<Handle> = self.leases.iter().filter(|it| it.1.ending).map(|it| *it.0).collect();
         ending.into_iter().for_each(|it| self.revoke(cx, it));
-        self.ship_again(cx);
+        self.retransmit_log(cx);
         if !self.names.trash.is_empty() {
             let trash = i64::try_from(self.config.trash).unwrap_or(i64::MAX);
             let old = cx.now().saturating_sub(trash);
@@ -416,21 +428,26 @@ impl Master {
         }
     }
 
-    /// Those who get a new chunk, of all servers.
-    pub(super) fn deal_among_all(&mut self, cx: &mut Cx<'_, Node>) -> Vec<NodeId> {
+    /// Chooses the servers for a new chunk among all servers that are up.
+    pub(super) fn place_new_chunk(&mut self, cx: &mut Cx<'_, Node>) -> Vec<NodeId> {
         let up: Vec<NodeId> = self.known.iter().filter(|(_, it)| it.is_up()).map(|(node, _)| *node).collect();
-        let apart = self.are_apart(&up);
-        self.deal(cx, &up, apart)
+        let multi_rack = self.span_racks(&up);
+        self.choose_servers(cx, &up, multi_rack)
     }
 
-    /// Whether some servers are not all in one rack.
-    pub(super) fn are_apart(&self, servers: &[NodeId]) -> bool {
-        servers.windows(2).any(|it| self.place(it[0]).rack != self.place(it[1]).rack)
+    /// Returns `true` if the servers are in more than one rack.
+    pub(super) fn span_racks(&self, servers: &[NodeId]) -> bool {
+        servers.windows(2).any(|it| self.location(it[0]).rack != self.location(it[1]).rack)
     }
 
-    /// Those who get a new chunk: chance decides, but everybody has a turn before anybody has another one. If they are `apart`,
-    /// not all of them are in one rack.
-    pub(super) fn deal(&mut self, cx: &mut Cx<'_, Node>, among: &[NodeId], apart: bool) -> Vec<NodeId> {
+    /// Chooses the servers for a new chunk from a shuffled list, so that chunks are spread evenly. With
+    /// `multi_rack`, the chosen servers span at least two racks.
+    pub(super) fn choose_servers(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        among: &[NodeId],
+        multi_rack: bool,
+    ) -> Vec<NodeId> {
         let count = self.config.replicas as usize;
         if among.len() <= count {
             return among.to_vec();
@@ -442,16 +459,16 @@ impl Master {
                 self.deck.swap(left, other);
             }
         }
-        let mut hand = self.deck.split_off(self.deck.len() - count);
+        let mut chosen = self.deck.split_off(self.deck.len() - count);
         let rack = |it: &NodeId| self.known.get(it).map_or(0, |it| it.rack);
-        let first = rack(&hand[0]);
-        if apart && count > 1 && hand.iter().all(|it| rack(it) == first) {
+        let first = rack(&chosen[0]);
+        if multi_rack && count > 1 && chosen.iter().all(|it| rack(it) == first) {
             if let Some(other) = self.deck.iter().rposition(|it| rack(it) != first) {
-                std::mem::swap(&mut hand[count - 1], &mut self.deck[other]);
+                std::mem::swap(&mut chosen[count - 1], &mut self.deck[other]);
             } else if let Some(other) = among.iter().find(|it| rack(it) != first) {
-                hand[count - 1] = *other;
+                chosen[count - 1] = *other;
             }
         }
-        hand
+        chosen
     }
 }

@@ -1,25 +1,26 @@
-//! Crashes, returns, cuts, weather and damaged disks at random, and then the question whether anything was lost.
+//! Random fault runs with crashes, partitions, message loss and disk corruption, followed by a check that no
+//! data was lost.
 use super::*;
 use crate::shared::{dice, each_seed};
 use distlab::sim::{DiskModel, Rng, Weather};
 
-/// What a storm is like.
+/// The parameters of a random fault run.
 #[derive(Clone, Copy, Debug)]
-pub struct Storm {
+pub struct FaultRun {
     pub rounds: u32,
     pub shadows: u32,
     pub log: LogKind,
     pub ack: Ack,
-    /// Whether disks take their time.
+    /// Whether disk syncs take time.
     pub slow: bool,
-    /// Whether files are written at given places, too, and copied.
+    /// Whether the workload includes writes at an offset, snapshots and deletions.
     pub writes: bool,
-    /// Whether bytes on disks change by themselves.
+    /// Whether disks suffer silent corruption.
     pub damage: bool,
     pub mutant: Option<Mutant>,
 }
 
-impl Default for Storm {
+impl Default for FaultRun {
     fn default() -> Self {
         Self {
             rounds: 40,
@@ -36,9 +37,9 @@ impl Default for Storm {
 
 const LOGS: [&str; 2] = ["/a", "/b"];
 
-impl Storm {
-    /// Lets it rage, then calm down. Afterwards every chunk has its replicas, and every record that somebody was told of is where
-    /// that was; or the first thing that is not so.
+impl FaultRun {
+    /// Injects faults, repairs them, and checks that every chunk is fully replicated and every acknowledged
+    /// record is at its offset. The error describes the first violation.
     pub fn play(self, seed: u64) -> Result<Cluster, String> {
         let mut dice = dice(seed);
         let sync =
@@ -51,23 +52,23 @@ impl Storm {
             Cluster::new(sim::Config { seed, disk, network, ..sim::Config::default() }, config, 5, 3);
         cluster.run(10 * MS)?;
         for path in LOGS.iter().chain(&["/file"]) {
-            cluster.done(0, create(path))?;
+            cluster.execute(0, create(path))?;
         }
         let first = cluster.world.history().ops().len();
-        self.rage(&mut cluster, &mut dice)?;
-        settle(&mut cluster)?;
-        judge(&mut cluster, first)?;
+        self.inject_faults(&mut cluster, &mut dice)?;
+        repair(&mut cluster)?;
+        check_data(&mut cluster, first)?;
         Ok(cluster)
     }
 
-    fn rage(self, cluster: &mut Cluster, dice: &mut Rng) -> Result<(), String> {
+    fn inject_faults(self, cluster: &mut Cluster, dice: &mut Rng) -> Result<(), String> {
         for round in 0..self.rounds {
-            let fault = self.strike(cluster, dice);
+            let fault = self.random_fault(cluster, dice);
             cluster.apply(&fault)?;
             for number in 0..dice.below(5) {
                 let client = dice.below(cluster.clients.len() as u64) as usize;
-                let call = self.wish(round * 10 + number as u32, dice);
-                cluster.ask(client, call);
+                let call = self.random_call(round * 10 + number as u32, dice);
+                cluster.invoke(client, call);
             }
             if self.damage && dice.below(3) == 0 {
                 damage(cluster, dice);
@@ -78,17 +79,17 @@ impl Storm {
         Ok(())
     }
 
-    /// Something goes wrong, or right again.
-    fn strike(self, cluster: &Cluster, dice: &mut Rng) -> Fault {
+    /// Chooses a random fault or repair.
+    fn random_fault(self, cluster: &Cluster, dice: &mut Rng) -> Fault {
         let one_in = if self.log == LogKind::Raft { 3 } else { 8 };
         let victim = match dice.below(one_in) {
-            0 => cluster.masters[dice.below(cluster.masters.len() as u64) as usize], // not a client: what it was asked would be lost
+            0 => cluster.masters[dice.below(cluster.masters.len() as u64) as usize], // never a client, which would lose its operations
             _ => cluster.servers[dice.below(cluster.servers.len() as u64) as usize],
         };
         crate::shared::strike(&cluster.world, victim, dice)
     }
 
-    fn wish(self, number: u32, dice: &mut Rng) -> Call {
+    fn random_call(self, number: u32, dice: &mut Rng) -> Call {
         let path = LOGS[dice.below(2) as usize];
         match dice.below(12) {
             0..=2 => read(path),
@@ -105,13 +106,14 @@ impl Storm {
     }
 }
 
-/// A bit on a disk flips.
+/// Flips a bit in a random replica.
 fn damage(cluster: &mut Cluster, dice: &mut Rng) {
     let server = cluster.servers[dice.below(cluster.servers.len() as u64) as usize];
     let replicas = &cluster.world.node(server).disk().replicas;
     let found: Vec<_> =
         replicas.iter().filter(|(_, it)| it.size() > 0).map(|(handle, it)| (*handle, it.size())).collect();
-    // Only where others have the same, and at once: what is damaged everywhere is lost.
+    // Corrupt only chunks that have three current, intact replicas. Otherwise the data could be lost
+    // legitimately.
     let version =
         |it: &NodeId, handle| cluster.world.node(*it).disk().replicas.get(&handle).map(|it| it.version);
     let count = |handle| {
@@ -132,8 +134,8 @@ fn is_damaged(cluster: &Cluster, server: NodeId, handle: u64) -> bool {
     replica.is_some_and(|it| !it.is_sound(0, it.size(), 16))
 }
 
-/// Every fault ends, and everything is answered and whole again.
-fn settle(cluster: &mut Cluster) -> Result<(), String> {
+/// Repairs all faults, and runs until all operations have completed and no chunk is under-replicated.
+fn repair(cluster: &mut Cluster) -> Result<(), String> {
     let mut faults = vec![Fault::Heal, Fault::Weather { from: None, to: None, weather: Weather::default() }];
     for node in (0..cluster.world.nodes().len() as u32).map(NodeId) {
         faults.extend([Fault::Resume { node }, Fault::Recover { node }]);
@@ -144,25 +146,29 @@ fn settle(cluster: &mut Cluster) -> Result<(), String> {
         cluster.run(100 * MS)?;
         let ops = cluster.world.history().ops();
         let answered = |op: &sim::Op<Node>| op.answer.is_some() || matches!(op.call, Call::Damage { .. });
-        let whole = cluster.leader().is_some_and(|it| cluster.fact(it, "lacking") == Some(Value::Int(0)));
+        let whole =
+            cluster.leader().is_some_and(|it| cluster.status_of(it, "lacking") == Some(Value::Int(0)));
         if whole && ops.iter().all(answered) {
             return Ok(());
         }
     }
     let open: Vec<_> =
         cluster.world.history().ops().iter().filter(|op| op.answer.is_none()).map(|op| &op.call).collect();
-    Err(format!("60 s after the storm: {open:?}\n{}", cluster.describe()))
+    Err(format!("still pending 60 s after the repair: {open:?}\n{}", cluster.describe()))
 }
 
-/// What was appended is where it was said to be, and what was read was there.
-fn judge(cluster: &mut Cluster, first: usize) -> Result<(), String> {
-    cluster.run(6 * S)?; // clients believe no more what they knew before
+/// Checks that all chunks are fully replicated, and that each acknowledged record is at its offset.
+fn check_data(cluster: &mut Cluster, first: usize) -> Result<(), String> {
+    cluster.run(6 * S)?; // let the clients' location caches expire
     let replicas = cluster.replicas();
     if replicas.iter().any(|it| *it < 3) {
-        return Err(format!("the master misses nothing, but there are {replicas:?}\n{}", cluster.describe()));
+        return Err(format!(
+            "the master reports full replication, but the counts are {replicas:?}\n{}",
+            cluster.describe()
+        ));
     }
     for path in LOGS {
-        let found = bytes(&cluster.done(0, read(path))?);
+        let found = bytes(&cluster.execute(0, read(path))?);
         for op in cluster.world.history().ops().iter_from(first) {
             let (Call::Append { path: of, data, .. }, Some((_, Reply::Offset(at)))) = (&op.call, &op.answer)
             else {
@@ -176,34 +182,34 @@ fn judge(cluster: &mut Cluster, first: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// All ways in which nothing may be lost.
-pub fn ways() -> [Storm; 7] {
-    let usual = Storm::default();
+/// Returns the variants of the fault run, none of which may lose data.
+pub fn variants() -> [FaultRun; 7] {
+    let usual = FaultRun::default();
     [
         usual,
-        Storm { slow: true, ..usual },
-        Storm { writes: true, ..usual },
-        Storm { shadows: 1, slow: true, ..usual },
-        Storm { damage: true, ..usual },
-        Storm { shadows: 2, log: LogKind::Raft, ..usual },
-        Storm { shadows: 2, log: LogKind::Raft, slow: true, writes: true, ..usual },
+        FaultRun { slow: true, ..usual },
+        FaultRun { writes: true, ..usual },
+        FaultRun { shadows: 1, slow: true, ..usual },
+        FaultRun { damage: true, ..usual },
+        FaultRun { shadows: 2, log: LogKind::Raft, ..usual },
+        FaultRun { shadows: 2, log: LogKind::Raft, slow: true, writes: true, ..usual },
     ]
 }
 
 #[test]
-fn no_record_is_lost_in_any_storm() {
+fn no_record_is_lost_under_random_faults() {
     each_seed(20, |seed| {
-        let storm = ways()[seed as usize % 7];
-        storm.play(seed).unwrap_or_else(|error| panic!("{storm:?}: {error}"));
+        let fault_run = variants()[seed as usize % 7];
+        fault_run.play(seed).unwrap_or_else(|error| panic!("{fault_run:?}: {error}"));
     });
 }
 
-/// A storm in which nobody is ever lost or cloned would show nothing.
+/// Checks that the fault runs exercise failures, cloning, deletion and corruption.
 #[test]
-fn storms_reach_what_they_should() {
+fn fault_runs_cover_the_recovery_paths() {
     let mut noted = std::collections::BTreeMap::<String, u64>::new();
     for seed in 0..14 {
-        let Ok(cluster) = ways()[seed as usize % 7].play(seed) else { continue };
+        let Ok(cluster) = variants()[seed as usize % 7].play(seed) else { continue };
         for (note, count) in &cluster.world.metrics().notes {
             *noted.entry(note.to_string()).or_default() += count;
         }

@@ -1,16 +1,17 @@
-//! A small file system in every order of events within a budget.
+//! Model checking of a small file system.
 use super::*;
 use distlab::check::explore::world::{Budget, Clocks, Setup, Worlds};
 use distlab::check::explore::{Limits, Model, Options, explore};
 
-/// The first invariant that breaks in any order of events, and how many states there are.
+/// Returns the first invariant that is violated in some order of events, if any, and the number of states
+/// visited.
 fn explored(mutant: Option<Mutant>, budget: Budget, calls: &[Call]) -> (Option<String>, u64) {
     let config = Config { replicas: 2, mutant, ..config(0) };
     let mut cluster = Cluster::new(calm(0), config, 2, 2);
     cluster.run(5 * MS).unwrap();
-    cluster.done(0, create("/a")).unwrap();
-    cluster.done(0, append("/a", "first")).unwrap();
-    cluster.done(1, append("/a", "second")).unwrap();
+    cluster.execute(0, create("/a")).unwrap();
+    cluster.execute(0, append("/a", "first")).unwrap();
+    cluster.execute(1, append("/a", "second")).unwrap();
     let calls =
         cluster.clients.iter().zip(calls).map(|(client, call)| (*client, vec![call.clone()])).collect();
     let setup = Setup { budget, calls, clock: Clocks::Frozen, ..Setup::default() };
