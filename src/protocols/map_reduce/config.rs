@@ -1,81 +1,85 @@
-//! How a cluster is set up, and the ways to set it up wrong on purpose.
+//! Configuration of a MapReduce cluster, and the deliberate bugs for mutation testing.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Time};
 
-/// How all nodes are set up.
+/// The configuration that all nodes share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// Who gives out tasks.
+    /// The node that assigns tasks.
     pub coordinator: NodeId,
-    /// The first of the machines. The others come after it, without a gap.
+    /// The ID of the first machine. The machines have consecutive IDs.
     pub first: NodeId,
-    /// How many machines there are.
+    /// Number of machines.
     pub count: u32,
-    /// From one heartbeat of a machine to the next.
+    /// Heartbeat interval of the machines.
     pub beat: Time,
-    /// How many map tasks a machine runs at a time, and how many reduce tasks.
+    /// Number of map slots and of reduce slots on each machine.
     pub slots: (u32, u32),
-    /// How long tasks take.
+    /// The cost model of tasks.
     pub costs: Costs,
-    /// How often the coordinator writes down how far it is; none: a crash of it ends all jobs.
+    /// Interval between the coordinator's checkpoints. With `None`, a coordinator crash fails all running
+    /// jobs.
     #[serde(default)]
     pub checkpoint: Option<Time>,
-    /// The rule that is broken: for testing the tests.
+    /// A deliberate bug, for mutation testing.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
 
-/// How long tasks take, beside what disks and network do.
+/// The time that tasks take in addition to disk and network time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Costs {
-    /// How long it takes until all machines work on a job. Ever more of them begin each second.
+    /// Time until all machines work on a new job. The number of participating machines grows quadratically
+    /// until then.
     pub startup: Time,
-    /// How long it takes to begin a task.
+    /// Time to launch a task.
     pub launch: Time,
-    /// For each record that a function is given.
+    /// CPU time per input record of a map or reduce function.
     pub record: Time,
-    /// How many bytes a reduce task sorts in a second; none: no limit.
+    /// Sort speed of a reduce task in bytes per second, or `None` for no limit.
     pub sort: Option<u64>,
-    /// How many bytes of output a task writes in a second; none: no limit.
+    /// Speed at which a reduce task writes its output in bytes per second, or `None` for no limit.
     pub write: Option<u64>,
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the call of `breaks(..)` next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Map tasks that have ended count as done, though the machine is lost that has what they made.
+    /// Completed map tasks are not re-executed when the machine with their output fails.
     KeepFinished,
-    /// What a machine reports counts, though it is lost.
+    /// The coordinator accepts results from a machine that it has declared failed.
     TrustTheDead,
-    /// Whatever attempt of a task ends counts, also after another one has won.
+    /// Every attempt that finishes is counted, even after another one has won.
     CountAgain,
-    /// Reduce tasks write to where the output belongs.
+    /// Reduce tasks write directly to the final output path.
     FinalName,
-    /// A reduce task waits for as many pieces as there are map tasks, whosesoever they are.
+    /// A reduce task waits for the right number of pieces, without checking that they come from distinct map
+    /// tasks.
     CountPieces,
-    /// Every machine is told of every map task that has ended, at once.
+    /// The coordinator notifies every machine immediately of each completed map task.
     TellAll,
-    /// Backups start on any machine.
+    /// Backup tasks may start on slow machines.
     BackupAnywhere,
-    /// Backups are for the tasks that run longest.
+    /// Backups are started for the oldest attempts, instead of those with the longest estimated remaining
+    /// time.
     JudgeByAge,
 }
 
 impl Config {
-    /// Whether a rule is broken.
+    /// Returns `true` if this deliberate bug is enabled.
     pub fn breaks(&self, mutant: Mutant) -> bool {
         self.mutant == Some(mutant)
     }
 
-    /// The number of a machine, counted from 0.
+    /// Returns the zero-based index of a machine, or `None` if `node` is not a machine.
     pub fn machine(&self, node: NodeId) -> Option<usize> {
         node.0.checked_sub(self.first.0).filter(|it| *it < self.count).map(|it| it as usize)
     }
 
-    /// The machine of a number.
+    /// Returns the node ID of the machine with this index.
     pub fn node(&self, machine: usize) -> NodeId {
         NodeId(self.first.0 + machine as u32)
     }

@@ -1,4 +1,4 @@
-//! What must hold after every step.
+//! The invariants of MapReduce, checked after every step.
 //!
 //! | invariant | the paper |
 //! |---|---|
@@ -7,31 +7,31 @@
 //! | NothingLost | 3.3: completed map tasks are executed again if their machine fails, since their output is inaccessible |
 //! | OutputAtomic | 3.3: the final file system state contains just the data produced by one execution of a reduce task |
 //!
-//! Those of the file system are checked as well, on what its parts of these nodes do.
+//! The invariants of GFS are also checked, on the embedded GFS nodes.
 use std::sync::Arc;
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Aside, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
 
+use super::hashed::Kept;
 use super::job::Made;
-use super::known::Kept;
 use super::message::{AttemptId, Write};
-use super::{Coordinator, Course, Machine, Node, Stage};
+use super::{Coordinator, JobState, Machine, Node, Stage};
 use crate::gfs;
 
-/// What the invariants remember.
+/// Checks the invariants, and stores the history that they need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     files: gfs::Monitor,
-    /// Unused; saved clusters have it.
+    /// Unused, but part of the saved format.
     whole: SortedSet<Arc<str>>,
-    /// Jobs whose end was looked at.
+    /// The finished jobs whose output has been checked.
     over: SortedSet<u32>,
-    /// By job and reduce task the attempt whose output has its name.
+    /// For each job and reduce task, the attempt whose output was published.
     #[serde(default)]
     named: SortedMap<u32, SortedMap<u32, AttemptId>>,
-    /// By job. Only saves time: without it all map tasks are checked.
+    /// A cache of the checked map outputs, by job. Without it, all map tasks are checked again.
     #[serde(skip)]
     checked: Aside<SortedMap<u32, Checked>>,
 }
@@ -48,12 +48,13 @@ struct Checked {
 }
 
 impl Checked {
-    /// Catches up with a job. Returns `true` if all map tasks must be checked again; `false` if nothing has changed, except
-    /// that tasks finished for the first time, each on a machine that is up and is recorded as its winner.
-    fn update(&mut self, coordinator: &Coordinator, course: &Course) -> bool {
+    /// Updates the cache from the state of a job. Returns `false` if the only changes are tasks that finished
+    /// for the first time, each on a machine that is up and is recorded as its winner. Otherwise returns
+    /// `true`, and all map tasks must be checked again.
+    fn update(&mut self, coordinator: &Coordinator, job_state: &JobState) -> bool {
         let mut recheck = self.machines.is_empty();
-        self.machines.resize(course.kept.len(), (false, 0, 0));
-        let machines = coordinator.state.machines.iter().zip(&course.kept).zip(&mut self.machines);
+        self.machines.resize(job_state.kept.len(), (false, 0, 0));
+        let machines = coordinator.state.machines.iter().zip(&job_state.kept).zip(&mut self.machines);
         for (machine, ((seen, kept), before)) in (0..).zip(machines) {
             let now = (seen.up, seen.era, kept.maps().len());
             if now == *before {
@@ -62,7 +63,7 @@ impl Checked {
             let has_grown = (before.0, before.1) == (true, seen.era) && seen.up && before.2 < now.2;
             recheck |= !has_grown;
             for made in kept.after(if has_grown { before.2 as u32 } else { 0 }) {
-                recheck |= !self.finished.insert(made.task) || !has_won(course, machine, made);
+                recheck |= !self.finished.insert(made.task) || !has_won(job_state, machine, made);
             }
             *before = now;
         }
@@ -71,8 +72,8 @@ impl Checked {
 }
 
 /// Returns `true` if a map output that a machine keeps is that of its task's winning attempt.
-fn has_won(course: &Course, machine: u32, made: &Made) -> bool {
-    let won = course.maps[made.task as usize].winner.as_ref();
+fn has_won(job_state: &JobState, machine: u32, made: &Made) -> bool {
+    let won = job_state.maps[made.task as usize].winner.as_ref();
     won.is_some_and(|it| (it.machine, it.number) == (machine, made.attempt))
 }
 
@@ -109,7 +110,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
 }
 
 impl Monitor {
-    /// The invariants of the file system: of a machine it sees the chunkserver.
+    /// Checks the invariants of GFS, with each machine represented by its chunkserver.
     fn check_files(&mut self, view: &View<'_, Node>, step: &Step<'_, Node>, report: &mut Vec<Broken>) {
         let get = |id| {
             let NodeView { state, disk, incarnation, reading } = (view.get)(id)?;
@@ -133,20 +134,20 @@ impl Monitor {
     }
 
     fn check_tasks(&mut self, view: &View<'_, Node>, coordinator: &Coordinator, report: &mut Vec<Broken>) {
-        for (number, course) in &coordinator.state.jobs {
+        for (number, job_state) in &coordinator.state.jobs {
             let checked = self.checked.entry(*number).or_default();
-            let needs_pieces = course.reduces.iter().any(|it| it.winner.is_none());
-            let recheck = checked.update(coordinator, course)
+            let needs_pieces = job_state.reduces.iter().any(|it| it.winner.is_none());
+            let recheck = checked.update(coordinator, job_state)
                 | (std::mem::replace(&mut checked.needs_pieces, needs_pieces) != needs_pieces);
-            let several = recheck.then(|| several_map_winners(course)).flatten();
-            let several = several.or_else(|| self.several_reduce_winners(*number, course));
+            let several = recheck.then(|| several_map_winners(job_state)).flatten();
+            let several = several.or_else(|| self.several_reduce_winners(*number, job_state));
             report.extend(several.map(|it| broken("OneWinner", format!("{it} of job {number}"))));
             if !recheck || !needs_pieces {
                 continue;
             }
             let lost = |machine: u32| !coordinator.state.machines[machine as usize].up;
             let winners =
-                (0_u32..).zip(&course.maps).filter_map(|(task, it)| Some((task, it.winner.as_ref()?)));
+                (0_u32..).zip(&job_state.maps).filter_map(|(task, it)| Some((task, it.winner.as_ref()?)));
             for (task, won) in winners {
                 if lost(won.machine) {
                     let node = coordinator.config.node(won.machine as usize);
@@ -163,24 +164,27 @@ impl Monitor {
             let Some(master) = master(view) else { continue };
             let missing = (0..job.reduces).filter_map(|it| job.path(it));
             if let Some(path) = missing.into_iter().find(|it| master.names.file(it).is_none()) {
-                report.push(broken("NothingLost", format!("job {number} is over, and {path} is not there")));
+                report.push(broken(
+                    "NothingLost",
+                    format!("job {number} has finished, but its output file {path} is missing"),
+                ));
             }
         }
     }
 
     /// Describes a reduce task whose winner is not the attempt whose output was published.
-    fn several_reduce_winners(&mut self, number: u32, course: &Course) -> Option<String> {
+    fn several_reduce_winners(&mut self, number: u32, job_state: &JobState) -> Option<String> {
         let named = self.named.entry(number).or_default();
         let mut known = named.iter().peekable();
         let mut new = Vec::new();
-        for (task, it) in (0..).zip(&course.reduces) {
+        for (task, it) in (0..).zip(&job_state.reduces) {
             let first = known.next_if(|it| *it.0 == task).map(|it| *it.1);
             let Some(won) = it.winner.as_ref().filter(|_| it.published) else { continue };
             if first.is_none() {
                 new.push((task, won.id));
             } else if first != Some(won.id) {
                 return Some(format!(
-                    "attempt {} counts beside the output of reduce task {task}",
+                    "attempt {} has won, but another attempt's output was published for reduce task {task}",
                     won.number
                 ));
             }
@@ -190,7 +194,7 @@ impl Monitor {
     }
 }
 
-/// Checks that a file is complete if it has just got the name of a job's output.
+/// Checks that a file is complete if it has just been renamed to an output path of a job.
 fn check_output(view: &View<'_, Node>, master: &gfs::Master, path: &Arc<str>, report: &mut Vec<Broken>) {
     let Some(reduce) = path.rsplit_once("/part-").and_then(|it| it.1.parse::<u32>().ok()) else { return };
     let Some(file) = master.names.file(path) else { return };
@@ -199,27 +203,28 @@ fn check_output(view: &View<'_, Node>, master: &gfs::Master, path: &Arc<str>, re
         return;
     };
     let held: Option<Vec<Content>> = file.chunks.iter().map(|handle| on_disk(view, *handle)).collect();
-    let Some(held) = held else { return }; // its disks are lost
+    let Some(held) = held else { return }; // all replicas of some chunk are lost
     let all = held.iter().fold(Content::default(), |all, it| all.then(it));
-    // An output that has lost or duplicated a piece says so; another invariant covers that.
+    // An output with a lost or duplicated piece lists its pieces instead of the data. `EveryPartitionOnce`
+    // covers that case.
     let written = all.to_vec();
-    let says_so = written.starts_with(b"made of ") && written.ends_with(b"\n");
-    if all != job.content(reduce, None) && !says_so {
+    let lists_pieces = written.starts_with(b"made of ") && written.ends_with(b"\n");
+    if all != job.content(reduce, None) && !lists_pieces {
         let detail = format!("{path} was published incomplete, with {} bytes", all.len());
         report.push(broken("OutputAtomic", detail));
     }
 }
 
 /// Describes a map task whose winner is not the attempt whose output is kept.
-fn several_map_winners(course: &Course) -> Option<String> {
+fn several_map_winners(job_state: &JobState) -> Option<String> {
     let lost = |(machine, kept): (u32, &Arc<Kept>)| {
-        kept.maps().iter().find(|it| !has_won(course, machine, it)).copied()
+        kept.maps().iter().find(|it| !has_won(job_state, machine, it)).copied()
     };
-    let Made { task, attempt } = (0..).zip(&course.kept).find_map(lost)?;
-    Some(format!("attempt {attempt} counts beside another one of map task {task}"))
+    let Made { task, attempt } = (0..).zip(&job_state.kept).find_map(lost)?;
+    Some(format!("the output of attempt {attempt} is kept, but another attempt has won map task {task}"))
 }
 
-/// A reduce task that sorts has had one piece of every map task.
+/// Checks that each reduce task that has finished its shuffle has exactly one piece from every map task.
 fn check_pieces(id: NodeId, machine: &Machine, report: &mut Vec<Broken>) {
     for running in machine.running.values() {
         let Stage::Spill(Some(had)) = &running.stage else { continue };
@@ -234,7 +239,7 @@ fn check_pieces(id: NodeId, machine: &Machine, report: &mut Vec<Broken>) {
     }
 }
 
-/// The master of the file system, if it is up.
+/// Returns the GFS master of the latest epoch, if it is up.
 fn master<'a>(view: &View<'a, Node>) -> Option<&'a gfs::Master> {
     let masters = view.nodes().filter_map(|(_, node)| match node.state {
         Some(Node::Files(gfs::Node::Master(master))) if master.leads => {
@@ -245,7 +250,7 @@ fn master<'a>(view: &View<'a, Node>) -> Option<&'a gfs::Master> {
     masters.max_by_key(|it| it.0).map(|it| it.1)
 }
 
-/// The bytes of a chunk, from a disk that has its latest version.
+/// Returns the bytes of a chunk from a replica with the highest version.
 fn on_disk(view: &View<'_, Node>, handle: gfs::Handle) -> Option<Content> {
     let all = view.nodes().filter_map(|(_, node)| node.disk.files.replicas.get(&handle));
     all.max_by_key(|it| it.version).map(|it| it.data.clone())

@@ -1,4 +1,5 @@
-//! A job as the world knows it: where its input is, and how much its tasks make of it. What that is, is known outside.
+//! The description of a job: the location of its input, and the sizes of its intermediate and final output.
+//! The data itself is computed outside of the simulation.
 use std::sync::Arc;
 
 use distlab_components::content::Content;
@@ -7,31 +8,32 @@ use distlab_sim::Time;
 
 use super::message::{Attempt, AttemptId, Kind};
 
-/// What there is to do.
+/// A MapReduce job, as it is submitted to the coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Job {
     /// The input of each map task.
     pub input: Input,
-    /// What they make of it.
+    /// The sizes of the intermediate data.
     pub pieces: Pieces,
-    /// How many reduce tasks there are.
+    /// Number of reduce tasks (R).
     pub reduces: u32,
-    /// What these make of that.
+    /// The output of the reduce tasks.
     pub output: Output,
-    /// When so many of a thousand tasks are left, they are started a second time.
+    /// Backup tasks (speculative execution) start when this fraction of a phase's tasks remains, in
+    /// thousandths. 0 disables them.
     #[serde(default)]
     pub backups: u32,
-    /// Whether it matters which attempt of a task counts, since each makes something else.
+    /// Whether the functions are nondeterministic, so that the result must record which attempts won.
     #[serde(default)]
     pub exact: bool,
-    /// The job that must have ended before.
+    /// The job that must finish before this one starts.
     #[serde(default)]
     pub after: Option<u32>,
-    /// Tasks whose functions fail at first, and how often they do.
+    /// The tasks whose function fails, as `(kind, task, number of failing attempts)`.
     #[serde(default)]
     pub fails: Vec<(Kind, u32, u32)>,
-    /// How much longer attempts take, one after the other, and then from the first again.
+    /// Extra running times, which are assigned to attempts cyclically; see [`Job::delay`].
     #[serde(default)]
     pub delays: Vec<Time>,
 }
@@ -40,71 +42,72 @@ pub struct Job {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Input {
-    /// For each of them.
+    /// One split for each map task.
     Splits(Vec<Split>),
-    /// A file, in parts of equal size.
+    /// One file, divided into splits of equal size.
     Parts {
-        /// The file.
+        /// Path of the file.
         path: Arc<str>,
-        /// How many tasks there are.
+        /// Number of map tasks.
         count: u32,
-        /// How many bytes each has.
+        /// Size of each split in bytes.
         bytes: u64,
     },
 }
 
-/// The input of a map task.
+/// The input of one map task.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Split {
-    /// The file; none: it comes with the task.
+    /// Path of the file, or `None` if the input is sent with the task.
     pub path: Option<Arc<str>>,
-    /// From which byte on.
+    /// Offset of the split in the file.
     pub offset: u64,
-    /// How many bytes.
+    /// Size in bytes.
     pub bytes: u64,
-    /// How many records they are.
+    /// Number of records.
     pub records: u64,
-    /// The checksum of the bytes; none: they do not matter.
+    /// The expected checksum of the bytes, or `None` to skip the check.
     pub sum: Option<u64>,
 }
 
-/// What map tasks make for reduce tasks.
+/// The sizes of the pieces that map tasks produce for reduce tasks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Pieces {
-    /// As many bytes, each for each.
+    /// Every piece has this many bytes.
     Even(u64),
-    /// By map task and then reduce task: bytes and records.
+    /// The `(bytes, records)` of each piece, indexed by map task and then by reduce task.
     Table(Vec<Vec<(u64, u64)>>),
 }
 
-/// What reduce tasks make.
+/// The output of the reduce tasks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Output {
-    /// So many bytes each, which nobody keeps.
+    /// Each reduce task writes this many bytes to its local disk. The data is not stored.
     Bytes(u64),
-    /// Files in a folder: what each holds if its task has had a piece of every map task.
+    /// Each reduce task writes one file in a directory.
     Files {
-        /// The folder, which is made.
+        /// The output directory, which the job creates.
         folder: Arc<str>,
-        /// A file for each reduce task.
+        /// The content of each reduce task's file, provided that the task has fetched one piece from every
+        /// map task.
         contents: Vec<Content>,
     },
 }
 
-/// A map task, and which of its attempts.
+/// Identifies the output of one attempt of a map task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Made {
-    /// The map task.
+    /// Index of the map task.
     pub task: u32,
-    /// Its attempt, counted from 1.
+    /// Number of the attempt, from 1.
     pub attempt: u32,
 }
 
 impl Job {
-    /// How many map tasks there are.
+    /// Returns the number of map tasks (M).
     pub fn maps(&self) -> u32 {
         match &self.input {
             Input::Splits(splits) => splits.len() as u32,
@@ -112,7 +115,7 @@ impl Job {
         }
     }
 
-    /// The input of a map task.
+    /// Returns the input of a map task.
     pub fn split(&self, map: u32) -> Split {
         match &self.input {
             Input::Splits(splits) => splits[map as usize].clone(),
@@ -123,7 +126,7 @@ impl Job {
         }
     }
 
-    /// What a map task makes for a reduce task: bytes and records.
+    /// Returns the `(bytes, records)` that a map task produces for a reduce task.
     pub fn piece(&self, map: u32, reduce: u32) -> (u64, u64) {
         match &self.pieces {
             Pieces::Even(bytes) => (*bytes, 0),
@@ -131,24 +134,24 @@ impl Job {
         }
     }
 
-    /// How many bytes some map tasks make for a reduce task.
-    pub fn made_for(&self, reduce: u32, maps: &[Made]) -> u64 {
+    /// Returns the number of bytes that the given map outputs contain for a reduce task.
+    pub fn partition_bytes(&self, reduce: u32, maps: &[Made]) -> u64 {
         match &self.pieces {
             Pieces::Even(bytes) => bytes * maps.len() as u64,
             Pieces::Table(rows) => maps.iter().map(|it| rows[it.task as usize][reduce as usize].0).sum(),
         }
     }
 
-    /// How many bytes a map task makes.
-    pub fn made(&self, map: u32) -> u64 {
+    /// Returns the total output size of a map task, in bytes.
+    pub fn map_output_bytes(&self, map: u32) -> u64 {
         match &self.pieces {
             Pieces::Even(bytes) => bytes * u64::from(self.reduces),
             Pieces::Table(rows) => rows[map as usize].iter().map(|it| it.0).sum(),
         }
     }
 
-    /// What a reduce task is given: bytes and records.
-    pub fn fetched(&self, reduce: u32) -> (u64, u64) {
+    /// Returns the total input of a reduce task, as `(bytes, records)`.
+    pub fn reduce_input(&self, reduce: u32) -> (u64, u64) {
         match &self.pieces {
             Pieces::Even(bytes) => (bytes * u64::from(self.maps()), 0),
             Pieces::Table(rows) => {
@@ -158,27 +161,27 @@ impl Job {
         }
     }
 
-    /// How many bytes a reduce task makes.
-    pub fn result(&self, reduce: u32) -> u64 {
+    /// Returns the output size of a reduce task, in bytes.
+    pub fn reduce_output_bytes(&self, reduce: u32) -> u64 {
         match &self.output {
             Output::Bytes(bytes) => *bytes,
             Output::Files { contents, .. } => contents[reduce as usize].len(),
         }
     }
 
-    /// Whether the functions of an attempt fail.
+    /// Returns `true` if the user's function fails in this attempt.
     pub fn does_fail(&self, attempt: &Attempt) -> bool {
         let of = |it: &&(Kind, u32, u32)| (it.0, it.1) == (attempt.kind, attempt.task);
         self.fails.iter().find(of).is_some_and(|it| attempt.number <= it.2)
     }
 
-    /// How much longer an attempt takes than it would.
+    /// Returns the extra running time of attempt number `attempt` of a task, in a phase with `tasks` tasks.
     pub fn delay(&self, task: u32, tasks: u32, attempt: u32) -> Time {
-        let place = task as usize + (attempt as usize - 1) * tasks as usize;
-        self.delays.get(place % self.delays.len().max(1)).copied().unwrap_or(0)
+        let index = task as usize + (attempt as usize - 1) * tasks as usize;
+        self.delays.get(index % self.delays.len().max(1)).copied().unwrap_or(0)
     }
 
-    /// Where the output of a reduce task belongs.
+    /// Returns the final path of a reduce task's output, or `None` if the job writes no files.
     pub fn path(&self, reduce: u32) -> Option<Arc<str>> {
         match &self.output {
             Output::Bytes(_) => None,
@@ -186,7 +189,7 @@ impl Job {
         }
     }
 
-    /// The folder for its outputs.
+    /// Returns the output directory, or `None` if the job writes no files.
     pub fn folder(&self) -> Option<Arc<str>> {
         match &self.output {
             Output::Bytes(_) => None,
@@ -194,7 +197,8 @@ impl Job {
         }
     }
 
-    /// The folder for outputs that are not done. It is gone when the job is over: so nobody can add one then.
+    /// Returns the directory for temporary output files. It is deleted when the job ends, so that a late
+    /// attempt cannot create a file.
     pub fn drafts(&self) -> Option<Arc<str>> {
         match &self.output {
             Output::Bytes(_) => None,
@@ -202,17 +206,19 @@ impl Job {
         }
     }
 
-    /// Where an attempt writes it: nobody else does.
+    /// Returns the path of an attempt's temporary output file, which is unique to the attempt.
     pub fn draft(&self, reduce: u32, attempt: AttemptId) -> Option<Arc<str>> {
         Some(format!("{}/{reduce}-{attempt}", self.drafts()?).into())
     }
 
-    /// What a reduce task writes that has had these pieces; `None`: one of every map task, and it does not matter which.
+    /// Returns the file content that a reduce task writes after fetching the pieces `from`. `None` stands for
+    /// one piece from every map task, with deterministic functions.
     pub fn content(&self, reduce: u32, from: Option<&[Made]>) -> Content {
         match (&self.output, from) {
             (Output::Bytes(_), _) => Content::default(),
             (Output::Files { contents, .. }, None) => contents[reduce as usize].clone(),
-            // Functions run outside of the world: it says what they are to be given.
+            // The functions run outside of the simulation, so the file only lists the pieces from which the
+            // real output is computed.
             (Output::Files { .. }, Some(from)) => {
                 let parts: Vec<String> =
                     from.iter().map(|it| format!("{}.{}", it.task, it.attempt)).collect();
@@ -222,5 +228,5 @@ impl Job {
     }
 }
 
-/// The name of the folder for outputs that are not done.
+/// Name of the directory for temporary output files.
 pub const DRAFTS: &str = ".drafts";

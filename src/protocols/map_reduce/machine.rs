@@ -1,129 +1,133 @@
-//! A machine: keeps chunks of files, reads and writes them, and does tasks.
+//! A worker machine: executes map and reduce tasks, and embeds a GFS chunkserver and client.
 //!
 //! ```text
-//!  map:     begins --> reads its part of the input --> computes --> writes its pieces to the disk --> tells
-//!  reduce:  begins --> fetches its pieces [shuffle] --> sorts --> writes a draft of its output --> tells
+//!  map:     launch --> read the split --> compute --> write the pieces to the local disk --> report
+//!  reduce:  launch --> fetch the pieces [shuffle] --> sort --> write a temporary output file --> report
 //! ```
-//! A step ends with a timer, or with an answer of the file system [go_on]. What it has made is lost with its process.
+//! Each stage ends with a timer (`advance`) or with a response of the file system (`on_files_reply`). Map
+//! output is lost when the machine crashes.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Time, Work};
 
 use super::config::{Config, Mutant};
+use super::hashed::{Kept, MapEventLog, Submitted};
 use super::job::{Job, Made};
-use super::known::{Chronicle, Kept, Submitted};
 use super::message::{Attempt, AttemptId, Ended, Failure, Kind, Msg, Report, Tasks, Timer};
 use super::shuffle::Shuffle;
 use super::{Node, with_client};
 use crate::gfs::{self, Reason, Verb};
 
-/// Bytes that a reduce task has fetched go to its disk when there are so many.
-const SPILL: u64 = 16 << 20;
-/// The name of operations on files that no attempt waits for.
-const NOBODY: OpId = OpId(u64::MAX);
+/// A reduce task spills fetched data to disk in units of this many bytes.
+const SPILL_BYTES: u64 = 16 << 20;
+/// The operation ID of file operations whose response is ignored.
+const IGNORED_OP: OpId = OpId(u64::MAX);
 
-/// A machine. All but `config`, and what `server` and `client` keep, is volatile.
+/// A worker machine. All fields except the configurations are volatile.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Machine {
-    /// How it is set up.
+    /// The static configuration.
     pub config: Arc<Config>,
-    /// What keeps chunks.
+    /// The embedded GFS chunkserver.
     pub server: gfs::Node,
-    /// What reads and writes files.
+    /// The embedded GFS client.
     pub client: gfs::Node,
-    /// Since when the coordinator counts on it; see [`Tasks::era`].
+    /// The era that the coordinator has assigned to this machine; see [`Tasks::era`].
     #[serde(default)]
     pub era: u32,
-    /// Which life of the coordinator it has last heard of.
+    /// The latest known incarnation of the coordinator.
     #[serde(default)]
     edition: u32,
-    /// The number of its last report.
+    /// Sequence number of the last report sent.
     #[serde(default)]
     reports: u64,
-    /// The number of the last one that was answered.
+    /// Sequence number of the last report to which the coordinator has responded.
     #[serde(default)]
     heard: u64,
-    /// What it has of jobs.
+    /// The local state of each job.
     #[serde(default)]
-    pub jobs: SortedMap<u32, Held>,
-    /// What it is doing.
+    pub jobs: SortedMap<u32, LocalJob>,
+    /// The running attempts.
     #[serde(default)]
     pub running: SortedMap<AttemptId, Running>,
-    /// What has ended, and the report that first said so.
+    /// The ended attempts that the coordinator has not acknowledged, each with the number of the first report
+    /// that listed it.
     #[serde(default)]
     ended: Vec<(u64, Ended)>,
 }
 
-/// What a machine has of a job.
+/// A machine's local state for one job.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Held {
+#[serde(rename = "Held")]
+pub struct LocalJob {
     job: Submitted,
-    /// Attempts to map whose pieces are on its disk.
+    /// The map attempts whose output is on the local disk.
     pub made: SortedSet<AttemptId>,
-    /// Those that count.
+    /// The outputs that the coordinator has confirmed as winners. Only these are served to reduce tasks.
     kept: Arc<Kept>,
-    /// What has become of map tasks.
-    news: Chronicle,
-    /// How many bytes it has read, fetched and written, but for attempts that still fetch or write.
+    /// The map events received from the coordinator.
+    news: MapEventLog,
+    /// Bytes read, fetched and written, excluding attempts that are still fetching or writing.
     moved: [u64; 3],
 }
 
-/// An attempt under way.
+/// An attempt that is running on this machine.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Running {
-    /// Which.
+    /// The identity of the attempt.
     pub attempt: Attempt,
     job: Submitted,
-    /// What it is doing.
+    /// The current stage.
     pub stage: Stage,
-    /// From which machines it has read how many bytes.
+    /// Number of input bytes read from each chunkserver.
     read: Vec<(NodeId, u64)>,
-    /// Whether it has asked the master about input that was reported missing.
+    /// Whether the attempt has checked with the master that input reported as missing really is missing.
     #[serde(default)]
     has_confirmed: bool,
 }
 
-/// What an attempt is doing.
+/// The stage of a running attempt.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
-    /// It begins.
+    /// Launching.
     Launch,
-    /// It reads its input.
+    /// Map: reading the input.
     Read,
-    /// It computes.
+    /// Map: running the user's function.
     Compute,
-    /// It writes its pieces to the disk.
+    /// Map: writing the pieces to the local disk.
     Keep,
-    /// It fetches its pieces.
+    /// Reduce: fetching the pieces.
     Fetch(Box<Shuffle>),
-    /// The disk writes the last of them.
-    Spill(Had),
-    /// It sorts them, and computes.
-    Sort(Had),
-    /// It writes its output.
+    /// Reduce: writing the last fetched data to disk.
+    Spill(FetchedOutputs),
+    /// Reduce: sorting, and running the user's function.
+    Sort(FetchedOutputs),
+    /// Reduce: producing the output.
     Write {
-        /// What it has had.
+        /// The pieces that were fetched.
         #[serde(default)]
-        had: Had,
-        /// Since when, and how long that takes at least.
+        had: FetchedOutputs,
+        /// The local start time of this stage, and its minimum duration.
         since: (Reading, Time),
-        /// For how much it waits: time, and the disk.
+        /// Number of outstanding events, among the timer and the disk write.
         waits: u32,
     },
-    /// It makes the file for it.
-    Create(Had),
-    /// It writes the file.
-    Store(Had),
+    /// Reduce: creating the temporary output file.
+    Create(FetchedOutputs),
+    /// Reduce: writing the temporary output file.
+    Store(FetchedOutputs),
 }
 
-/// The pieces that a reduce task has had; none: one of every map task, and it does not matter which.
-pub type Had = Option<Arc<Vec<Made>>>;
+/// The map outputs from which a reduce task has fetched. `None` stands for one from every map task, with
+/// deterministic functions.
+pub type FetchedOutputs = Option<Arc<Vec<Made>>>;
 
 impl Machine {
-    /// A machine before its first start.
+    /// Creates a machine that has not started yet.
     pub fn new(config: Arc<Config>, server: gfs::Node, client: gfs::Node) -> Self {
         Self {
             config,
@@ -140,11 +144,11 @@ impl Machine {
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
-        // Numbers go on above those of earlier lives.
+        // Starting from the boot count keeps report numbers increasing across restarts.
         self.reports = u64::from(cx.boots()) << 32;
         self.heard = self.reports;
         self.report(cx);
-        cx.arm(Timer::Beat, Span { min: 0, max: self.config.beat }); // not all at once
+        cx.arm(Timer::Beat, Span { min: 0, max: self.config.beat }); // spread the machines' heartbeats
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
@@ -153,7 +157,7 @@ impl Machine {
             Msg::Fetch { reduce, job, partition, from: first } => {
                 let held = self.jobs.get(&job);
                 let kept = held.map_or_else(Arc::default, |it| it.kept.clone());
-                let bytes = held.map_or(0, |it| it.job.made_for(partition, kept.after(first)));
+                let bytes = held.map_or(0, |it| it.job.partition_bytes(partition, kept.after(first)));
                 let edition = self.edition;
                 cx.send_at_once(from, Msg::Pieces { reduce, from: first, kept, bytes, edition });
             }
@@ -162,9 +166,9 @@ impl Machine {
                 let (Some(running), Some(machine)) = (self.running.get_mut(&reduce), machine) else { return };
                 let Stage::Fetch(shuffle) = &mut running.stage else { return };
                 let before = shuffle.bytes;
-                shuffle.take(&self.config, machine, first, &kept, bytes);
-                if before / SPILL < shuffle.bytes / SPILL && !shuffle.is_complete() {
-                    cx.work(Timer::Step(reduce), Work::disk(SPILL));
+                shuffle.on_pieces(&self.config, machine, first, &kept, bytes);
+                if before / SPILL_BYTES < shuffle.bytes / SPILL_BYTES && !shuffle.is_complete() {
+                    cx.work(Timer::Step(reduce), Work::disk(SPILL_BYTES));
                 }
                 self.fetch(cx, reduce);
             }
@@ -178,14 +182,14 @@ impl Machine {
                 let (now, beat) = (cx.now(), self.config.beat);
                 for running in self.running.values_mut() {
                     if let Stage::Fetch(shuffle) = &mut running.stage {
-                        shuffle.wait_no_more(now, beat);
+                        shuffle.expire_requests(now, beat);
                     }
                 }
                 self.fetch_all(cx);
                 self.report(cx);
                 cx.arm(Timer::Beat, Span::exactly(beat));
             }
-            Timer::Step(id) | Timer::Disk(id) => self.go_on(cx, id),
+            Timer::Step(id) | Timer::Disk(id) => self.advance(cx, id),
             _ => {}
         }
     }
@@ -195,7 +199,7 @@ impl Machine {
         vec![("maps", count(Kind::Map).into()), ("reduces", count(Kind::Reduce).into())]
     }
 
-    /// Tells how far it is.
+    /// Sends a progress report to the coordinator.
     fn report(&mut self, cx: &mut Cx<'_, Node>) {
         self.reports += 1;
         let now = cx.now();
@@ -217,14 +221,14 @@ impl Machine {
         cx.send_at_once(self.config.coordinator, Msg::Report(Arc::new(report)));
     }
 
-    /// The coordinator says what is to be done.
+    /// Executes the coordinator's response to a report.
     fn on_tasks(&mut self, cx: &mut Cx<'_, Node>, tasks: &Tasks) {
         if tasks.number <= self.heard || tasks.edition < self.edition {
-            return; // it was overtaken, or comes twice
+            return; // outdated or duplicated
         }
         self.heard = tasks.number;
         if tasks.era != self.era {
-            // It was given up: others do what it was doing.
+            // The coordinator has declared this machine failed and reassigned its work.
             self.running.keys().copied().collect::<Vec<_>>().into_iter().for_each(|it| self.stop(cx, it));
             (self.era, self.jobs, self.ended) = (tasks.era, SortedMap::new(), Vec::new());
         }
@@ -234,13 +238,13 @@ impl Machine {
             self.jobs.remove(job);
         }
         if std::mem::replace(&mut self.edition, tasks.edition) != tasks.edition {
-            // Another coordinator may tell another story.
+            // A restarted coordinator may have a different event log.
             for held in self.jobs.values_mut() {
                 (held.kept, held.news) = Default::default();
             }
             for running in self.running.values_mut() {
                 if let Stage::Fetch(shuffle) = &mut running.stage {
-                    shuffle.begin_anew();
+                    shuffle.reset();
                 }
             }
         }
@@ -260,15 +264,15 @@ impl Machine {
 
     fn start(&mut self, cx: &mut Cx<'_, Node>, attempt: Attempt, job: &Submitted) {
         let id = attempt.id;
-        let held = self.jobs.entry(attempt.job).or_insert_with(|| Held {
+        let held = self.jobs.entry(attempt.job).or_insert_with(|| LocalJob {
             job: job.clone(),
             made: SortedSet::new(),
             kept: Arc::default(),
-            news: Chronicle::default(),
+            news: MapEventLog::default(),
             moved: [0; 3],
         });
         if held.made.contains(&id) {
-            return self.end(cx, attempt, None, None); // a coordinator has forgotten it
+            return self.end(cx, attempt, None, None); // the coordinator lost the completion in a crash
         }
         if self.running.contains_key(&id) || self.ended.iter().any(|it| it.1.attempt.id == id) {
             return;
@@ -284,7 +288,7 @@ impl Machine {
         cx.arm(Timer::Step(id), Span::exactly(self.config.costs.launch));
     }
 
-    /// Nobody needs an attempt any more.
+    /// Aborts an attempt that is no longer needed, and deletes its temporary file.
     fn stop(&mut self, cx: &mut Cx<'_, Node>, id: AttemptId) {
         let Some(running) = self.running.remove(&id) else { return };
         if let Some(held) = self.jobs.get_mut(&running.attempt.job) {
@@ -295,26 +299,32 @@ impl Machine {
         if let Stage::Create(_) | Stage::Store(_) = running.stage
             && let Some(path) = running.job.draft(running.attempt.task, id)
         {
-            self.ask(cx, NOBODY, gfs::Call::Names(Verb::Delete { path }));
+            self.call_files(cx, IGNORED_OP, gfs::Call::Names(Verb::Delete { path }));
         }
     }
 
-    /// An attempt has ended: it tells at once, since it has time for another one.
-    fn end(&mut self, cx: &mut Cx<'_, Node>, attempt: Attempt, failed: Option<Failure>, from: Had) {
+    /// Ends an attempt and reports it immediately, so that the free slot gets a new task.
+    fn end(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        attempt: Attempt,
+        failed: Option<Failure>,
+        from: FetchedOutputs,
+    ) {
         let read = self.running.remove(&attempt.id).map(|it| it.read).unwrap_or_default();
         self.ended.push((self.reports + 1, Ended { attempt, failed, read, from }));
         self.report(cx);
     }
 
-    /// Has files read or written for an attempt.
-    fn ask(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: gfs::Call) {
+    /// Starts an operation on the embedded GFS client.
+    fn call_files(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: gfs::Call) {
         use distlab_sim::Protocol as _;
-        let answers = with_client(&mut self.client, cx, |client, cx| client.on_call(cx, op, call));
-        answers.into_iter().for_each(|(op, reply)| self.on_answer(cx, op, reply));
+        let replies = with_client(&mut self.client, cx, |client, cx| client.on_call(cx, op, call));
+        replies.into_iter().for_each(|(op, reply)| self.on_files_reply(cx, op, reply));
     }
 
-    /// An attempt has done what it was doing.
-    fn go_on(&mut self, cx: &mut Cx<'_, Node>, id: AttemptId) {
+    /// Moves an attempt to its next stage.
+    fn advance(&mut self, cx: &mut Cx<'_, Node>, id: AttemptId) {
         let now = cx.now();
         let Some(running) = self.running.get_mut(&id) else { return };
         let (attempt, job, costs) = (running.attempt, running.job.clone(), self.config.costs);
@@ -325,21 +335,25 @@ impl Machine {
                 match split.path {
                     Some(path) if split.bytes > 0 => {
                         let (offset, length) = (split.offset, split.bytes);
-                        self.ask(cx, OpId(id), gfs::Call::Read { path, offset, length, replica: None });
+                        self.call_files(
+                            cx,
+                            OpId(id),
+                            gfs::Call::Read { path, offset, length, replica: None },
+                        );
                     }
                     _ => self.compute(cx, id),
                 }
             }
             Stage::Launch => {
                 running.stage = Stage::Fetch(Box::new(Shuffle::new(&self.config, job.maps())));
-                self.hear_and_fetch(cx, id);
+                self.update_and_fetch(cx, id);
             }
             Stage::Compute | Stage::Sort(_) if job.does_fail(&attempt) => {
                 self.end(cx, attempt, Some(Failure::Function), None);
             }
             Stage::Compute => {
                 running.stage = Stage::Keep;
-                cx.work(Timer::Step(id), Work::disk(job.made(attempt.task)));
+                cx.work(Timer::Step(id), Work::disk(job.map_output_bytes(attempt.task)));
             }
             Stage::Keep => {
                 if let Some(held) = self.jobs.get_mut(&attempt.job) {
@@ -348,18 +362,19 @@ impl Machine {
                 self.end(cx, attempt, None, None);
             }
             Stage::Spill(had) => {
-                let (bytes, records) = job.fetched(attempt.task);
+                let (bytes, records) = job.reduce_input(attempt.task);
                 let delay = job.delay(attempt.task, job.reduces, attempt.number);
-                let takes = costs.record.saturating_mul(records).saturating_add(time_for(bytes, costs.sort));
+                let duration =
+                    costs.record.saturating_mul(records).saturating_add(time_for(bytes, costs.sort));
                 running.stage = Stage::Sort(had);
-                cx.arm(Timer::Step(id), Span::exactly(takes.saturating_add(delay)));
+                cx.arm(Timer::Step(id), Span::exactly(duration.saturating_add(delay)));
             }
             Stage::Sort(had) => {
-                let bytes = job.result(attempt.task);
-                let takes = time_for(bytes, costs.write);
-                let on_disk = job.path(attempt.task).is_none(); // else the file system writes it to disks
-                running.stage = Stage::Write { had, since: (now, takes), waits: 1 + u32::from(on_disk) };
-                cx.arm(Timer::Step(id), Span::exactly(takes));
+                let bytes = job.reduce_output_bytes(attempt.task);
+                let duration = time_for(bytes, costs.write);
+                let on_disk = job.path(attempt.task).is_none(); // otherwise GFS accounts for the disk time
+                running.stage = Stage::Write { had, since: (now, duration), waits: 1 + u32::from(on_disk) };
+                cx.arm(Timer::Step(id), Span::exactly(duration));
                 if on_disk {
                     cx.work(Timer::Disk(id), Work::disk(bytes));
                 }
@@ -369,27 +384,27 @@ impl Machine {
             }
             Stage::Write { had, .. } => {
                 if let Some(held) = self.jobs.get_mut(&attempt.job) {
-                    held.moved[2] += job.result(attempt.task);
+                    held.moved[2] += job.reduce_output_bytes(attempt.task);
                 }
                 self.create(cx, id, had);
             }
-            // The disk has written some of what was fetched; or an answer is still to come.
+            // An intermediate spill has completed, or a response is still outstanding.
             stage => running.stage = stage,
         }
     }
 
-    /// Makes the file for an output, if anybody wants one.
-    fn create(&mut self, cx: &mut Cx<'_, Node>, id: AttemptId, had: Had) {
+    /// Creates the temporary output file, or ends the attempt if the job writes no files.
+    fn create(&mut self, cx: &mut Cx<'_, Node>, id: AttemptId, had: FetchedOutputs) {
         let Some(attempt) = self.running.get(&id).map(|it| it.attempt) else { return };
         let path = self.running.get(&id).and_then(|it| self.draft(&it.attempt, &it.job));
         let Some((path, running)) = path.zip(self.running.get_mut(&id)) else {
             return self.end(cx, attempt, None, had);
         };
         running.stage = Stage::Create(had);
-        self.ask(cx, OpId(id), gfs::Call::Names(Verb::Create { path }));
+        self.call_files(cx, OpId(id), gfs::Call::Names(Verb::Create { path }));
     }
 
-    /// Where an attempt writes its output.
+    /// Returns the path to which an attempt writes its output.
     fn draft(&self, attempt: &Attempt, job: &Job) -> Option<Arc<str>> {
         match self.config.breaks(Mutant::FinalName) {
             true => job.path(attempt.task),
@@ -397,19 +412,19 @@ impl Machine {
         }
     }
 
-    /// The functions run.
+    /// Starts the compute stage of a map task.
     fn compute(&mut self, cx: &mut Cx<'_, Node>, id: AttemptId) {
         let Some(running) = self.running.get_mut(&id) else { return };
         let (attempt, job) = (running.attempt, &running.job);
         let records = job.split(attempt.task).records;
         let delay = job.delay(attempt.task, job.maps(), attempt.number);
         running.stage = Stage::Compute;
-        let takes = self.config.costs.record.saturating_mul(records).saturating_add(delay);
-        cx.arm(Timer::Step(id), Span::exactly(takes));
+        let duration = self.config.costs.record.saturating_mul(records).saturating_add(delay);
+        cx.arm(Timer::Step(id), Span::exactly(duration));
     }
 
-    /// The file system has answered.
-    pub(super) fn on_answer(&mut self, cx: &mut Cx<'_, Node>, op: OpId, reply: gfs::Reply) {
+    /// Handles a reply of the embedded GFS client.
+    pub(super) fn on_files_reply(&mut self, cx: &mut Cx<'_, Node>, op: OpId, reply: gfs::Reply) {
         let id = op.0;
         let has_shadows = matches!(&self.client, gfs::Node::Client(it) if it.config.masters.len() > 1);
         let Some(running) = self.running.get_mut(&id) else { return };
@@ -430,19 +445,19 @@ impl Machine {
                 }
                 self.compute(cx, id);
             }
-            // A shadow that lags may not know the file yet. Only the master lists names, and after its response the
-            // client accepts no older state.
+            // A lagging shadow may not have the file yet. Only the master serves `List`, and after its
+            // response the client accepts no older state.
             (Stage::Read, _) if refused == Some(Reason::Missing) && has_shadows && !running.has_confirmed => {
                 running.has_confirmed = true;
                 let Some(path) = job.split(attempt.task).path else { return };
-                self.ask(cx, OpId(id), gfs::Call::Names(Verb::List { path }));
+                self.call_files(cx, OpId(id), gfs::Call::Names(Verb::List { path }));
             }
-            (Stage::Launch, _) if running.has_confirmed => self.go_on(cx, id), // reads again
+            (Stage::Launch, _) if running.has_confirmed => self.advance(cx, id), // retry the read
             (Stage::Create(had), _) if refused.is_none_or(|it| it == Reason::Exists) => {
                 let data = job.content(attempt.task, had.as_ref().map(|it| &***it));
                 running.stage = Stage::Store(had);
                 let Some(path) = self.draft(&attempt, &job) else { return };
-                self.ask(cx, OpId(id), gfs::Call::Write { path, offset: 0, data });
+                self.call_files(cx, OpId(id), gfs::Call::Write { path, offset: 0, data });
             }
             (Stage::Store(from), gfs::Reply::Written(_)) => {
                 self.end(cx, attempt, None, from);
@@ -457,20 +472,20 @@ impl Machine {
     fn fetch_all(&mut self, cx: &mut Cx<'_, Node>) {
         let fetches = |it: &&Running| matches!(it.stage, Stage::Fetch(_));
         let all: Vec<AttemptId> = self.running.values().filter(fetches).map(|it| it.attempt.id).collect();
-        all.into_iter().for_each(|it| self.hear_and_fetch(cx, it));
+        all.into_iter().for_each(|it| self.update_and_fetch(cx, it));
     }
 
-    /// Tells a reduce task what has become of map tasks, and then fetches.
-    fn hear_and_fetch(&mut self, cx: &mut Cx<'_, Node>, id: AttemptId) {
+    /// Passes new map events to the shuffle of a reduce task, and then fetches.
+    fn update_and_fetch(&mut self, cx: &mut Cx<'_, Node>, id: AttemptId) {
         if let Some(Running { attempt, stage: Stage::Fetch(shuffle), .. }) = self.running.get_mut(&id)
             && let Some(held) = self.jobs.get(&attempt.job)
         {
-            shuffle.hear(&held.news);
+            shuffle.apply_events(&held.news);
         }
         self.fetch(cx, id);
     }
 
-    /// Asks for pieces that a reduce task lacks; if there are none, it goes on.
+    /// Requests missing pieces for a reduce task, or ends the shuffle if it is complete.
     fn fetch(&mut self, cx: &mut Cx<'_, Node>, id: AttemptId) {
         let now = cx.now();
         let Some(Running { attempt, stage, job, .. }) = self.running.get_mut(&id) else { return };
@@ -486,18 +501,18 @@ impl Machine {
             if let Some(held) = self.jobs.get_mut(&attempt.job) {
                 held.moved[1] += bytes;
             }
-            cx.work(Timer::Step(id), Work::disk(bytes % SPILL));
+            cx.work(Timer::Step(id), Work::disk(bytes % SPILL_BYTES));
         }
     }
 }
 
 impl Running {
-    /// How many map tasks its job has.
+    /// Returns the number of map tasks in the attempt's job.
     pub fn maps(&self) -> u32 {
         self.job.maps()
     }
 
-    /// How much of a thousand is done, as far as anybody can tell.
+    /// Estimates the progress in thousandths.
     fn progress(&self, now: Reading) -> u32 {
         match &self.stage {
             Stage::Launch | Stage::Read => 0,
@@ -505,33 +520,34 @@ impl Running {
             Stage::Keep => 667,
             Stage::Fetch(shuffle) => shuffle.progress() / 3,
             Stage::Spill(_) | Stage::Sort(_) => 333,
-            Stage::Write { since: (since, takes), .. } => {
-                667 + (now.abs_diff(*since).min(*takes) * 333).checked_div(*takes).unwrap_or(333) as u32
+            Stage::Write { since: (since, duration), .. } => {
+                667 + (now.abs_diff(*since).min(*duration) * 333).checked_div(*duration).unwrap_or(333) as u32
             }
             Stage::Create(_) | Stage::Store(_) => 999,
         }
     }
 
-    /// How many bytes it has fetched, while it does.
+    /// Returns the bytes fetched so far, or 0 outside of the fetch stage.
     fn fetched(&self) -> u64 {
         if let Stage::Fetch(shuffle) = &self.stage { shuffle.bytes } else { 0 }
     }
 
-    /// How many bytes of its output it has written, while it does.
+    /// Returns the output bytes written so far, or 0 outside of the write stage.
     fn written(&self, now: Reading) -> u64 {
-        let Stage::Write { since: (since, takes), .. } = self.stage else { return 0 };
-        let (bytes, past) = (u128::from(self.job.result(self.attempt.task)), now.abs_diff(since).min(takes));
-        (bytes * u128::from(past)).checked_div(u128::from(takes)).unwrap_or(0) as u64
+        let Stage::Write { since: (since, duration), .. } = self.stage else { return 0 };
+        let (bytes, past) =
+            (u128::from(self.job.reduce_output_bytes(self.attempt.task)), now.abs_diff(since).min(duration));
+        (bytes * u128::from(past)).checked_div(u128::from(duration)).unwrap_or(0) as u64
     }
 }
 
-/// How long so many bytes take.
+/// Returns the time to process `bytes` at `speed` bytes per second, or 0 if there is no limit.
 fn time_for(bytes: u64, speed: Option<u64>) -> Time {
     let nanos = |speed| u128::from(bytes) * 1_000_000_000 / u128::from(speed);
     speed.filter(|it| *it > 0).map_or(0, |it: u64| Time::try_from(nanos(it)).unwrap_or(Time::MAX))
 }
 
-/// How many bytes came from whom: each chunk from the one who is named for it.
+/// Returns the number of bytes that a read got from each chunkserver, given the source of each chunk.
 fn sources(
     client: &gfs::Node,
     offset: u64,

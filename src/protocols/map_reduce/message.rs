@@ -1,315 +1,320 @@
-//! What nodes say, what they can be asked, and what survives a crash.
+//! The messages, timers, calls, replies and persistent state of MapReduce.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Chunked, NodeId, OpId, Reading, SortedMap, Storage};
 
 use super::coordinator::{Saved, Won};
+use super::hashed::{Kept, MapEventLog, Submitted};
 use super::job::{Job, Made};
-use super::known::{Chronicle, Kept, Submitted};
 use crate::gfs::{self, Reason};
 
-/// The name of an attempt to do a task: no other one ever has it.
+/// The ID of an attempt, which is unique across jobs and coordinator restarts.
 pub type AttemptId = u64;
 
-/// Which half of a job a task belongs to.
+/// The kind of a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// It makes pieces of its part of the input.
+    /// A map task, which partitions its output into one piece per reduce task.
     Map,
-    /// It makes a part of the output of its pieces.
+    /// A reduce task, which turns its pieces into one part of the output.
     Reduce,
 }
 
-/// An attempt to do a task.
+/// One execution of a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Attempt {
-    /// Its name.
+    /// The unique ID.
     pub id: AttemptId,
-    /// Of which job.
+    /// Number of the job.
     pub job: u32,
-    /// Of which half.
+    /// Map or reduce.
     pub kind: Kind,
-    /// Which task of that half.
+    /// Index of the task among those of its kind.
     pub task: u32,
-    /// The how-manyth attempt, counted from 1.
+    /// Number of the attempt among those of its task, from 1.
     pub number: u32,
 }
 
-/// A message. Who sent it stands on the envelope.
+/// A message between MapReduce nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// Of the file system.
+    /// A message of the embedded file system.
     Files(gfs::Msg),
-    /// A machine works, and tells how far it is.
+    /// Machine to coordinator: a heartbeat with a progress report.
     Report(Arc<Report>),
-    /// What it is to do.
+    /// Coordinator to machine: the response to a report.
     Tasks(Arc<Tasks>),
-    /// A reduce task wants what a machine has for it, from the `from`-th map task on that is kept there.
+    /// Reduce task to machine: a request for the machine's new pieces of one partition.
     Fetch {
-        /// Who asks.
+        /// The requesting attempt.
         reduce: AttemptId,
-        /// The job.
+        /// Number of the job.
         job: u32,
-        /// The partition.
+        /// The partition, which is the index of the reduce task.
         partition: u32,
-        /// What it has had before.
+        /// Number of the machine's map outputs that the attempt has already fetched.
         from: u32,
     },
-    /// All of it.
+    /// The response to `Fetch`.
     Pieces {
-        /// For whom.
+        /// The requesting attempt.
         reduce: AttemptId,
-        /// What it had before.
+        /// The `from` of the request.
         from: u32,
-        /// What is kept there.
+        /// All winning map outputs on the machine.
         kept: Arc<Kept>,
-        /// How many bytes that is.
+        /// Size of the transferred pieces in bytes.
         bytes: u64,
-        /// Which life of the coordinator has said so.
+        /// The coordinator incarnation that confirmed `kept`.
         edition: u32,
     },
 }
 
-/// What a machine tells the coordinator.
+/// A machine's heartbeat and progress report.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Report {
-    /// Its number, greater for each further one, also after a crash.
+    /// Sequence number, which keeps increasing across restarts.
     pub number: u64,
-    /// Since when the coordinator counts on it; see [`Tasks::era`].
+    /// The machine's current era; see [`Tasks::era`].
     pub era: u32,
-    /// What it is doing, and how much of a thousand is done.
+    /// The running attempts, each with its progress in thousandths.
     pub running: Vec<(AttemptId, u32)>,
-    /// What has ended, until it knows that this was heard.
+    /// The ended attempts. Each is repeated until the coordinator has acknowledged it.
     pub ended: Vec<Ended>,
-    /// Jobs that it knows: how much of the news, and how many bytes it has read, fetched and written for them.
+    /// For each job on the machine: its number, the number of map events received, and the bytes read,
+    /// fetched and written.
     pub jobs: Vec<(u32, u32, [u64; 3])>,
 }
 
-/// How an attempt ended.
+/// The report of an ended attempt.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ended {
-    /// Which.
+    /// The attempt.
     pub attempt: Attempt,
-    /// Why it came to nothing, if it did.
+    /// The cause of its failure, or `None` if it succeeded.
     pub failed: Option<Failure>,
-    /// From which machines it has read how many bytes.
+    /// Number of input bytes read from each chunkserver.
     pub read: Vec<(NodeId, u64)>,
-    /// What a reduce task has had, if that is not simply a piece of every map task.
+    /// The map outputs from which a reduce task fetched, or `None` for one from every map task, with
+    /// deterministic functions.
     pub from: Option<Arc<Vec<Made>>>,
 }
 
-/// Why an attempt, or a whole job, came to nothing.
+/// The reason why an attempt or a job failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Failure {
-    /// The file system refuses something.
+    /// A file operation failed.
     Files(Reason),
-    /// The input is not what it was when the job was submitted.
+    /// The input has changed since the job was submitted.
     Changed,
-    /// A function has raised something.
+    /// The user's function raised an exception.
     Function,
-    /// The coordinator has lost its memory.
+    /// The coordinator crashed, and checkpoints are disabled.
     Forgotten,
-    /// The job before it has failed.
+    /// The job on which this one depends has failed.
     Before,
 }
 
-/// What a machine is to do.
+/// The coordinator's instructions to a machine.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Tasks {
-    /// The report that this answers.
+    /// Sequence number of the report that this responds to.
     pub number: u64,
-    /// Greater whenever the coordinator has given a machine up: what it was doing, and what it had, is void then.
+    /// The machine's era, a fencing token. It increases whenever the machine rejoins after a failure or a
+    /// restart, and invalidates the machine's earlier attempts and map outputs.
     pub era: u32,
-    /// Which life of the coordinator this is.
+    /// The incarnation of the coordinator.
     pub edition: u32,
-    /// Attempts to begin, if it has not.
+    /// The attempts to start, unless they are already running.
     pub start: Vec<(Attempt, Submitted)>,
-    /// Attempts that nobody needs any more.
+    /// The attempts to abort.
     pub stop: Vec<AttemptId>,
-    /// Jobs that are over.
+    /// The jobs that have ended, whose state the machine can discard.
     pub over: Vec<u32>,
-    /// Of each job: what the machine is to keep, and what has become of map tasks.
-    pub told: Vec<(u32, Arc<Kept>, Option<Chronicle>)>,
+    /// For each job: its number, the machine's winning map outputs, and the map event log if it has changed.
+    pub told: Vec<(u32, Arc<Kept>, Option<MapEventLog>)>,
 }
 
-/// What reduce tasks must know.
+/// An event of the map phase, from which reduce tasks learn where to fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum News {
-    /// A machine has what one more map task has made.
+#[serde(rename = "News", rename_all = "snake_case")]
+pub enum MapEvent {
+    /// A map task has completed on a machine.
     Made {
-        /// The number of the machine.
+        /// Index of the machine.
         machine: u32,
-        /// Its era.
+        /// The era of the machine.
         era: u32,
     },
-    /// A machine is lost, with all that it had.
+    /// A machine has failed, and its map outputs are lost.
     Lost {
-        /// The number of the machine.
+        /// Index of the machine.
         machine: u32,
     },
-    /// All map tasks have ended.
+    /// All map tasks have completed.
     All,
 }
 
-/// Timers.
+/// A timer of a MapReduce node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// Of the file system.
+    /// A timer of the embedded file system.
     Files(gfs::Timer),
-    /// A machine tells how far it is; the coordinator looks who is silent.
+    /// Machine: the next report is due. Coordinator: the next check for failed machines is due.
     Beat,
-    /// An attempt has done what it was doing.
+    /// Machine: the current stage of this attempt has completed.
     Step(AttemptId),
-    /// The disk has written the output of one.
+    /// Machine: the output of this attempt has been written to disk.
     Disk(AttemptId),
-    /// The coordinator has waited for places of a job's input.
+    /// Coordinator: the lookups of this job's input locations have timed out.
     Places(u32),
-    /// The coordinator writes down how far it is.
+    /// Coordinator: the next checkpoint is due.
     Checkpoint,
 }
 
-/// What a node may be asked.
+/// A request to a node from outside the system.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// Something about files.
+    /// A file system operation.
     Files(gfs::Call),
-    /// The coordinator: run a job.
+    /// Coordinator: runs a job.
     Submit(Arc<Job>),
-    /// As `Files`, for the set-up of an experiment. All of these are of one kind, so that one service time applies to them.
+    /// Like `Files`, for the setup of an experiment. All setup calls have this one kind, so that one service
+    /// time applies to them.
     SetUp {
         /// The call to the file system.
         call: gfs::Call,
     },
 }
 
-/// What the asker is told.
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// About files.
+    /// The response to a file system operation.
     Files(gfs::Reply),
-    /// The job is done.
+    /// The job has succeeded.
     Finished(Arc<Summary>),
-    /// It is not.
+    /// The job has failed.
     Failed {
-        /// Why.
+        /// The cause of the failure.
         reason: Failure,
-        /// What has become of it until then; none: nobody knows.
+        /// The statistics up to the failure, or `None` if they were lost in a coordinator crash.
         summary: Option<Arc<Summary>>,
     },
 }
 
-/// What has become of a job.
+/// The results and statistics of a job.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Summary {
-    /// Every attempt, in the order in which they began.
+    /// All attempts, in the order in which they started.
     pub attempts: Chunked<Row>,
-    /// Of each reduce task: its attempt that counts, and what that has had, if it is not simply a piece of every map task.
+    /// For each reduce task: the number of its winning attempt, and that attempt's [`Ended::from`].
     pub results: Vec<(u32, Option<Arc<Vec<Made>>>)>,
-    /// Tasks whose counters were not added once: which, and how often.
+    /// The tasks whose counters were not added exactly once, as `(kind, task, times added)`.
     pub counted: Vec<(Kind, u32, u32)>,
-    /// Of each map task the attempt that counts, if it matters.
+    /// For each map task, the number of its winning attempt. Empty unless [`Job::exact`] is set.
     pub maps: Vec<u32>,
-    /// How many bytes of input were read on the same machine, in the same rack, and elsewhere.
+    /// Input bytes read from the same machine, from the same rack, and from other racks.
     pub read: [u64; 3],
-    /// How many bytes were read, fetched and written in each interval of [`RATES`].
+    /// Bytes read, fetched and written in each interval of length [`RATE_INTERVAL`].
     pub moved: Vec<[u64; 3]>,
 }
 
-/// The interval in which transfers are counted, in nanoseconds.
-pub const RATES: i64 = 1_000_000_000;
+/// Length of the intervals in which transferred bytes are counted, in nanoseconds.
+pub const RATE_INTERVAL: i64 = 1_000_000_000;
 
-/// What has become of an attempt.
+/// The record of one attempt in a job's statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Row {
-    /// Of which half.
+    /// Map or reduce.
     pub kind: Kind,
-    /// Which task.
+    /// Index of the task.
     pub task: u32,
-    /// The how-manyth attempt.
+    /// Number of the attempt among those of its task, from 1.
     pub number: u32,
-    /// On which machine.
+    /// The machine that ran the attempt.
     pub node: NodeId,
-    /// Since when, on the coordinator's clock.
+    /// Start time on the coordinator's clock.
     pub started: Reading,
-    /// Until when.
+    /// End time on the coordinator's clock, or `None` while it is running.
     pub ended: Option<Reading>,
-    /// How.
-    pub how: How,
-    /// Whether it was one more of a task that was running.
+    /// The outcome.
+    pub how: AttemptStatus,
+    /// Whether it was a backup of a running attempt.
     pub backup: bool,
 }
 
-/// How an attempt ended.
+/// The outcome of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum How {
-    /// It has not.
+#[serde(rename = "How", rename_all = "snake_case")]
+pub enum AttemptStatus {
+    /// It is still running.
     Running,
-    /// It was the first of its task, and counts.
+    /// It finished first, and is the winner.
     Done,
-    /// Another one was faster.
+    /// Another attempt finished first.
     Beaten,
-    /// Its machine was lost.
+    /// Its machine failed while it was running.
     Lost,
-    /// It was done, and then its machine was lost with all that it had made.
+    /// It had won, but its output was lost afterwards.
     Undone,
-    /// It has failed.
+    /// It failed; see [`Failure`].
     Failed,
 }
 
-/// A job that nobody has been answered about.
+/// The persistent record of a job whose submitter has not been sent a reply yet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Open {
-    /// Who wants to know how it ends.
+    /// The call that submitted the job.
     pub op: OpId,
-    /// What there is to do.
+    /// The job description.
     pub job: Submitted,
-    /// The attempts of reduce tasks that count, if a coordinator may need to know after a crash.
+    /// The winner of each completed reduce task. Recorded only if checkpoints are enabled.
     pub won: SortedMap<u32, Arc<Decided>>,
-    /// Why it comes to nothing, if it does: what it has written is being deleted.
+    /// The cause of failure, if the job has failed and its output is being deleted.
     #[serde(default)]
     pub failed: Option<Failure>,
 }
 
-/// An attempt that counts.
+/// The persistent record of a reduce task's winner.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Decided {
-    /// Which.
+    /// The winning attempt.
     pub won: Won,
-    /// What is known of it.
+    /// The statistics of that attempt.
     pub row: Row,
 }
 
-/// A node's disk: what of files is there, and what a coordinator must not forget.
+/// The disk of a node: its GFS state, and the persistent state of a coordinator.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Disk {
-    /// Of the file system.
+    /// The disk of the embedded GFS node.
     pub files: gfs::Disk,
-    /// Jobs that nobody has been answered about.
+    /// The jobs that have not been replied to, by number.
     pub open: SortedMap<u32, Open>,
-    /// How far they were when that was last written down.
+    /// The coordinator's last checkpoint.
     pub saved: Option<Arc<Saved>>,
 }
 
-/// A change of a disk.
+/// A write to the disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Write {
-    /// Of the file system.
+    /// A write of the embedded GFS node.
     Files(<gfs::Disk as Storage>::Write),
-    /// A job is open, or not any more.
+    /// Stores or removes the record of a job.
     Open(u32, Option<Open>),
-    /// The attempt that counts of a reduce task of a job. It is written down before its output gets its name.
+    /// Stores or removes the winner of `(job, reduce task)`. It is persisted before the output file is
+    /// renamed.
     Won(u32, u32, Option<Arc<Decided>>),
-    /// How far the jobs are.
+    /// Replaces the checkpoint.
     Save(Option<Arc<Saved>>),
 }
 

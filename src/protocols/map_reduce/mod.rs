@@ -1,105 +1,120 @@
-//! MapReduce: functions of users on a cluster of machines that also keep its files, and a coordinator who gives out tasks.
+//! MapReduce: a coordinator schedules map and reduce tasks on worker machines that also store the files.
 //!
-//! Notes, section 2.10, definitions 10.2 and 10.3, figures 2.52 and 2.53; Dean and Ghemawat, *MapReduce: Simplified Data Processing
-//! on Large Clusters* (2004).
+//! Follows Dean and Ghemawat, *MapReduce: Simplified Data Processing on Large Clusters* (2004), and the
+//! notes, section 2.10, definitions 10.2 and 10.3, figures 2.52 and 2.53. The paper calls the coordinator the
+//! master. A *piece* is the output of one map task for one reduce task. An *attempt* is one execution of a
+//! task, and the first attempt to finish is the *winner*.
 //!
 //! ```text
-//!  machine --Report, whenever it is done with something, and every heartbeat--> coordinator --Tasks--> machine   [report, on_report]
-//!  reduce task --Fetch--> every machine that has new pieces --Pieces--> reduce task                                    [shuffle]
+//!  machine --Report, at each heartbeat and when an attempt ends--> coordinator --Tasks--> machine   [report, on_report]
+//!  reduce task --Fetch--> each machine that has new pieces --Pieces--> reduce task                  [shuffle]
 //!
-//!  a task:  idle --a machine has time [assign]--> running --the first attempt that ends [on_ended]--> done
-//!            ^                                      |                                                  |
-//!            '----its machine is lost [lose]--------'------map tasks, while reduce tasks need them-----'
+//!  states of a task:
+//!  idle    --a machine has a free slot [assign]--> running --the first attempt finishes [on_ended]--> done
+//!  running --its machine fails [fail_machine]--> idle
+//!  done    --its machine fails, if it is a map task whose output is still needed--> idle
 //! ```
-//! The world knows where data is and how much, not what it is: functions are computed outside, once for each input. What a reduce
-//! task has really had it says, so whoever loses or doubles a piece gives a wrong answer.
+//! The simulation tracks the location and size of data, not its contents. The user's functions run outside of
+//! it, once per input. Each reduce task reports the pieces that it actually fetched, so a lost or duplicated
+//! piece leads to a wrong result.
 //!
-//! A machine is one node: a chunkserver and a client of the file system, lifted, and a worker. What it reads from itself
-//! meets no network.
+//! A machine is one node that combines a worker with an embedded GFS chunkserver and client. Local reads do
+//! not cross the network.
 //!
 //! # Invariants
-//! | | invariant | |
+//! | | invariant | meaning |
 //! |---|---|---|
-//! | 1 | `OneWinner` | of each task one attempt counts, and what it has counted is added once |
-//! | 2 | `EveryPartitionOnce` | a reduce task has one piece of every map task when it begins to sort |
-//! | 3 | `NothingLost` | what counts as done is there: the pieces on a machine that is not lost, the output in files |
-//! | 4 | `OutputAtomic` | a file of the output is whole when it has its name |
+//! | 1 | `OneWinner` | each task has one winning attempt, and its counters are added once |
+//! | 2 | `EveryPartitionOnce` | when a reduce task starts to sort, it has exactly one piece from each map task |
+//! | 3 | `NothingLost` | the output of a completed task exists: pieces on a machine that has not failed, and final output in files |
+//! | 4 | `OutputAtomic` | an output file is complete when it gets its final name |
 //!
-//! and those of the file system. They hold because:
-//! - the coordinator ignores what is reported of a task that is done      (1: `coordinator/mod.rs`)
-//! - a reduce task counts map tasks, not pieces                           (2: `shuffle.rs`)
-//! - whoever is given up is void until it has heard of it                 (3: eras, `coordinator/mod.rs`)
-//! - outputs are drafts until one of them has won, and is renamed         (4: `coordinator/files.rs`)
+//! The invariants of GFS are checked too. These rules maintain the four above:
+//! - The coordinator ignores the completion of a task that is already done (1: `coordinator/mod.rs`).
+//! - A reduce task counts distinct map tasks, not pieces (2: `shuffle.rs`).
+//! - Reports of a machine that was declared failed are ignored until it has adopted a new era (3:
+//!   `coordinator/mod.rs`).
+//! - Each attempt writes a temporary file (a draft), and only the winner's is renamed (4:
+//!   `coordinator/files.rs`).
 //!
 //! # Deviations from the paper
-//! - The coordinator renames outputs, not the machine that has made them: so the attempt whose output is there is the one that
-//!   counts, also where functions are not deterministic.
-//! - Reduce tasks are told of machines that have something for them, not of every map task.
-//! - A machine that was given up and comes back has lost what it had made. The paper reads it again where it can.
+//! - The coordinator renames the output files, not the workers. So the published output is always that of the
+//!   winner, even with nondeterministic functions.
+//! - Reduce tasks are told which machines have output for them, not about each map task.
+//! - If a machine that was declared failed comes back, its map output is discarded. The paper reuses it where
+//!   possible.
 mod config;
 mod coordinator;
+mod hashed;
 mod invariants;
 mod job;
-mod known;
 mod machine;
 mod message;
+mod old_names;
 mod shuffle;
 
 pub use config::{Config, Costs, Mutant};
-pub use coordinator::{Coordinator, Course, Live, Phase, Saved, Seen, Task, Won};
+pub use coordinator::{Coordinator, JobState, LiveAttempt, MachineInfo, Phase, Saved, Task, Won};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, Effect, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value};
+pub use hashed::{Holding, Kept, MapEventLog, Submitted};
 pub use invariants::Monitor;
 pub use job::{DRAFTS, Input, Job, Made, Output, Pieces, Split};
-pub use known::{Chronicle, Holding, Kept, Submitted};
-pub use machine::{Had, Held, Machine, Running, Stage};
+pub use machine::{FetchedOutputs, LocalJob, Machine, Running, Stage};
 pub use message::*;
 pub use shuffle::Shuffle;
 
 use crate::gfs;
 
-/// What a message weighs beside its data, in bytes.
+// Former names, which keep working.
+#[doc(hidden)]
+pub use self::{
+    AttemptStatus as How, FetchedOutputs as Had, JobState as Course, LiveAttempt as Live, LocalJob as Held,
+    MachineInfo as Seen, MapEvent as News, MapEventLog as Chronicle, RATE_INTERVAL as RATES,
+};
+
+/// Size of a message without its payload, in bytes.
 const HEADER: u64 = 64;
 
-/// A node.
+/// A node of a MapReduce cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[allow(clippy::large_enum_variant)] // there are few others
+#[allow(clippy::large_enum_variant)] // most nodes are machines
 pub enum Node {
-    /// A master of the file system, or somebody who reads and writes files.
+    /// A GFS master or a GFS client.
     Files(gfs::Node),
-    /// A machine.
+    /// A worker machine.
     Machine(Machine),
     /// The coordinator.
     Coordinator(Coordinator),
 }
 
-/// Lets a part of a node that is of the file system do something.
+/// Runs a handler of an embedded GFS node.
 fn with_files(cx: &mut Cx<'_, Node>, body: impl FnOnce(&mut Cx<'_, gfs::Node>)) {
     let wrap =
         |effect: Effect<gfs::Node>| Some(effect.map(Msg::Files, Timer::Files, Reply::Files, Write::Files));
     cx.lift_through(|disk| &mut disk.files, wrap, body);
 }
 
-/// Lets a node's own client of the file system do something. Its answers are for the node.
+/// Runs a handler of a node's embedded GFS client, and returns the client's replies instead of emitting them.
 fn with_client(
     client: &mut gfs::Node,
     cx: &mut Cx<'_, Node>,
     body: impl FnOnce(&mut gfs::Node, &mut Cx<'_, gfs::Node>),
 ) -> Vec<(OpId, gfs::Reply)> {
-    let mut answers = Vec::new();
+    let mut replies = Vec::new();
     let wrap = |effect: Effect<gfs::Node>| match effect {
         Effect::Reply(op, reply, _) => {
-            answers.push((op, reply));
+            replies.push((op, reply));
             None
         }
         effect => Some(effect.map(Msg::Files, Timer::Files, Reply::Files, Write::Files)),
     };
     cx.lift_through(|disk| &mut disk.files, wrap, |cx| body(client, cx));
-    answers
+    replies
 }
 
-/// Whether a message of the file system is for a client.
+/// Returns `true` if a GFS message is addressed to a client.
 fn is_for_client(msg: &gfs::Msg) -> bool {
     use gfs::Msg::{Data, Done, Full, Located, Pushed, Told};
     matches!(msg, Located(_) | Told(_) | Pushed(_) | Done { .. } | Full(_) | Data(_))
@@ -146,8 +161,8 @@ impl Protocol for Node {
                 } else if !is_for_client(&msg) {
                     return with_files(cx, |cx| machine.server.on_message(cx, from, msg));
                 }
-                let answers = with_client(&mut machine.client, cx, |it, cx| it.on_message(cx, from, msg));
-                answers.into_iter().for_each(|(op, reply)| machine.on_answer(cx, op, reply));
+                let replies = with_client(&mut machine.client, cx, |it, cx| it.on_message(cx, from, msg));
+                replies.into_iter().for_each(|(op, reply)| machine.on_files_reply(cx, op, reply));
             }
             (Self::Machine(machine), msg) => machine.on_message(cx, from, msg),
             (Self::Coordinator(coordinator), msg) => coordinator.on_message(cx, from, msg),
@@ -159,8 +174,8 @@ impl Protocol for Node {
             (Self::Files(node), Timer::Files(timer)) => with_files(cx, |cx| node.on_timer(cx, timer)),
             (Self::Files(_), _) => {}
             (Self::Machine(machine), Timer::Files(timer @ gfs::Timer::Retry(_))) => {
-                let answers = with_client(&mut machine.client, cx, |client, cx| client.on_timer(cx, timer));
-                answers.into_iter().for_each(|(op, reply)| machine.on_answer(cx, op, reply));
+                let replies = with_client(&mut machine.client, cx, |client, cx| client.on_timer(cx, timer));
+                replies.into_iter().for_each(|(op, reply)| machine.on_files_reply(cx, op, reply));
             }
             (Self::Machine(machine), Timer::Files(timer)) => {
                 with_files(cx, |cx| machine.server.on_timer(cx, timer));

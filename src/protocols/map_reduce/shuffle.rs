@@ -1,7 +1,9 @@
-//! How a reduce task gets its pieces: it asks each machine for all that is new there, and not for one after the other.
+//! The shuffle: a reduce task fetches its pieces in batches, with one request for all new pieces on a
+//! machine.
 //!
-//! The coordinator tells with its heartbeats how many map tasks have ended where. A machine that has few is not asked before
-//! all have ended: M x R pieces take a few messages for each machine and reduce task.
+//! The coordinator's heartbeat responses tell how many map tasks have completed on each machine. A machine
+//! with few new pieces is not contacted until the map phase has ended. So the M x R pieces need only a few
+//! messages per pair of machine and reduce task.
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -9,51 +11,51 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Reading, SortedMap};
 
 use super::config::{Config, Mutant};
+use super::hashed::{Holding, Kept, MapEventLog};
 use super::job::Made;
-use super::known::{Chronicle, Holding, Kept};
-use super::message::News;
+use super::message::MapEvent;
 
-/// How many machines are asked at a time.
-const ASKED: usize = 4;
-/// After so many heartbeats nobody waits for an answer any more.
-const PATIENCE: u64 = 3;
+/// Maximum number of outstanding fetch requests of one reduce task.
+const MAX_OUTSTANDING_FETCHES: usize = 4;
+/// Timeout of a fetch request, in heartbeat intervals.
+const FETCH_TIMEOUT_BEATS: u64 = 3;
 
-/// What a reduce task has, and where the rest is.
+/// The shuffle state of one reduce attempt: the pieces fetched so far, and the locations of the others.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Shuffle {
     have: Fetched,
-    /// Pieces that it has had before: only whoever breaks a rule takes them.
+    /// Duplicate pieces. Only [`Mutant::CountPieces`] accepts them.
     again: Vec<Made>,
-    /// How many it lacks.
+    /// Number of missing pieces.
     lacks: u32,
-    /// How much of the news it has heard.
+    /// Number of map events processed.
     heard: u32,
-    /// Whether all map tasks have ended: then nobody waits for more of a machine.
+    /// Whether all map tasks have completed, so that there is no reason to wait for larger batches.
     all: bool,
-    /// How many pieces a machine must have before it is asked earlier.
+    /// Before that, a machine is contacted only if it has more than this many new pieces.
     worthwhile: u32,
-    /// By the number of the machine.
+    /// The fetch progress for each machine, by index.
     sources: Vec<Source>,
-    /// What machines have, as far as it has heard.
+    /// The map outputs of each machine, according to the processed events.
     holdings: Arc<Vec<Holding>>,
-    /// Machines to ask.
+    /// The queue of machines to fetch from.
     ready: VecDeque<u32>,
-    /// Machines that were asked, and when.
+    /// The outstanding requests, as machine and local send time.
     asked: Vec<(u32, Reading)>,
-    /// How many bytes it has got.
+    /// Number of bytes fetched.
     pub bytes: u64,
 }
 
-/// Of each map task the attempt whose piece was fetched. For most it is the first one, and that takes a bit: thousands of
-/// reduce tasks have thousands of these each, and look at them all the time.
+/// For each map task, the attempt whose piece was fetched. The usual case, a first attempt, takes one bit,
+/// because thousands of reduce tasks each track thousands of map tasks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "Vec<u32>", into = "Vec<u32>")]
 struct Fetched {
-    /// How many map tasks there are.
+    /// Number of map tasks.
     maps: u32,
-    /// Those whose piece is there.
+    /// Bit set of the map tasks whose piece has been fetched.
     tasks: Vec<u64>,
-    /// Attempts that are not the first of their task.
+    /// The attempt numbers other than 1, by task.
     later: SortedMap<u32, u32>,
 }
 
@@ -62,7 +64,7 @@ impl Fetched {
         Self { maps, tasks: vec![0; maps.div_ceil(64) as usize], later: SortedMap::new() }
     }
 
-    /// Takes note of a piece. False: there was one of that task.
+    /// Records a piece. Returns `false` if a piece of the same task was recorded before.
     #[inline]
     fn insert(&mut self, Made { task, attempt }: Made) -> bool {
         let (word, bit) = (&mut self.tasks[task as usize / 64], 1 << (task % 64));
@@ -85,7 +87,7 @@ impl Fetched {
     }
 }
 
-/// As it is written down: of each map task the attempt; 0: none.
+/// The serialized form has the attempt number of each map task, or 0 if its piece is missing.
 impl From<Vec<u32>> for Fetched {
     fn from(attempts: Vec<u32>) -> Self {
         let mut all = Self::new(attempts.len() as u32);
@@ -103,8 +105,8 @@ impl From<Fetched> for Vec<u32> {
     }
 }
 
-/// How many pieces of a machine were fetched, and whether it is about to be asked. Every reduce task has one of these for every
-/// machine, and looks them up all the time.
+/// The number of pieces fetched from one machine, and whether the machine is queued. Both are packed into one
+/// word, because every reduce task has an entry for every machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Source(u32);
 
@@ -123,7 +125,7 @@ impl Source {
 }
 
 impl Shuffle {
-    /// Before anything has come.
+    /// Creates the state for a job with `maps` map tasks, with nothing fetched yet.
     pub fn new(config: &Config, maps: u32) -> Self {
         Self {
             have: Fetched::new(maps),
@@ -140,62 +142,62 @@ impl Shuffle {
         }
     }
 
-    /// Whether nothing is missing.
+    /// Returns `true` if no piece is missing.
     pub fn is_complete(&self) -> bool {
         self.lacks == 0
     }
 
-    /// How much of a thousand it has.
+    /// Returns the fraction of pieces fetched, in thousandths.
     pub fn progress(&self) -> u32 {
         let all = u64::from(self.have.maps);
         (all - u64::from(self.lacks)).saturating_mul(1_000).checked_div(all).unwrap_or(1_000) as u32
     }
 
-    /// Every piece that it has had, by map task.
+    /// Returns all fetched pieces, sorted by map task.
     pub fn pieces(&self) -> Vec<Made> {
         let mut all: Vec<Made> = self.have.iter().chain(self.again.clone()).collect();
         all.sort_unstable();
         all
     }
 
-    /// Whether it has had a piece of every map task, and none twice.
+    /// Returns `true` if exactly one piece of every map task has been fetched.
     pub fn has_each_once(&self) -> bool {
         self.again.is_empty() && self.have.is_complete()
     }
 
-    /// Hears what has become of map tasks since it last did.
-    pub fn hear(&mut self, news: &Chronicle) {
+    /// Processes the map events that are new since the last call.
+    pub fn apply_events(&mut self, news: &MapEventLog) {
         if self.heard as usize == news.len() {
             return;
         }
         let mut holdings = self.holdings.to_vec();
         holdings.resize(self.sources.len(), Holding::default());
         for it in news.after(self.heard as usize) {
-            Holding::hear(&mut holdings, *it);
+            Holding::apply(&mut holdings, *it);
             match *it {
-                News::Made { machine, .. } => self.look_at(machine, holdings[machine as usize]),
-                News::Lost { machine } => {
+                MapEvent::Made { machine, .. } => self.enqueue_if_due(machine, holdings[machine as usize]),
+                MapEvent::Lost { machine } => {
                     self.sources[machine as usize] = Source::default();
                     self.asked.retain(|it| it.0 != machine);
                 }
-                News::All if self.all => {}
-                News::All => {
+                MapEvent::All if self.all => {}
+                MapEvent::All => {
                     self.all = true;
-                    (0..).zip(&holdings).for_each(|(machine, it)| self.look_at(machine, *it));
+                    (0..).zip(&holdings).for_each(|(machine, it)| self.enqueue_if_due(machine, *it));
                 }
             }
         }
         self.heard = news.len() as u32;
-        self.holdings = news.holdings().clone(); // whoever has heard as much has the same
+        self.holdings = news.holdings().clone(); // share the equal copy to save memory
     }
 
-    /// What a machine has.
+    /// Returns the summary of a machine's map outputs.
     fn holding(&self, machine: u32) -> Holding {
         self.holdings.get(machine as usize).copied().unwrap_or_default()
     }
 
-    /// Sees whether a machine is to be asked.
-    fn look_at(&mut self, machine: u32, holding: Holding) {
+    /// Queues a machine for fetching if it has enough new pieces.
+    fn enqueue_if_due(&mut self, machine: u32, holding: Holding) {
         let source = &mut self.sources[machine as usize];
         let new = holding.maps.saturating_sub(source.taken());
         let is_worthwhile = new > 0 && (self.all || new > self.worthwhile);
@@ -205,9 +207,10 @@ impl Shuffle {
         }
     }
 
-    /// The next machine to ask, and from which of its map tasks on.
+    /// Starts the next request, if the limit allows one. Returns the machine, and the number of its outputs
+    /// already fetched.
     pub fn next(&mut self, now: Reading) -> Option<(usize, u32)> {
-        while self.asked.len() < ASKED && self.lacks > 0 {
+        while self.asked.len() < MAX_OUTSTANDING_FETCHES && self.lacks > 0 {
             let machine = self.ready.pop_front()?;
             let source = &mut self.sources[machine as usize];
             if source.is_ready() {
@@ -219,17 +222,19 @@ impl Shuffle {
         None
     }
 
-    /// Does not wait any more for those who were asked long ago, and asks again who had not heard yet what to keep.
-    pub fn wait_no_more(&mut self, now: Reading, beat: u64) {
-        self.asked.retain(|it| now.abs_diff(it.1) <= beat.saturating_mul(PATIENCE));
+    /// Drops requests that have timed out. If the shuffle is then idle, requeues the machines that still have
+    /// unfetched pieces.
+    pub fn expire_requests(&mut self, now: Reading, beat: u64) {
+        self.asked.retain(|it| now.abs_diff(it.1) <= beat.saturating_mul(FETCH_TIMEOUT_BEATS));
         if self.asked.is_empty() && self.ready.is_empty() {
             let holdings = self.holdings.clone();
-            (0..).zip(&*holdings).for_each(|(machine, it)| self.look_at(machine, *it));
+            (0..).zip(&*holdings).for_each(|(machine, it)| self.enqueue_if_due(machine, *it));
         }
     }
 
-    /// Takes what a machine has sent; `agree`: both have heard of the same coordinator.
-    pub fn take(
+    /// Processes the response to a fetch. `agree` tells whether both machines have seen the same coordinator
+    /// incarnation.
+    pub fn on_pieces(
         &mut self,
         config: &Config,
         (machine, agree): (usize, bool),
@@ -240,7 +245,7 @@ impl Shuffle {
         let machine = machine as u32;
         let Some(asked) = self.asked.iter().position(|it| it.0 == machine) else { return };
         if !agree || self.holding(machine).era != kept.era {
-            self.asked.remove(asked); // it has not heard yet that it was given up, or this is late
+            self.asked.remove(asked); // the response is from an outdated era or coordinator
             return;
         }
         let source = &mut self.sources[machine as usize];
@@ -262,12 +267,13 @@ impl Shuffle {
             }
         }
         if !kept.after(from).is_empty() {
-            self.look_at(machine, self.holding(machine));
-        } // else it has not heard yet what it is to keep
+            self.enqueue_if_due(machine, self.holding(machine));
+        } // otherwise the machine has not yet been told that its new outputs have won
     }
 
-    /// The news come from a coordinator that has forgotten some: hears them from the beginning.
-    pub fn begin_anew(&mut self) {
+    /// Restarts the processing of map events from the beginning, after a coordinator restart. Fetched pieces
+    /// are kept.
+    pub fn reset(&mut self) {
         self.sources.fill(Source::default());
         self.holdings = Arc::default();
         (self.heard, self.all) = (0, false);
@@ -281,7 +287,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_fetched_is_told_as_it_is_written_down() {
+    fn fetched_pieces_round_trip_through_their_serialized_form() {
         let attempts: Vec<u32> = (0..150).map(|task| [0, 1, 1, 7][task % 4]).collect();
         let mut fetched = Fetched::from(attempts.clone());
         assert_eq!(Vec::from(fetched.clone()), attempts);

@@ -1,15 +1,15 @@
-//! MapReduce: jobs in storms over many seeds, rules that are broken on purpose, and how often tasks run.
-mod counts;
+//! Tests of MapReduce: random fault runs, mutation tests, and the re-execution of tasks.
+mod fault_runs;
 mod mutants;
-mod storm;
+mod re_execution;
 
 use std::sync::Arc;
 
 use distlab::components::content::Content;
 use distlab::protocols::gfs::{self, Ack, Place, Push};
 use distlab::protocols::map_reduce::{
-    Call, Config, Coordinator, Costs, Course, DRAFTS, How, Input, Job, Kind, Machine, Mutant, Node, Output,
-    Pieces, Reply, Split, Summary,
+    AttemptStatus, Call, Config, Coordinator, Costs, DRAFTS, Input, Job, JobState, Kind, Machine, Mutant,
+    Node, Output, Pieces, Reply, Split, Summary,
 };
 use distlab::sim::{
     self, Distribution, Fault, Invariants, Network, NodeId, OpId, Protocol as _, Time, World,
@@ -22,7 +22,7 @@ const MASTER: NodeId = NodeId(0);
 const COORDINATOR: NodeId = NodeId(1);
 const FIRST: u32 = 2;
 
-/// A world in which messages take 0.5 to 3 ms.
+/// Returns a world configuration in which messages take 0.5 to 3 ms.
 pub fn calm(seed: u64) -> sim::Config {
     let latency = Distribution::Uniform { min: MS / 2, max: 3 * MS };
     sim::Config { seed, network: Network { latency, ..Network::default() }, ..sim::Config::default() }
@@ -41,7 +41,7 @@ pub fn config(machines: u32) -> Config {
     }
 }
 
-/// A master of files, a coordinator, and machines.
+/// A GFS master, a coordinator, and worker machines.
 #[derive(Clone)]
 pub struct Cluster {
     pub world: World<Node>,
@@ -92,7 +92,7 @@ impl Cluster {
         self.world.run_until(until).map(drop).map_err(|error| error.to_string())
     }
 
-    /// Puts files on the machines.
+    /// Installs input files on the machines.
     pub fn install(&mut self, files: Vec<(Arc<str>, Content)>) {
         let call = Call::Files(gfs::Call::Install { files, servers: self.machines.clone() });
         self.world.call(MASTER, call).unwrap();
@@ -103,7 +103,7 @@ impl Cluster {
         self.world.call(COORDINATOR, Call::Submit(Arc::new(job.clone()))).unwrap()
     }
 
-    /// Waits for the end of a job.
+    /// Runs until a job has ended, and returns its summary or its failure.
     pub fn finish(&mut self, op: OpId) -> Result<Arc<Summary>, String> {
         for _ in 0..20_000 {
             match &self.world.op(op).unwrap().answer {
@@ -112,16 +112,16 @@ impl Cluster {
                 None => self.run(50 * MS)?,
             }
         }
-        Err(format!("no end after 1,000 s\n{}", self.describe()))
+        Err(format!("the job has not ended after 1,000 s\n{}", self.describe()))
     }
 
-    /// How far a job is.
-    pub fn course(&self, op: OpId) -> Option<&Course> {
+    /// Returns the coordinator's state of an active job.
+    pub fn job_state(&self, op: OpId) -> Option<&JobState> {
         let Some(Node::Coordinator(it)) = self.world.node(COORDINATOR).state() else { return None };
         it.state.jobs.get(&(op.0 as u32))
     }
 
-    /// What a file of the output holds.
+    /// Returns the contents of a file, read directly from the disks.
     pub fn file(&self, path: &str) -> Option<Content> {
         let Some(Node::Files(gfs::Node::Master(master))) = self.world.node(MASTER).state() else {
             return None;
@@ -135,12 +135,12 @@ impl Cluster {
         Some(all)
     }
 
-    /// Outputs that nobody has finished, and their folders.
+    /// Returns the paths of leftover temporary files and their directories.
     pub fn drafts(&self) -> Vec<Arc<str>> {
         self.names(DRAFTS)
     }
 
-    /// Files and folders that have something in their names.
+    /// Returns the paths that contain `part`.
     pub fn names(&self, part: &str) -> Vec<Arc<str>> {
         let Some(Node::Files(gfs::Node::Master(master))) = self.world.node(MASTER).state() else {
             return Vec::new();
@@ -154,7 +154,7 @@ impl Cluster {
     }
 }
 
-/// Texts of so many chunks, and a job over them with a task for each chunk.
+/// Returns `chunks` input files of one chunk each, and a job with one map task per file.
 pub fn job(chunks: u32, reduces: u32) -> (Vec<(Arc<str>, Content)>, Job) {
     let path = |file: u32| -> Arc<str> { format!("/in/{file}").into() };
     let text = |file: u32| Content::from(&*format!("{file:03}|").repeat(16));
@@ -181,8 +181,8 @@ pub fn job(chunks: u32, reduces: u32) -> (Vec<(Arc<str>, Content)>, Job) {
     ((0..chunks).map(|file| (path(file), text(file))).collect(), job)
 }
 
-/// A cluster at work on a job.
-pub fn at_work(
+/// Creates a cluster, installs the input, and submits the job.
+pub fn start_job(
     world: sim::Config,
     config: Config,
     files: (Vec<(Arc<str>, Content)>, Job),
@@ -194,7 +194,7 @@ pub fn at_work(
     (cluster, op)
 }
 
-/// How many attempts of a kind ended so.
-pub fn ended(summary: &Summary, kind: Kind, how: &[How]) -> usize {
+/// Counts the attempts of a kind that have one of these outcomes.
+pub fn ended(summary: &Summary, kind: Kind, how: &[AttemptStatus]) -> usize {
     summary.attempts.iter().filter(|it| it.kind == kind && how.contains(&it.how)).count()
 }

@@ -1,10 +1,10 @@
-//! Clusters that break one rule each: the test of the tests.
-use super::storm::Storm;
+//! Mutation tests, which check that each deliberate bug is detected.
+use super::fault_runs::FaultRun;
 use super::*;
 
 #[test]
-fn storms_find_who_breaks_a_rule() {
-    let usual = Storm { backups: 300, ..Storm::default() };
+fn random_fault_runs_detect_each_mutant() {
+    let usual = FaultRun { backups: 300, ..FaultRun::default() };
     let broken = [
         (Mutant::KeepFinished, "NothingLost"),
         (Mutant::TrustTheDead, "NothingLost"),
@@ -14,8 +14,9 @@ fn storms_find_who_breaks_a_rule() {
     ];
     let mut missed = Vec::new();
     for (mutant, invariant) in broken {
-        let storm = Storm { mutant: Some(mutant), ..usual };
-        let why = |seed| storm.play(seed).err().filter(|why| why.contains(invariant)).map(|why| (seed, why));
+        let fault_run = FaultRun { mutant: Some(mutant), ..usual };
+        let why =
+            |seed| fault_run.play(seed).err().filter(|why| why.contains(invariant)).map(|why| (seed, why));
         match (0..200).find_map(why) {
             Some((seed, why)) => {
                 println!("{mutant:?}: seed {seed}: {}", why.lines().next().unwrap_or_default())
@@ -26,23 +27,24 @@ fn storms_find_who_breaks_a_rule() {
     assert!(missed.is_empty(), "not caught: {missed:?}");
 }
 
-/// However many machines there are, and whoever needs its pieces: a map task costs a few messages.
+/// The number of messages per map task is small, and does not grow with the number of machines.
 #[test]
-fn machines_hear_of_map_tasks_with_their_heartbeats() {
+fn map_completions_are_batched_in_heartbeats() {
     const MACHINES: u32 = 30;
     let sent = |mutant, maps| {
-        let (mut cluster, op) = at_work(calm(1), Config { mutant, ..config(MACHINES) }, job(maps, MACHINES));
+        let (mut cluster, op) =
+            start_job(calm(1), Config { mutant, ..config(MACHINES) }, job(maps, MACHINES));
         cluster.finish(op).unwrap();
         cluster.world.metrics().sent
     };
     let for_each = |mutant| (sent(mutant, 600) - sent(mutant, 300)) / 300;
-    let (usual, told) = (for_each(None), for_each(Some(Mutant::TellAll)));
-    println!("{usual} messages for each map task, {told} if everybody is told of it");
-    assert!(usual < u64::from(MACHINES) / 2 && told > u64::from(MACHINES), "{usual}, {told}");
+    let (usual, eager) = (for_each(None), for_each(Some(Mutant::TellAll)));
+    println!("{usual} messages for each map task, {eager} if every machine is notified at once");
+    assert!(usual < u64::from(MACHINES) / 2 && eager > u64::from(MACHINES), "{usual}, {eager}");
 }
 
-/// How long jobs take in all, of which some tasks take long by themselves, on machines two of which are slow.
-fn takes(mutant: Option<Mutant>) -> Time {
+/// Returns the total duration of 20 jobs that have some long tasks, on a cluster with three slow machines.
+fn total_duration(mutant: Option<Mutant>) -> Time {
     let one = |seed| {
         let (files, one) = job(24, 3);
         let delays = (0..24).map(|it| if it % 8 == 0 { S } else { 100 * MS }).collect();
@@ -64,11 +66,11 @@ fn takes(mutant: Option<Mutant>) -> Time {
 }
 
 #[test]
-fn backups_are_for_those_that_are_slow_and_not_on_slow_machines() {
-    let usual = takes(None);
+fn backups_target_stragglers_and_avoid_slow_machines() {
+    let usual = total_duration(None);
     for mutant in [Mutant::BackupAnywhere, Mutant::JudgeByAge] {
-        let broken = takes(Some(mutant));
-        println!("{mutant:?}: {} s, and {} s by the rule", broken / S, usual / S);
+        let broken = total_duration(Some(mutant));
+        println!("{mutant:?}: {} s, and {} s without the mutant", broken / S, usual / S);
         assert!(broken > usual, "{mutant:?}: {broken}, {usual}");
     }
 }

@@ -1,86 +1,87 @@
-//! Who does what: the tasks whose input is close, and near the end a second attempt for those that still run.
+//! Task scheduling: data locality for map tasks, and backup tasks for stragglers near the end of a phase.
 use super::*;
 use crate::map_reduce::message::Attempt;
 
 impl Coordinator {
-    /// Gives a machine as much to do as it has time for.
+    /// Fills the free slots of a machine with idle tasks or backups.
     pub(super) fn assign(&mut self, machine: usize, now: Reading, start: &mut Vec<(Attempt, Submitted)>) {
         let (maps, reduces) = self.config.slots;
         for (kind, slots) in [(Kind::Map, maps), (Kind::Reduce, reduces)] {
-            let busy = self.busy(machine, kind);
-            for _ in busy..slots {
+            let used_slots = self.used_slots(machine, kind);
+            for _ in used_slots..slots {
                 let found = self.next_task(machine, kind, now).or_else(|| self.backup(machine, kind, now));
                 let Some((job, task)) = found else { break };
                 self.last += 1;
                 let id = self.last;
                 let node = self.config.node(machine);
                 let Saved { jobs, machines, .. } = &mut self.state;
-                let Some(course) = jobs.get_mut(&job) else { break };
-                let attempt = course.begin(id, (job, kind, task), (machine, node), now);
+                let Some(job_state) = jobs.get_mut(&job) else { break };
+                let attempt = job_state.begin(id, (job, kind, task), (machine, node), now);
                 machines[machine].tasks.insert(id, job);
-                start.push((attempt, course.job.clone()));
+                start.push((attempt, job_state.job.clone()));
             }
         }
     }
 
-    /// How many tasks of a kind a machine has that anybody needs.
-    fn busy(&self, machine: usize, kind: Kind) -> u32 {
+    /// Returns the number of slots of a kind that are in use on a machine. Attempts whose task already has a
+    /// winner are not counted.
+    fn used_slots(&self, machine: usize, kind: Kind) -> u32 {
         let tasks = self.state.machines[machine].tasks.iter();
         let needed = |(id, job): (&AttemptId, &u32)| {
-            let course = self.state.jobs.get(job)?;
-            let attempt = course.live.get(id)?.attempt;
-            (attempt.kind == kind && course.task(kind, attempt.task).winner.is_none()).then_some(())
+            let job_state = self.state.jobs.get(job)?;
+            let attempt = job_state.live.get(id)?.attempt;
+            (attempt.kind == kind && job_state.task(kind, attempt.task).winner.is_none()).then_some(())
         };
         tasks.filter_map(needed).count() as u32
     }
 
-    /// An idle task for a machine, of the first job that has one.
+    /// Takes an idle task for a machine from the first job that has one.
     fn next_task(&mut self, machine: usize, kind: Kind, now: Reading) -> Option<(u32, u32)> {
         let rack = self.racks[machine];
-        let working = |it: &&mut Course| {
+        let working = |it: &&mut JobState| {
             it.phase == Phase::Works && it.ready.get(machine).is_none_or(|ready| *ready <= now)
         };
-        self.state.jobs.iter_mut().find_map(|(number, course)| {
-            let course = Some(course).filter(working)?;
+        self.state.jobs.iter_mut().find_map(|(number, job_state)| {
+            let job_state = Some(job_state).filter(working)?;
             let task = match kind {
-                Kind::Map => course.next_map(machine, rack)?,
-                Kind::Reduce if course.has_pieces() => course.idle[1].pop_first()?,
+                Kind::Map => job_state.next_map(machine, rack)?,
+                Kind::Reduce if job_state.has_pieces() => job_state.idle[1].pop_first()?,
                 Kind::Reduce => return None,
             };
             Some((*number, task))
         })
     }
 
-    /// A running task to be done a second time, if its job is almost done: the one that would take longest. Not on a machine that
-    /// is slow itself.
+    /// Chooses a straggler to back up, if a phase is almost complete: the task with the longest estimated
+    /// remaining time. A machine that is itself slow gets no backups.
     fn backup(&mut self, machine: usize, kind: Kind, now: Reading) -> Option<(u32, u32)> {
         let own: Vec<AttemptId> = self.state.machines[machine].tasks.keys().copied().collect();
-        self.state.jobs.iter_mut().find_map(|(number, course)| {
-            let (all, left) = (course.count(kind), course.left(kind));
-            let share = u64::from(all) * u64::from(course.job.backups) / 1_000;
-            let almost = course.job.backups > 0 && left > 0 && u64::from(left) <= share.max(1);
-            let all_given = course.phase == Phase::Works && course.idle[kind as usize].is_empty();
-            if !almost || !all_given || course.covered[kind as usize] {
+        self.state.jobs.iter_mut().find_map(|(number, job_state)| {
+            let (all, left) = (job_state.count(kind), job_state.left(kind));
+            let share = u64::from(all) * u64::from(job_state.job.backups) / 1_000;
+            let is_almost_done = job_state.job.backups > 0 && left > 0 && u64::from(left) <= share.max(1);
+            let all_assigned = job_state.phase == Phase::Works && job_state.idle[kind as usize].is_empty();
+            if !is_almost_done || !all_assigned || job_state.covered[kind as usize] {
                 return None;
             }
-            if course.is_slow(machine, &own, now) && !self.config.breaks(Mutant::BackupAnywhere) {
+            if job_state.is_slow(machine, &own, now) && !self.config.breaks(Mutant::BackupAnywhere) {
                 return None;
             }
-            let is_alone = |it: &&Live| {
-                let Attempt { kind: half, task, .. } = it.attempt;
-                half == kind && course.task(kind, task).is_alone()
+            let is_alone = |it: &&LiveAttempt| {
+                let Attempt { kind: attempt_kind, task, .. } = it.attempt;
+                attempt_kind == kind && job_state.task(kind, task).is_alone()
             };
-            let mut alone = course.live.values().filter(is_alone).peekable();
+            let mut alone = job_state.live.values().filter(is_alone).peekable();
             if alone.peek().is_none() {
-                course.covered[kind as usize] = true; // whoever has time asks again and again
+                job_state.covered[kind as usize] = true; // skip this scan on later heartbeats
                 return None;
             }
-            let rest = |it: &Live| match self.config.breaks(Mutant::JudgeByAge) {
+            let remaining = |it: &LiveAttempt| match self.config.breaks(Mutant::JudgeByAge) {
                 true => it.age(now),
-                false => it.takes(now) - it.age(now),
+                false => it.estimated_duration(now) - it.age(now),
             };
             let others = alone.filter(|it| it.machine as usize != machine);
-            let slowest = others.max_by_key(|it| (rest(it), std::cmp::Reverse(it.attempt.id)))?;
+            let slowest = others.max_by_key(|it| (remaining(it), std::cmp::Reverse(it.attempt.id)))?;
             Some((*number, slowest.attempt.task))
         })
     }

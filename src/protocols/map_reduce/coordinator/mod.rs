@@ -1,113 +1,116 @@
-//! The coordinator: knows which tasks are idle, running or done, and who has what of them.
+//! The coordinator: tracks which tasks are idle, running or done, and where their output is.
 //!
-//! It hears from machines with their heartbeats, and answers each with all that is to be done there: so a lost message costs
-//! one heartbeat. Whoever is silent for long is given up, and is in another era when it comes back: whatever it was doing, and
-//! what it had made, is void.
+//! Machines report in heartbeats, and each response repeats all instructions for that machine. So a lost
+//! message delays work by one heartbeat. A machine that misses too many heartbeats is declared failed. If it
+//! comes back it gets a new era, which invalidates its earlier attempts and map outputs.
 mod assign;
-mod course;
 mod files;
+mod job_state;
 
 use std::sync::Arc;
 
-pub use course::{Course, Live, Phase, Task, Won};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Reading, SortedMap, Span, Status};
-use files::Asked;
+use files::FileOp;
+pub use job_state::{JobState, LiveAttempt, Phase, Task, Won};
 
 use super::config::{Config, Mutant};
+use super::hashed::Submitted;
 use super::job::Job;
-use super::known::Submitted;
-use super::message::{AttemptId, Ended, Failure, How, Kind, Msg, Open, Reply, Report, Tasks, Timer, Write};
+use super::message::{
+    AttemptId, AttemptStatus, Ended, Failure, Kind, Msg, Open, Reply, Report, Tasks, Timer, Write,
+};
 use super::{Node, with_client};
 use crate::gfs::{self, Reason};
 
-/// The bits of a name that count within a life of the coordinator.
-const LIFE: u32 = 40;
-/// After so many missing heartbeats a machine is given up.
-const SILENT: u32 = 5;
+/// The bits of an ID from this position up hold the coordinator's incarnation.
+const INCARNATION_SHIFT: u32 = 40;
+/// A machine is declared failed once it has missed more than this many heartbeats.
+const MAX_MISSED_BEATS: u32 = 5;
 
-/// The coordinator. All but `config`, `racks` and `client` is volatile; what must last is on its disk.
+/// The coordinator. All fields except the configurations are volatile; jobs and checkpoints are on disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Coordinator {
-    /// How it is set up.
+    /// The static configuration.
     pub config: Arc<Config>,
     /// The rack of each machine.
     pub racks: Vec<u32>,
-    /// What reads and writes files.
+    /// The embedded GFS client.
     pub client: gfs::Node,
-    /// How far it is.
+    /// The state of jobs and machines, which a checkpoint saves.
     #[serde(default)]
     pub state: Saved,
-    /// What it has asked the file system for.
+    /// The pending file operations, by operation ID.
     #[serde(default)]
-    asked: SortedMap<u64, Asked>,
-    /// Who answers where files are: its place among the masters.
+    asked: SortedMap<u64, FileOp>,
+    /// Index of the GFS master to which lookups are sent, modulo the number of masters.
     #[serde(default)]
     master: usize,
-    /// The last name that it has given to anything.
+    /// The last ID given to an attempt or a file operation.
     #[serde(default)]
     last: u64,
 }
 
-/// How far the jobs are.
+/// The state that the coordinator saves in a checkpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Saved {
-    /// Those that are not over.
-    pub jobs: SortedMap<u32, Course>,
-    /// Those that are; none: they have failed.
+    /// The active jobs, by number.
+    pub jobs: SortedMap<u32, JobState>,
+    /// The ended jobs, by number. The value is `None` for a failed job.
     pub over: SortedMap<u32, Option<Submitted>>,
-    /// What is known of the machines.
-    pub machines: Vec<Seen>,
+    /// The state of each machine, by index.
+    pub machines: Vec<MachineInfo>,
 }
 
-/// What is known of a machine.
+/// The coordinator's record of one machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Seen {
-    /// Whether anybody counts on it.
+#[serde(rename = "Seen")]
+pub struct MachineInfo {
+    /// Whether the machine is considered to be up.
     pub up: bool,
-    /// How often it was given up, and came back.
+    /// The machine's era: the number of times that it has joined or rejoined.
     pub era: u32,
-    /// Its last report.
+    /// Sequence number of its last report.
     number: u64,
-    /// How many heartbeats are missing.
+    /// Number of heartbeat intervals since its last report.
     silent: u32,
-    /// Attempts that it was given, with their jobs.
+    /// The attempts assigned to the machine, each with its job.
     tasks: SortedMap<AttemptId, u32>,
 }
 
 impl Coordinator {
-    /// A coordinator before its first start.
+    /// Creates a coordinator that has not started yet.
     pub fn new(config: Arc<Config>, racks: Vec<u32>, client: gfs::Node) -> Self {
         let (state, asked) = Default::default();
         Self { config, racks, client, state, asked, master: 0, last: 0 }
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
-        self.last = u64::from(cx.boots()) << LIFE; // above all names of earlier lives
+        self.last = u64::from(cx.boots()) << INCARNATION_SHIFT; // above all IDs of earlier incarnations
         cx.arm(Timer::Beat, Span::exactly(self.config.beat));
         let open = cx.disk().open.clone();
         if let Some(every) = self.config.checkpoint {
             self.state = cx.disk().saved.as_ref().map(|it| (**it).clone()).unwrap_or_default();
-            for (number, mut course) in std::mem::take(&mut self.state.jobs) {
+            for (number, mut job_state) in std::mem::take(&mut self.state.jobs) {
                 if let Some(open) = open.get(&number) {
                     if open.failed.is_some() {
                         continue;
                     }
-                    course.resumed = true;
-                    course.recall(&open.won);
-                    self.state.jobs.insert(number, course);
+                    job_state.resumed = true;
+                    job_state.restore_winners(&open.won);
+                    self.state.jobs.insert(number, job_state);
                 } else {
-                    self.state.over.insert(number, Some(course.job)); // it has ended since then
+                    self.state.over.insert(number, Some(job_state.job)); // the job ended after the checkpoint
                 }
             }
             cx.arm(Timer::Checkpoint, Span::exactly(every));
         }
-        self.state.machines.resize_with(self.config.count as usize, Seen::default);
+        self.state.machines.resize_with(self.config.count as usize, MachineInfo::default);
         let known: Vec<u32> = self.state.jobs.keys().copied().collect();
-        let goes_on = |it: &Open| it.failed.is_none() && self.config.checkpoint.is_some();
-        let (open, lost): (Vec<_>, Vec<_>) = open.into_values().partition(goes_on);
-        lost.into_iter().for_each(|it| self.undo_again(cx, it));
+        let is_resumable = |it: &Open| it.failed.is_none() && self.config.checkpoint.is_some();
+        let (open, lost): (Vec<_>, Vec<_>) = open.into_values().partition(is_resumable);
+        lost.into_iter().for_each(|it| self.clean_up_after_crash(cx, it));
         known.into_iter().for_each(|it| self.resume(cx, it));
         for open in open {
             let number = open.op.0 as u32;
@@ -117,7 +120,7 @@ impl Coordinator {
         }
     }
 
-    /// Somebody wants a job done.
+    /// Persists a submitted job, and starts it.
     pub(super) fn submit(&mut self, cx: &mut Cx<'_, Node>, op: OpId, job: Arc<Job>) {
         let open = Open { op, job: job.into(), won: SortedMap::new(), failed: None };
         cx.write(Write::Open(op.0 as u32, Some(open.clone())));
@@ -127,13 +130,13 @@ impl Coordinator {
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         match msg {
             Msg::Report(report) => self.on_report(cx, from, &report),
-            Msg::Files(gfs::Msg::Located(located)) if located.tag.lane == files::OWN => {
+            Msg::Files(gfs::Msg::Located(located)) if located.tag.lane == files::LOOKUP_LANE => {
                 self.on_located(cx, &located);
             }
             Msg::Files(msg) => {
                 use distlab_sim::Protocol as _;
-                let answers = with_client(&mut self.client, cx, |it, cx| it.on_message(cx, from, msg));
-                answers.into_iter().for_each(|(op, reply)| self.on_answer(cx, op, &reply));
+                let replies = with_client(&mut self.client, cx, |it, cx| it.on_message(cx, from, msg));
+                replies.into_iter().for_each(|(op, reply)| self.on_files_reply(cx, op, &reply));
             }
             _ => cx.note("message for another role", 0),
         }
@@ -146,13 +149,13 @@ impl Coordinator {
                 for machine in 0..self.state.machines.len() {
                     let seen = &mut self.state.machines[machine];
                     seen.silent = seen.silent.saturating_add(1);
-                    if seen.up && seen.silent > SILENT {
+                    if seen.up && seen.silent > MAX_MISSED_BEATS {
                         cx.note("given up", u64::from(self.config.node(machine).0));
-                        self.lose(machine, cx.now());
+                        self.fail_machine(machine, cx.now());
                     }
                 }
             }
-            Timer::Places(job) => self.ask_places(cx, job),
+            Timer::Places(job) => self.locate_input(cx, job),
             Timer::Checkpoint => {
                 if let Some(every) = self.config.checkpoint {
                     cx.arm(Timer::Checkpoint, Span::exactly(every));
@@ -163,8 +166,8 @@ impl Coordinator {
             }
             Timer::Files(timer) => {
                 use distlab_sim::Protocol as _;
-                let answers = with_client(&mut self.client, cx, |client, cx| client.on_timer(cx, timer));
-                answers.into_iter().for_each(|(op, reply)| self.on_answer(cx, op, &reply));
+                let replies = with_client(&mut self.client, cx, |client, cx| client.on_timer(cx, timer));
+                replies.into_iter().for_each(|(op, reply)| self.on_files_reply(cx, op, &reply));
             }
             Timer::Step(_) | Timer::Disk(_) => {}
         }
@@ -181,13 +184,13 @@ impl Coordinator {
         ]
     }
 
-    /// A machine tells how far it is.
+    /// Handles a machine's report, and responds with instructions.
     fn on_report(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, report: &Report) {
         let Some(machine) = self.config.machine(from) else { return };
         let now = cx.now();
         let seen = &mut self.state.machines[machine];
         if report.number <= seen.number {
-            return; // it was overtaken, or comes twice
+            return; // outdated or duplicated
         }
         let restarted = report.number >> 32 != seen.number >> 32;
         (seen.number, seen.silent) = (report.number, 0);
@@ -195,19 +198,19 @@ impl Coordinator {
             for ended in &report.ended {
                 let Saved { jobs, machines, .. } = &mut self.state;
                 let attempt = ended.attempt;
-                if let Some(course) = jobs.get_mut(&attempt.job) {
-                    course.begin_again(attempt, machine, now);
+                if let Some(job_state) = jobs.get_mut(&attempt.job) {
+                    job_state.restore_attempt(attempt, machine, now);
                     machines[machine].tasks.insert(attempt.id, attempt.job);
                 }
                 self.on_ended(cx, machine, ended);
             }
             return;
         }
-        // An earlier coordinator may have given it up, and has not written that down.
-        let voided = report.era > seen.era;
-        if restarted || voided || !seen.up {
+        // An earlier incarnation of the coordinator may have advanced the era after its last checkpoint.
+        let has_newer_era = report.era > seen.era;
+        if restarted || has_newer_era || !seen.up {
             if seen.up {
-                self.lose(machine, now);
+                self.fail_machine(machine, now);
             }
             let seen = &mut self.state.machines[machine];
             (seen.up, seen.era) = (true, seen.era.max(report.era) + 1);
@@ -223,48 +226,50 @@ impl Coordinator {
         };
         if report.era == tasks.era {
             report.ended.iter().for_each(|it| self.on_ended(cx, machine, it));
-            self.compare(machine, report, &mut tasks, now);
+            self.reconcile(machine, report, &mut tasks, now);
         } else {
-            // It has not heard yet that it was given up: all that it should be doing it is told again.
+            // The machine has not adopted its new era yet, so resend all its assignments.
             let seen = &self.state.machines[machine];
             let again = seen.tasks.iter().filter_map(|(id, job)| self.state.jobs.get(job)?.start(*id));
             tasks.start.extend(again);
         }
         self.assign(machine, now, &mut tasks.start);
-        self.tell(machine, report, &mut tasks);
+        self.add_job_updates(machine, report, &mut tasks);
         match tasks.over.is_empty() {
             true => cx.send_at_once(from, Msg::Tasks(Arc::new(tasks))),
-            false => cx.send(from, Msg::Tasks(Arc::new(tasks))), // it forgets what a coordinator must not want again
+            false => cx.send(from, Msg::Tasks(Arc::new(tasks))), // the end of a job must be durable before the machine discards its output
         }
     }
 
-    /// Compares what a machine is doing with what it should.
-    fn compare(&mut self, machine: usize, report: &Report, tasks: &mut Tasks, now: Reading) {
+    /// Reconciles the attempts that a machine reports with those assigned to it: resends missing ones, and
+    /// stops unneeded ones.
+    fn reconcile(&mut self, machine: usize, report: &Report, tasks: &mut Tasks, now: Reading) {
         let Self { state: Saved { jobs, machines, .. }, racks, .. } = self;
-        let (seen, first) = (&mut machines[machine], u64::from(tasks.edition) << LIFE);
+        let (seen, first) = (&mut machines[machine], u64::from(tasks.edition) << INCARNATION_SHIFT);
         for (job, _, moved) in &report.jobs {
-            if let Some(course) = jobs.get_mut(job) {
-                course.count_moved(machine, *moved, now);
+            if let Some(job_state) = jobs.get_mut(job) {
+                job_state.count_moved(machine, *moved, now);
             }
         }
         let mut running: SortedMap<AttemptId, u32> = report.running.iter().copied().collect();
         seen.tasks.retain(|id, job| {
-            let Some(course) = jobs.get_mut(job) else { return false };
+            let Some(job_state) = jobs.get_mut(job) else { return false };
             let progress = running.get(id).copied();
-            match course.hear_of(*id, progress) {
-                // Perhaps it was done, and an earlier coordinator has heard so.
-                Some(true) if progress.is_none() && *id < first && course.is_reduce(*id) => {
-                    course.end(*id, How::Lost, racks, now);
+            match job_state.update_progress(*id, progress) {
+                // The attempt may have finished, and been acknowledged by an earlier incarnation of the
+                // coordinator.
+                Some(true) if progress.is_none() && *id < first && job_state.is_reduce(*id) => {
+                    job_state.end(*id, AttemptStatus::Lost, racks, now);
                     false
                 }
                 Some(true) => {
                     if progress.is_none() {
-                        tasks.start.extend(course.start(*id)); // it has not heard, or has forgotten it
+                        tasks.start.extend(job_state.start(*id)); // the assignment was lost
                     }
                     running.remove(id);
                     true
                 }
-                // Another one was faster.
+                // Another attempt has won.
                 Some(false) => progress.is_some(),
                 None => false,
             }
@@ -272,59 +277,60 @@ impl Coordinator {
         tasks.stop.extend(running.keys());
     }
 
-    /// What a machine must know of jobs.
-    fn tell(&self, machine: usize, report: &Report, tasks: &mut Tasks) {
+    /// Adds the state of the machine's jobs to a response: winning outputs, map events and ended jobs.
+    fn add_job_updates(&self, machine: usize, report: &Report, tasks: &mut Tasks) {
         let valid = report.era == tasks.era;
         for (number, heard, _) in report.jobs.iter().filter(|_| valid) {
             match self.state.jobs.get(number) {
-                Some(course) => tasks.told.push(course.told(*number, machine, *heard)),
+                Some(job_state) => tasks.told.push(job_state.update_for(*number, machine, *heard)),
                 None => tasks.over.push(*number),
             }
         }
         for (attempt, _) in &tasks.start {
             let known = tasks.told.iter().any(|it| it.0 == attempt.job);
-            if let Some(course) = self.state.jobs.get(&attempt.job).filter(|_| !known) {
-                tasks.told.push(course.told(attempt.job, machine, 0));
+            if let Some(job_state) = self.state.jobs.get(&attempt.job).filter(|_| !known) {
+                tasks.told.push(job_state.update_for(attempt.job, machine, 0));
             }
         }
     }
 
-    /// An attempt has ended.
+    /// Handles the end of an attempt.
     fn on_ended(&mut self, cx: &mut Cx<'_, Node>, machine: usize, ended: &Ended) {
         let now = cx.now();
         let Saved { jobs, machines, .. } = &mut self.state;
         let Some(number) = machines[machine].tasks.remove(&ended.attempt.id) else { return };
-        let Some(course) = jobs.get_mut(&number) else { return };
+        let Some(job_state) = jobs.get_mut(&number) else { return };
         let attempt = ended.attempt;
-        if !course.live.contains_key(&attempt.id) {
+        if !job_state.live.contains_key(&attempt.id) {
             return;
         }
         match ended.failed {
-            // Another one was faster, and counts.
-            _ if course.task(attempt.kind, attempt.task).winner.is_some()
+            // Another attempt has already won.
+            _ if job_state.task(attempt.kind, attempt.task).winner.is_some()
                 && !self.config.breaks(Mutant::CountAgain) =>
             {
-                course.end(attempt.id, How::Beaten, &self.racks, now);
+                job_state.end(attempt.id, AttemptStatus::Beaten, &self.racks, now);
             }
             Some(failure) => {
-                course.end(attempt.id, How::Failed, &self.racks, now);
-                // Another attempt may be luckier, and has a draft of its own.
+                job_state.end(attempt.id, AttemptStatus::Failed, &self.racks, now);
+                // A transient failure only causes a retry, which writes its own temporary file.
                 match (failure, attempt.kind) {
                     (Failure::Files(Reason::Unavailable) | Failure::Function, _)
                     | (Failure::Files(Reason::Missing), Kind::Reduce) => {}
-                    // A coordinator had ended the job, and then forgot that in a crash.
+                    // An earlier incarnation deleted the directory of drafts, and crashed before it recorded
+                    // the end of the job.
                     (Failure::Files(Reason::NoParent), Kind::Reduce) => self.make_drafts(cx, number),
                     _ => self.fail(cx, number, failure),
                 }
             }
             None => {
                 let era = machines[machine].era;
-                course.win(ended, era, &self.config, &self.racks, now);
+                job_state.win(ended, era, &self.config, &self.racks, now);
                 if attempt.kind == Kind::Reduce && self.config.checkpoint.is_some() {
-                    cx.write(Write::Won(number, attempt.task, course.decided(attempt.task)));
+                    cx.write(Write::Won(number, attempt.task, job_state.decided(attempt.task)));
                 }
                 match attempt.kind {
-                    Kind::Map if self.config.breaks(Mutant::TellAll) => self.tell_all(cx),
+                    Kind::Map if self.config.breaks(Mutant::TellAll) => self.notify_all(cx),
                     Kind::Map => {}
                     Kind::Reduce => self.publish(cx, number, attempt.task),
                 }
@@ -332,8 +338,8 @@ impl Coordinator {
         }
     }
 
-    /// Tells every machine at once that there is something new.
-    fn tell_all(&self, cx: &mut Cx<'_, Node>) {
+    /// Sends an empty notification to every machine. Used only by [`Mutant::TellAll`].
+    fn notify_all(&self, cx: &mut Cx<'_, Node>) {
         for (machine, seen) in self.state.machines.iter().enumerate() {
             let (number, era, edition) = (seen.number, seen.era, cx.boots());
             let tasks =
@@ -342,18 +348,18 @@ impl Coordinator {
         }
     }
 
-    /// A machine is given up, or has begun anew: what it was doing, and what it had made, others do again.
-    fn lose(&mut self, machine: usize, now: Reading) {
+    /// Marks a machine as failed, and reschedules its running attempts and completed map tasks.
+    fn fail_machine(&mut self, machine: usize, now: Reading) {
         let Saved { jobs, machines, .. } = &mut self.state;
         let seen = &mut machines[machine];
         seen.up = false;
         for (id, job) in std::mem::take(&mut seen.tasks) {
-            if let Some(course) = jobs.get_mut(&job) {
-                course.end(id, How::Lost, &self.racks, now);
+            if let Some(job_state) = jobs.get_mut(&job) {
+                job_state.end(id, AttemptStatus::Lost, &self.racks, now);
             }
         }
-        for course in jobs.values_mut() {
-            course.lose(machine, &self.config, &self.racks);
+        for job_state in jobs.values_mut() {
+            job_state.on_machine_failed(machine, &self.config, &self.racks);
         }
     }
 }

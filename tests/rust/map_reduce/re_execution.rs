@@ -1,36 +1,37 @@
-//! How often tasks run, and what becomes of jobs that cannot end.
+//! The re-execution of tasks after failures, and the cleanup of failed jobs.
 use super::*;
 use distlab::protocols::map_reduce::Failure;
 
 #[test]
-fn if_nothing_dies_every_task_runs_once() {
-    let (mut cluster, op) = at_work(calm(1), config(6), job(20, 5));
+fn without_failures_every_task_runs_once() {
+    let (mut cluster, op) = start_job(calm(1), config(6), job(20, 5));
     let summary = cluster.finish(op).unwrap();
     assert_eq!(summary.attempts.len(), 25);
     assert_eq!((summary.read.iter().sum::<u64>(), summary.counted.len()), (20 * 64, 0));
-    assert!(summary.read[0] > summary.read[1] + summary.read[2], "most input is close: {:?}", summary.read);
+    assert!(summary.read[0] > summary.read[1] + summary.read[2], "most input is local: {:?}", summary.read);
     for reduce in 0..5 {
         assert_eq!(cluster.file(&format!("/out/part-{reduce:05}")), Some(job(20, 5).1.content(reduce, None)));
     }
 }
 
-/// A machine crashes when some map tasks have ended there. How many attempts were done, and how many map tasks it had.
-fn crash(seed: u64, is_time: impl Fn(&Course) -> Option<usize>) -> (usize, usize) {
-    let (mut cluster, op) = at_work(calm(seed), config(6), job(20, 5));
+/// Crashes the machine that `choose_victim` first returns. Returns the number of completed map attempts, and
+/// the number of map outputs that were on that machine.
+fn crash(seed: u64, choose_victim: impl Fn(&JobState) -> Option<usize>) -> (usize, usize) {
+    let (mut cluster, op) = start_job(calm(seed), config(6), job(20, 5));
     let victim = loop {
         cluster.run(5 * MS).unwrap();
-        if let Some(machine) = cluster.course(op).and_then(&is_time) {
+        if let Some(machine) = cluster.job_state(op).and_then(&choose_victim) {
             break machine;
         }
     };
-    let had = cluster.course(op).unwrap().kept[victim].maps().len();
+    let had = cluster.job_state(op).unwrap().kept[victim].maps().len();
     cluster.world.apply(&Fault::crash(cluster.machines[victim])).unwrap();
     let summary = cluster.finish(op).unwrap();
-    (ended(&summary, Kind::Map, &[How::Done, How::Undone]), had)
+    (ended(&summary, Kind::Map, &[AttemptStatus::Done, AttemptStatus::Undone]), had)
 }
 
 #[test]
-fn all_map_tasks_of_a_lost_machine_run_again_while_anybody_needs_them() {
+fn completed_map_tasks_of_a_failed_machine_are_re_executed() {
     for seed in 0..20 {
         let (done, had) =
             crash(seed, |it| it.kept.iter().position(|it| it.maps().len() == 1 + seed as usize % 3));
@@ -39,28 +40,28 @@ fn all_map_tasks_of_a_lost_machine_run_again_while_anybody_needs_them() {
 }
 
 #[test]
-fn none_runs_again_after_the_last_reduce_task() {
+fn no_map_task_is_re_executed_after_the_last_reduce_task() {
     for seed in 0..5 {
-        let over = |it: &Course| it.reduces.iter().all(|it| it.winner.is_some()).then_some(0);
+        let over = |it: &JobState| it.reduces.iter().all(|it| it.winner.is_some()).then_some(0);
         assert_eq!(crash(seed, over).0, 20, "seed {seed}");
     }
 }
 
 #[test]
-fn a_coordinator_that_crashes_ends_its_jobs_unless_it_has_written_down_how_far_they_were() {
-    for (checkpoint, goes_on) in [(None, false), (Some(300 * MS), true)] {
-        let (mut cluster, op) = at_work(calm(1), Config { checkpoint, ..config(6) }, job(20, 5));
+fn a_job_survives_a_coordinator_crash_only_with_checkpoints() {
+    for (checkpoint, survives) in [(None, false), (Some(300 * MS), true)] {
+        let (mut cluster, op) = start_job(calm(1), Config { checkpoint, ..config(6) }, job(20, 5));
         cluster.run(800 * MS).unwrap();
         cluster.world.apply(&Fault::crash(COORDINATOR)).unwrap();
         cluster.run(100 * MS).unwrap();
         cluster.world.apply(&Fault::Recover { node: COORDINATOR }).unwrap();
         let ended = cluster.finish(op);
-        assert_eq!(ended.is_ok(), goes_on, "{ended:?}");
-        assert_eq!(cluster.names("/out").is_empty(), !goes_on, "{:?}", cluster.names("/out"));
+        assert_eq!(ended.is_ok(), survives, "{ended:?}");
+        assert_eq!(cluster.names("/out").is_empty(), !survives, "{:?}", cluster.names("/out"));
         if let Ok(summary) = ended {
             assert!(
                 summary.attempts.len() < 40,
-                "what was done is not done again: {}",
+                "completed tasks are not repeated: {}",
                 summary.attempts.len()
             );
         }
@@ -68,8 +69,8 @@ fn a_coordinator_that_crashes_ends_its_jobs_unless_it_has_written_down_how_far_t
 }
 
 #[test]
-fn jobs_follow_each_other_and_fail_with_the_one_before() {
-    let (mut cluster, first) = at_work(calm(1), config(6), job(6, 2));
+fn dependent_jobs_run_in_order_and_fail_with_their_predecessor() {
+    let (mut cluster, first) = start_job(calm(1), config(6), job(6, 2));
     let output = |folder: &str, job: &Job| {
         let Output::Files { contents, .. } = job.output.clone() else { panic!() };
         Output::Files { folder: folder.into(), contents }
@@ -91,20 +92,20 @@ fn jobs_follow_each_other_and_fail_with_the_one_before() {
 }
 
 #[test]
-fn input_that_has_changed_is_noticed() {
+fn changed_input_fails_the_job() {
     let (files, mut one) = job(3, 1);
     let Input::Splits(splits) = &mut one.input else { panic!() };
     splits[1].sum = Some(7);
-    let (mut cluster, op) = at_work(calm(1), config(3), (files, one));
+    let (mut cluster, op) = start_job(calm(1), config(3), (files, one));
     assert!(cluster.finish(op).unwrap_err().contains("Changed"));
     assert!(cluster.names("/out").is_empty(), "another job may write there");
 }
 
-/// Whatever the coordinator was at when it crashed, nothing is left of its job, and another one may have its place.
+/// Whenever the coordinator crashes, the failed job leaves no files behind, and can be submitted again.
 #[test]
-fn nothing_is_left_of_a_job_that_was_forgotten() {
+fn a_job_lost_in_a_crash_leaves_no_files() {
     for seed in 0..40 {
-        let (mut cluster, op) = at_work(calm(seed), config(6), job(12, 4));
+        let (mut cluster, op) = start_job(calm(seed), config(6), job(12, 4));
         for time in [seed * 60, 2 + seed % 7, 300] {
             cluster.run(time * MS).unwrap();
             cluster.world.apply(&Fault::crash(COORDINATOR)).unwrap();

@@ -1,17 +1,17 @@
-//! Crashes, returns, cuts and weather at random while a job runs: its output and its counters are as if there had been none.
+//! Random crashes, partitions and message loss during a job must not change its output or its counters.
 use super::*;
 use crate::shared::{dice, each_seed};
 use distlab::sim::{DiskModel, Rng, Weather};
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Storm {
+pub struct FaultRun {
     pub backups: u32,
     pub checkpoint: bool,
     pub slow: bool,
     pub mutant: Option<Mutant>,
 }
 
-impl Storm {
+impl FaultRun {
     pub fn play(self, seed: u64) -> Result<(Cluster, Arc<Summary>), String> {
         let mut dice = dice(seed);
         let sync =
@@ -23,24 +23,24 @@ impl Storm {
         let exact = seed.is_multiple_of(2);
         let fails = vec![(Kind::Map, 3, 2), (Kind::Reduce, 1, 1)];
         let one = Job { backups: self.backups, exact, fails, ..one };
-        let (mut cluster, op) = at_work(sim::Config { disk, ..calm(seed) }, setup, (files, one.clone()));
-        cluster.run(20 * MS)?; // a coordinator that crashes before it has written the job down knows of none
+        let (mut cluster, op) = start_job(sim::Config { disk, ..calm(seed) }, setup, (files, one.clone()));
+        cluster.run(20 * MS)?; // let the coordinator persist the job before it can crash
         for _ in 0..30 {
-            let fault = self.strike(&cluster, &mut dice);
+            let fault = self.random_fault(&cluster, &mut dice);
             cluster.world.apply(&fault).map_err(|it| it.to_string())?;
-            let most = if dice.below(4) == 0 { 3_000 } else { 150 };
-            cluster.run(dice.below(most) * MS)?;
+            let max_pause = if dice.below(4) == 0 { 3_000 } else { 150 };
+            cluster.run(dice.below(max_pause) * MS)?;
         }
-        self.settle(&mut cluster)?;
+        self.repair(&mut cluster)?;
         let summary = cluster.finish(op)?;
-        cluster.run(2 * S)?; // the master, and who has the output, may just be coming up
+        cluster.run(2 * S)?; // the master and the servers with the output may still be restarting
         if !summary.counted.is_empty() {
             return Err(format!("counted wrongly: {:?}", summary.counted));
         }
         for (reduce, (_, had)) in (0..).zip(&summary.results) {
             let once = had.as_ref().map_or(!exact, |had| exact && had.iter().map(|it| it.task).eq(0..14));
             if !once {
-                return Err(format!("reduce task {reduce} has had {had:?}"));
+                return Err(format!("reduce task {reduce} has fetched {had:?}"));
             }
             let had = had.as_ref().map(|it| &***it);
             let (path, expected) = (one.path(reduce).unwrap(), one.content(reduce, had));
@@ -56,7 +56,7 @@ impl Storm {
         }
     }
 
-    fn settle(self, cluster: &mut Cluster) -> Result<(), String> {
+    fn repair(self, cluster: &mut Cluster) -> Result<(), String> {
         let mut faults =
             vec![Fault::Heal, Fault::Weather { from: None, to: None, weather: Weather::default() }];
         for node in (0..cluster.world.nodes().len() as u32).map(NodeId) {
@@ -66,7 +66,7 @@ impl Storm {
         faults.iter().try_for_each(|it| cluster.world.apply(it).map_err(|it| it.to_string()))
     }
 
-    fn strike(self, cluster: &Cluster, dice: &mut Rng) -> Fault {
+    fn random_fault(self, cluster: &Cluster, dice: &mut Rng) -> Fault {
         let nodes = cluster.world.nodes().len() as u64;
         let victim = match dice.below(10) {
             0 => MASTER,
@@ -95,34 +95,39 @@ impl Storm {
     }
 }
 
-/// All ways in which nothing may be lost.
-pub fn ways() -> [Storm; 4] {
-    let usual = Storm { backups: 300, ..Storm::default() };
-    [usual, Storm { backups: 0, ..usual }, Storm { slow: true, ..usual }, Storm { checkpoint: true, ..usual }]
+/// Returns the variants of the fault run, in all of which the job must succeed.
+pub fn variants() -> [FaultRun; 4] {
+    let usual = FaultRun { backups: 300, ..FaultRun::default() };
+    [
+        usual,
+        FaultRun { backups: 0, ..usual },
+        FaultRun { slow: true, ..usual },
+        FaultRun { checkpoint: true, ..usual },
+    ]
 }
 
-fn ends_well(storm: Storm, seed: u64) {
-    if let Err(error) = storm.play(seed) {
-        panic!("{storm:?}: {error}");
+fn assert_succeeds(fault_run: FaultRun, seed: u64) {
+    if let Err(error) = fault_run.play(seed) {
+        panic!("{fault_run:?}: {error}");
     }
 }
 
 #[test]
-fn jobs_end_well_in_storms() {
-    each_seed(60, |seed| ends_well(ways()[seed as usize % 3], seed));
+fn jobs_succeed_under_random_faults() {
+    each_seed(60, |seed| assert_succeeds(variants()[seed as usize % 3], seed));
 }
 
 #[test]
-fn jobs_end_well_whatever_happens_to_their_coordinator() {
-    each_seed(60, |seed| ends_well(ways()[3], seed));
+fn jobs_with_checkpoints_succeed_under_coordinator_faults() {
+    each_seed(60, |seed| assert_succeeds(variants()[3], seed));
 }
 
-/// A storm in which nobody is given up, or no backup wins, would show nothing.
+/// Checks that the fault runs exercise machine failures, re-execution and backup tasks.
 #[test]
-fn storms_reach_what_they_should() {
+fn fault_runs_cover_the_recovery_paths() {
     let mut seen = std::collections::BTreeMap::<String, usize>::new();
     for seed in 0..20 {
-        let Ok((_, summary)) = ways()[seed as usize % 4].play(seed) else { continue };
+        let Ok((_, summary)) = variants()[seed as usize % 4].play(seed) else { continue };
         for it in summary.attempts.iter() {
             let backup = if it.backup { "backup " } else { "" };
             *seen.entry(format!("{:?} {backup}{:?}", it.kind, it.how)).or_default() += 1;

@@ -1,4 +1,5 @@
-//! What messages say again and again: its hash is made once, so that a fingerprint need not look at all of it each time.
+//! Large values that many messages repeat. Each caches its hash, so that the fingerprint of a message does
+//! not rehash the whole value.
 use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 use std::sync::Arc;
@@ -7,9 +8,9 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Chunked, Fingerprint};
 
 use super::job::{Job, Made};
-use super::message::News;
+use super::message::MapEvent;
 
-/// A job that was submitted: it does not change any more.
+/// A submitted job, which is immutable, with its cached hash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "Arc<Job>", into = "Arc<Job>")]
 pub struct Submitted {
@@ -40,112 +41,112 @@ impl Hash for Submitted {
     }
 }
 
-/// What a machine has of a job.
+/// A summary of the map outputs that one machine stores for a job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Holding {
-    /// Since which era.
+    /// The era of the machine in which the outputs were produced.
     pub era: u32,
-    /// How many map tasks have left their pieces there.
+    /// Number of map outputs on the machine.
     pub maps: u32,
 }
 
 impl Holding {
-    /// What all machines have after one more piece of news.
-    pub fn hear(all: &mut [Self], news: News) {
+    /// Updates the summaries of all machines with one event.
+    pub fn apply(all: &mut [Self], news: MapEvent) {
         match news {
-            News::Made { machine, era } => {
+            MapEvent::Made { machine, era } => {
                 let own = &mut all[machine as usize];
                 *own = Self { era, maps: own.maps + 1 };
             }
-            News::Lost { machine } => all[machine as usize] = Self::default(),
-            News::All => {}
+            MapEvent::Lost { machine } => all[machine as usize] = Self::default(),
+            MapEvent::All => {}
         }
     }
 }
 
-/// What has become of map tasks, from the first on.
+/// The append-only log of a job's map events, with its cached hash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(from = "Chunked<News>", into = "Chunked<News>")]
-pub struct Chronicle {
+#[serde(from = "Chunked<MapEvent>", into = "Chunked<MapEvent>")]
+pub struct MapEventLog {
     sum: Fingerprint,
-    news: Chunked<News>,
+    news: Chunked<MapEvent>,
     holdings: Arc<Vec<Holding>>,
 }
 
-impl Chronicle {
-    /// How many news there are.
+impl MapEventLog {
+    /// Returns the number of events.
     pub fn len(&self) -> usize {
         self.news.len()
     }
 
-    /// Whether there are none.
+    /// Returns `true` if there are no events.
     pub fn is_empty(&self) -> bool {
         self.news.is_empty()
     }
 
-    /// One more.
-    pub fn push(&mut self, news: News) {
+    /// Appends an event.
+    pub fn push(&mut self, news: MapEvent) {
         news.hash(&mut self.sum);
         self.news.push(news);
         let all = Arc::make_mut(&mut self.holdings);
-        if let News::Made { machine, .. } | News::Lost { machine } = news
+        if let MapEvent::Made { machine, .. } | MapEvent::Lost { machine } = news
             && all.len() <= machine as usize
         {
             all.resize(machine as usize + 1, Holding::default());
         }
-        Holding::hear(all, news);
+        Holding::apply(all, news);
     }
 
-    /// What the machines have by now, as far as any has had something.
+    /// Returns the current summary of each machine, up to the last machine that appears in an event.
     pub fn holdings(&self) -> &Arc<Vec<Holding>> {
         &self.holdings
     }
 
-    /// Those that are new to whoever has heard so many.
-    pub fn after(&self, heard: usize) -> impl Iterator<Item = &News> {
-        self.news.iter_from(heard)
+    /// Iterates over the events after the first `seen`.
+    pub fn after(&self, seen: usize) -> impl Iterator<Item = &MapEvent> {
+        self.news.iter_from(seen)
     }
 }
 
-impl From<Chunked<News>> for Chronicle {
-    fn from(news: Chunked<News>) -> Self {
-        let mut chronicle = Self::default();
-        news.iter().for_each(|it| chronicle.push(*it));
-        chronicle
+impl From<Chunked<MapEvent>> for MapEventLog {
+    fn from(news: Chunked<MapEvent>) -> Self {
+        let mut log = Self::default();
+        news.iter().for_each(|it| log.push(*it));
+        log
     }
 }
-impl From<Chronicle> for Chunked<News> {
-    fn from(chronicle: Chronicle) -> Self {
-        chronicle.news
+impl From<MapEventLog> for Chunked<MapEvent> {
+    fn from(log: MapEventLog) -> Self {
+        log.news
     }
 }
-impl Hash for Chronicle {
+impl Hash for MapEventLog {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.sum.hash(state);
     }
 }
 
-/// Map tasks of a job whose results are on a machine and count.
+/// The winning map outputs of a job that one machine stores, with their cached hash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Kept {
-    /// In which era of the machine.
+    /// The era of the machine in which the outputs were produced.
     pub era: u32,
     maps: Vec<Made>,
     sum: Fingerprint,
 }
 
 impl Kept {
-    /// They, in the order in which they ended.
+    /// Returns the outputs in the order of their completion.
     pub fn maps(&self) -> &[Made] {
         &self.maps
     }
 
-    /// Those behind the first so many.
+    /// Returns the outputs after the first `first`.
     pub fn after(&self, first: u32) -> &[Made] {
         self.maps.get(first as usize..).unwrap_or_default()
     }
 
-    /// One more.
+    /// Appends an output.
     pub fn push(&mut self, era: u32, made: Made) {
         self.era = era;
         made.hash(&mut self.sum);
@@ -164,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_that_differ_have_other_hashes() {
+    fn different_lists_have_different_hashes() {
         let made = |task| Made { task, attempt: 1 };
         let kept = |tasks: &[u32]| {
             let mut kept = Kept::default();
@@ -173,10 +174,10 @@ mod tests {
         };
         assert_eq!(kept(&[1, 2]), kept(&[1, 2]));
         assert!(kept(&[1, 2]) != kept(&[2, 1]) && kept(&[1]) != kept(&[1, 1]) && kept(&[]) != kept(&[0]));
-        let mut chronicle = Chronicle::default();
-        chronicle.push(News::Lost { machine: 3 });
-        chronicle.push(News::All);
-        let again = Chronicle::from(Chunked::from(chronicle.clone()));
-        assert_eq!((again.len(), again.after(1).count(), again == chronicle), (2, 1, true));
+        let mut log = MapEventLog::default();
+        log.push(MapEvent::Lost { machine: 3 });
+        log.push(MapEvent::All);
+        let again = MapEventLog::from(Chunked::from(log.clone()));
+        assert_eq!((again.len(), again.after(1).count(), again == log), (2, 1, true));
     }
 }

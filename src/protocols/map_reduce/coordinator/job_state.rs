@@ -1,170 +1,176 @@
-//! How far a job is: its tasks, attempts, and what machines have of it.
+//! The coordinator's state for one job: its tasks, their attempts, and the locations of map outputs.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Chunked, NodeId, OpId, Reading, SortedMap, SortedSet, Time};
 
 use crate::map_reduce::config::{Config, Mutant};
+use crate::map_reduce::hashed::{Kept, MapEventLog, Submitted};
 use crate::map_reduce::job::Made;
-use crate::map_reduce::known::{Chronicle, Kept, Submitted};
-use crate::map_reduce::machine::Had;
+use crate::map_reduce::machine::FetchedOutputs;
 use crate::map_reduce::message::{
-    Attempt, AttemptId, Decided, Ended, Failure, How, Kind, News, RATES, Row, Summary,
+    Attempt, AttemptId, AttemptStatus, Decided, Ended, Failure, Kind, MapEvent, RATE_INTERVAL, Row, Summary,
 };
 
-/// A job that is not over.
+/// The state of an active job. Arrays of two elements are indexed by [`Kind`]: map, then reduce.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Course {
-    /// Who wants to know how it ends.
+#[serde(rename = "Course")]
+pub struct JobState {
+    /// The call that submitted the job.
     pub op: OpId,
-    /// What there is to do.
+    /// The job description.
     pub job: Submitted,
-    /// What it is at.
+    /// The current phase.
     pub phase: Phase,
-    /// Whether an earlier coordinator may have done more than is known.
+    /// Whether the job was recovered after a coordinator crash, so that it may have progressed further than
+    /// recorded.
     pub resumed: bool,
-    /// Whether it has a folder of its own for its output.
+    /// Whether the job has created its output directory.
     #[serde(default)]
     pub(super) has_folder: bool,
-    /// Why it comes to nothing, if it does.
+    /// The cause of failure, if the job has failed.
     #[serde(default)]
     pub failed: Option<Failure>,
-    /// Since when.
+    /// Start time on the coordinator's clock.
     began: Reading,
-    /// From when on each machine takes part; empty: from the beginning.
+    /// The time at which each machine joins the job. Empty if all take part from the start.
     pub ready: Vec<Reading>,
-    /// Its map tasks.
+    /// The map tasks.
     pub maps: Vec<Task>,
-    /// Its reduce tasks.
+    /// The reduce tasks.
     pub reduces: Vec<Task>,
-    /// Tasks that nobody does: map tasks, and reduce tasks.
+    /// The tasks of each kind that wait to be assigned.
     pub idle: [SortedSet<u32>; 2],
-    /// How many are done.
+    /// Number of completed tasks of each kind.
     done: [u32; 2],
-    /// Machines that have the input of each map task.
+    /// For each map task, the machines that store its input.
     places: Vec<Vec<u32>>,
-    /// Map tasks whose input each machine has; some may not be idle any more.
+    /// For each machine, the map tasks whose input it stores. Entries may no longer be idle.
     near: Vec<Vec<u32>>,
-    /// Map tasks by the racks in which their input is, likewise.
+    /// For each rack, the map tasks whose input it stores. Entries may no longer be idle.
     in_racks: SortedMap<u32, Vec<u32>>,
-    /// Map tasks of which nobody has said yet where their input is, and how often that was asked.
+    /// The map tasks whose input location is unknown, and the number of lookup rounds so far.
     pub(super) unplaced: (SortedSet<u32>, u32),
-    /// Attempts under way.
-    pub live: SortedMap<AttemptId, Live>,
-    /// Whether no task has just one attempt under way, as far as anybody has looked: of map tasks, and of reduce tasks.
+    /// The running attempts.
+    pub live: SortedMap<AttemptId, LiveAttempt>,
+    /// For each kind, a cached result: no task has exactly one running attempt, so there is nothing to back
+    /// up.
     #[serde(default)]
     pub(super) covered: [bool; 2],
-    /// What each machine keeps.
+    /// For each machine, the winning map outputs that it stores.
     pub kept: Vec<Arc<Kept>>,
-    /// What has become of map tasks.
-    pub news: Chronicle,
-    /// How long map tasks took that are done, and how many; and reduce tasks.
+    /// The log of map events.
+    pub news: MapEventLog,
+    /// For each kind, the total duration and the number of winning attempts.
     took: [(u64, u64); 2],
-    /// The same for each machine.
+    /// For each machine and kind, the total duration and the number of attempts, including estimates for
+    /// beaten ones.
     pace: Vec<[(u64, u64); 2]>,
-    /// Every attempt.
+    /// The record of every attempt.
     rows: Chunked<Row>,
-    /// How many bytes of input were read on the same machine, in the same rack, and elsewhere.
+    /// Input bytes read from the same machine, from the same rack, and from other racks.
     read: [u64; 3],
-    /// How many bytes were read, fetched and written in each interval; and what each machine has last said.
+    /// Bytes read, fetched and written in each interval, and the totals that each machine reported last.
     moved: (Vec<[u64; 3]>, Vec<[u64; 3]>),
 }
 
-/// What a job is at.
+/// The phase of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Phase {
-    /// Another job must end first.
+    /// Waiting for the job on which it depends.
     Waits,
-    /// It has a folder made, and finds out where its input is.
+    /// Creating the output directory, and looking up the input locations.
     Prepares,
-    /// Machines do its tasks.
+    /// Running tasks.
     Works,
-    /// All is done, or comes to nothing; drafts that nobody needs are deleted.
+    /// Deleting leftover temporary files, after success or failure.
     Cleans,
-    /// It comes to nothing; its output is deleted.
+    /// Deleting the output of a failed job.
     Undoes,
 }
 
-/// A task.
+/// The state of one task.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Task {
-    /// The attempt that counts; none: it is not done.
+    /// The winning attempt, or `None` if the task is not done.
     pub winner: Option<Won>,
-    /// How many attempts there have been.
+    /// Number of attempts started.
     attempts: u32,
-    /// How often what it has counted was added.
+    /// Number of times that the task's counters were added to the job's.
     pub counted: u32,
-    /// The how-manyth attempt has counted that.
+    /// Number of the attempt whose counters were added to the job's.
     counter: u32,
-    /// Attempts under way.
+    /// The running attempts.
     live: Vec<AttemptId>,
-    /// Whether its output has its name.
+    /// Whether the output of a reduce task has been renamed to its final path.
     pub published: bool,
 }
 
-/// The attempt that counts.
+/// The winning attempt of a task.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Won {
-    /// Which.
+    /// The ID of the attempt.
     pub id: AttemptId,
-    /// The how-manyth.
+    /// Number of the attempt among those of its task, from 1.
     pub number: u32,
-    /// Its place among all attempts.
+    /// Index of its record in `JobState::rows`.
     row: u32,
-    /// On which machine.
+    /// Index of its machine.
     pub machine: u32,
-    /// What a reduce task has had.
+    /// The map outputs from which a reduce task fetched.
     #[serde(default)]
-    from: Had,
+    from: FetchedOutputs,
 }
 
-/// An attempt under way.
+/// The coordinator's record of a running attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Live {
-    /// Which.
+#[serde(rename = "Live")]
+pub struct LiveAttempt {
+    /// The identity of the attempt.
     pub attempt: Attempt,
-    /// Its place among all attempts.
+    /// Index of its record in `JobState::rows`.
     row: u32,
-    /// On which machine.
+    /// Index of its machine.
     pub machine: u32,
-    /// Since when.
+    /// Start time on the coordinator's clock.
     pub since: Reading,
-    /// How much of a thousand is done.
+    /// The last reported progress, in thousandths.
     progress: u32,
-    /// Whether it is one more of a task that was running.
+    /// Whether it is a backup of a running attempt.
     pub backup: bool,
 }
 
 impl Task {
-    /// Whether just one attempt is under way.
+    /// Returns `true` if the task is not done, and has exactly one running attempt.
     pub fn is_alone(&self) -> bool {
         self.winner.is_none() && self.live.len() == 1
     }
 }
 
-impl Live {
-    /// How long it has been running.
+impl LiveAttempt {
+    /// Returns the time for which the attempt has been running.
     pub fn age(&self, now: Reading) -> Time {
         now.abs_diff(self.since)
     }
 
-    /// How long it will take in all, going by how far it is.
-    pub fn takes(&self, now: Reading) -> Time {
-        self.at_least(100, now)
+    /// Estimates the total duration of the attempt from its progress, which is taken to be at least 10 %.
+    pub fn estimated_duration(&self, now: Reading) -> Time {
+        self.extrapolate(100, now)
     }
 
-    /// How long it would have taken, now that another one was faster. It may have been near the end of the first of three steps.
+    /// Estimates the total duration of a beaten attempt. Its progress is taken to be at least a third,
+    /// because it may have been near the end of its first stage.
     fn would_have_taken(&self, now: Reading) -> Time {
-        self.at_least(333, now)
+        self.extrapolate(333, now)
     }
 
-    fn at_least(&self, progress: u32, now: Reading) -> Time {
+    fn extrapolate(&self, progress: u32, now: Reading) -> Time {
         self.age(now).saturating_mul(1_000) / u64::from(self.progress.max(progress))
     }
 }
 
-impl Course {
+impl JobState {
     pub(super) fn new(config: &Config, op: OpId, job: Submitted, resumed: bool, now: Reading) -> Self {
         let (maps, reduces, machines) = (job.maps(), job.reduces, config.count as usize);
         Self {
@@ -186,7 +192,7 @@ impl Course {
             live: SortedMap::new(),
             covered: [false; 2],
             kept: vec![Arc::default(); machines],
-            news: Chronicle::default(),
+            news: MapEventLog::default(),
             took: [(0, 0); 2],
             pace: vec![[(0, 0); 2]; machines],
             rows: Chunked::default(),
@@ -196,7 +202,7 @@ impl Course {
         }
     }
 
-    /// A task.
+    /// Returns the state of a task.
     pub fn task(&self, kind: Kind, task: u32) -> &Task {
         match kind {
             Kind::Map => &self.maps[task as usize],
@@ -211,24 +217,24 @@ impl Course {
         }
     }
 
-    /// How many tasks of a kind there are.
+    /// Returns the number of tasks of a kind.
     pub fn count(&self, kind: Kind) -> u32 {
         let all = if kind == Kind::Map { self.maps.len() } else { self.reduces.len() };
         all as u32
     }
 
-    /// How many tasks of a kind are not done.
+    /// Returns the number of tasks of a kind that are not done.
     pub fn left(&self, kind: Kind) -> u32 {
         self.count(kind).saturating_sub(self.done[kind as usize])
     }
 
-    /// Whether reduce tasks may begin: there is something for them.
+    /// Returns `true` if reduce tasks may start, because a map task has completed or there are none.
     pub(super) fn has_pieces(&self) -> bool {
         self.done[0] > 0 || self.maps.is_empty()
     }
 
-    /// Machines have the input of a map task.
-    pub(super) fn place(&mut self, task: u32, machines: Vec<u32>, racks: &[u32]) {
+    /// Records the machines that store the input of a map task.
+    pub(super) fn set_input_locations(&mut self, task: u32, machines: Vec<u32>, racks: &[u32]) {
         for machine in &machines {
             self.near[*machine as usize].push(task);
             self.in_racks.entry(racks[*machine as usize]).or_default().push(task);
@@ -236,7 +242,7 @@ impl Course {
         self.places[task as usize] = machines;
     }
 
-    /// An idle map task for a machine: with input that it has, or its rack, or any.
+    /// Takes an idle map task for a machine, preferring local input and then input in the same rack.
     pub(super) fn next_map(&mut self, machine: usize, rack: u32) -> Option<u32> {
         let Self { idle: [idle, _], near, in_racks, .. } = self;
         let mut pop = |list: Option<&mut Vec<u32>>| {
@@ -252,16 +258,16 @@ impl Course {
         found.or_else(|| idle.pop_first())
     }
 
-    /// A task is idle again.
+    /// Returns a task to the idle set.
     fn set_idle(&mut self, kind: Kind, task: u32, racks: &[u32]) {
         self.idle[kind as usize].insert(task);
         if kind == Kind::Map {
             let machines = std::mem::take(&mut self.places[task as usize]);
-            self.place(task, machines, racks);
+            self.set_input_locations(task, machines, racks);
         }
     }
 
-    /// One more attempt begins.
+    /// Records the start of a new attempt.
     pub(super) fn begin(
         &mut self,
         id: AttemptId,
@@ -277,8 +283,8 @@ impl Course {
         let backup = known.live.len() > 1;
         let attempt = Attempt { id, job: number, kind, task, number: known.attempts };
         let machine = machine as u32;
-        self.live.insert(id, Live { attempt, row, machine, since: now, progress: 0, backup });
-        let how = How::Running;
+        self.live.insert(id, LiveAttempt { attempt, row, machine, since: now, progress: 0, backup });
+        let how = AttemptStatus::Running;
         self.rows.push(Row {
             kind,
             task,
@@ -292,36 +298,37 @@ impl Course {
         attempt
     }
 
-    /// An attempt that was void is under way again: what only whoever breaks a rule believes.
-    pub(super) fn begin_again(&mut self, attempt: Attempt, machine: usize, now: Reading) {
+    /// Restores an invalidated attempt. Used only by [`Mutant::TrustTheDead`].
+    pub(super) fn restore_attempt(&mut self, attempt: Attempt, machine: usize, now: Reading) {
         let (row, machine) = (self.rows.len() as u32, machine as u32);
-        let live = Live { attempt, row, machine, since: now, progress: 0, backup: false };
+        let live = LiveAttempt { attempt, row, machine, since: now, progress: 0, backup: false };
         self.live.insert(attempt.id, live);
     }
 
-    /// What a machine needs to begin an attempt.
+    /// Returns the instruction that starts an attempt on its machine.
     pub(super) fn start(&self, id: AttemptId) -> Option<(Attempt, Submitted)> {
         Some((self.live.get(&id)?.attempt, self.job.clone()))
     }
 
-    /// A machine says how far an attempt is. Whether anybody needs it; none: nobody knows of it.
-    pub(super) fn hear_of(&mut self, id: AttemptId, progress: Option<u32>) -> Option<bool> {
+    /// Records the reported progress of an attempt. Returns whether the attempt is still needed, or `None` if
+    /// it is unknown.
+    pub(super) fn update_progress(&mut self, id: AttemptId, progress: Option<u32>) -> Option<bool> {
         let live = self.live.get_mut(&id)?;
         live.progress = progress.unwrap_or(live.progress);
         let Attempt { kind, task, .. } = live.attempt;
         let needed = self.task(kind, task).winner.is_none();
         if !needed && progress.is_none() {
-            self.forget(id);
+            self.remove_attempt(id);
         }
         Some(needed)
     }
 
-    /// Whether an attempt under way is one of a reduce task.
+    /// Returns `true` if `id` is a running attempt of a reduce task.
     pub(super) fn is_reduce(&self, id: AttemptId) -> bool {
         self.live.get(&id).is_some_and(|it| it.attempt.kind == Kind::Reduce)
     }
 
-    fn forget(&mut self, id: AttemptId) -> Option<Live> {
+    fn remove_attempt(&mut self, id: AttemptId) -> Option<LiveAttempt> {
         let live = self.live.remove(&id)?;
         let Attempt { kind, task, .. } = live.attempt;
         self.covered[kind as usize] = false;
@@ -329,16 +336,16 @@ impl Course {
         Some(live)
     }
 
-    fn note_end(&mut self, row: u32, how: How, now: Reading) {
-        if let Some(row) = self.rows.get_mut(row as usize).filter(|it| it.how == How::Running) {
+    fn record_end(&mut self, row: u32, how: AttemptStatus, now: Reading) {
+        if let Some(row) = self.rows.get_mut(row as usize).filter(|it| it.how == AttemptStatus::Running) {
             (row.how, row.ended) = (how, Some(now));
         }
     }
 
-    /// An attempt is over, and has not won. If it was the only one, its task is idle again.
-    pub(super) fn end(&mut self, id: AttemptId, how: How, racks: &[u32], now: Reading) {
-        let Some(live) = self.forget(id) else { return };
-        self.note_end(live.row, how, now);
+    /// Ends an attempt that has not won. Its task becomes idle if it has no winner and no other attempt.
+    pub(super) fn end(&mut self, id: AttemptId, how: AttemptStatus, racks: &[u32], now: Reading) {
+        let Some(live) = self.remove_attempt(id) else { return };
+        self.record_end(live.row, how, now);
         let Attempt { kind, task, .. } = live.attempt;
         let known = self.task(kind, task);
         if known.winner.is_none() && known.live.is_empty() {
@@ -346,24 +353,24 @@ impl Course {
         }
     }
 
-    /// An attempt is the first of its task that has ended: it counts.
+    /// Records the first attempt of a task to finish as its winner.
     pub(super) fn win(&mut self, ended: &Ended, era: u32, config: &Config, racks: &[u32], now: Reading) {
-        let Some(live) = self.forget(ended.attempt.id) else { return };
-        let Live { attempt: Attempt { id, kind, task, number, .. }, row, machine, .. } = live;
-        self.note_end(row, How::Done, now);
+        let Some(live) = self.remove_attempt(ended.attempt.id) else { return };
+        let LiveAttempt { attempt: Attempt { id, kind, task, number, .. }, row, machine, .. } = live;
+        self.record_end(row, AttemptStatus::Done, now);
         let known = self.task_mut(kind, task);
         known.winner = Some(Won { id, number, row, machine, from: ended.from.clone() });
         known.counter = number;
         if known.counted == 0 || config.breaks(Mutant::CountAgain) {
-            known.counted += 1; // however often it runs
+            known.counted += 1; // counters are added once, even if the task is re-executed
         }
         let beaten: Vec<AttemptId> = known.live.clone();
-        let slower: Vec<Live> = beaten.iter().filter_map(|it| self.live.get(it)).copied().collect();
+        let slower: Vec<LiveAttempt> = beaten.iter().filter_map(|it| self.live.get(it)).copied().collect();
         let add =
             |(sum, count): &mut (u64, u64), time| (*sum, *count) = (sum.saturating_add(time), *count + 1);
         for it in slower {
-            self.note_end(it.row, How::Beaten, now);
-            // Whoever is slow may never win: it is known by this.
+            self.record_end(it.row, AttemptStatus::Beaten, now);
+            // A slow machine may never win, so its beaten attempts must count toward its speed.
             add(&mut self.pace[it.machine as usize][kind as usize], it.would_have_taken(now));
         }
         add(&mut self.pace[machine as usize][kind as usize], live.age(now));
@@ -384,22 +391,22 @@ impl Course {
         }
         let kept = Arc::make_mut(&mut self.kept[machine as usize]);
         kept.push(era, Made { task, attempt: number });
-        self.news.push(News::Made { machine, era });
+        self.news.push(MapEvent::Made { machine, era });
         if self.left(Kind::Map) == 0 {
-            self.news.push(News::All);
+            self.news.push(MapEvent::All);
         }
     }
 
-    /// Which attempt of a reduce task counts, as a coordinator must know after a crash.
+    /// Returns the record of a reduce task's winner that is persisted for crash recovery.
     pub(super) fn decided(&self, reduce: u32) -> Option<Arc<Decided>> {
         let won = self.reduces[reduce as usize].winner.clone()?;
         let row = *self.rows.get(won.row as usize)?;
         Some(Arc::new(Decided { won, row }))
     }
 
-    /// Knows again which attempts of reduce tasks count: their outputs may have their names. Each has had a piece of every
-    /// map task, so what these have counted was added, too.
-    pub(super) fn recall(&mut self, all: &SortedMap<u32, Arc<Decided>>) {
+    /// Restores the persisted winners of reduce tasks, whose output may already be published. A winner has
+    /// fetched from every map task, so all map counters count as added too.
+    pub(super) fn restore_winners(&mut self, all: &SortedMap<u32, Arc<Decided>>) {
         for (reduce, decided) in all {
             let Decided { won, row } = &**decided;
             let known = &mut self.reduces[*reduce as usize];
@@ -409,7 +416,7 @@ impl Course {
             known.attempts = known.attempts.max(won.number);
             (known.counted, known.counter, known.published) = (1, won.number, false);
             self.idle[1].remove(reduce);
-            let place = match self.forget(won.id) {
+            let place = match self.remove_attempt(won.id) {
                 Some(live) => live.row,
                 None => {
                     self.rows.push(*row);
@@ -427,8 +434,9 @@ impl Course {
         }
     }
 
-    /// The output of a reduce task has its name, or needs none. Whether all have.
-    pub(super) fn is_published(&mut self, reduce: u32) -> bool {
+    /// Marks a reduce task as complete, with its output published. Returns `true` if all reduce tasks are
+    /// complete.
+    pub(super) fn mark_published(&mut self, reduce: u32) -> bool {
         let task = &mut self.reduces[reduce as usize];
         if !std::mem::replace(&mut task.published, true) {
             self.done[1] += 1;
@@ -436,36 +444,36 @@ impl Course {
         self.left(Kind::Reduce) == 0
     }
 
-    /// It comes to nothing: nobody needs what is under way.
-    pub(super) fn give_up(&mut self, reason: Failure) {
+    /// Marks the job as failed, and drops its running attempts.
+    pub(super) fn mark_failed(&mut self, reason: Failure) {
         (self.failed, self.phase) = (Some(reason), Phase::Cleans);
         self.live.clear();
     }
 
-    /// Whether it may have written the output of a reduce task.
+    /// Returns `true` if the job may have published the output of a reduce task.
     pub(super) fn may_have_written(&self, reduce: u32) -> bool {
         self.failed == Some(Failure::Forgotten) || self.reduces[reduce as usize].winner.is_some()
     }
 
-    /// The draft of a reduce task is gone: it is to be done again.
-    pub(super) fn is_gone(&mut self, reduce: u32) {
+    /// Makes a reduce task idle again, because its temporary file is missing.
+    pub(super) fn reset_reduce(&mut self, reduce: u32) {
         let won = self.reduces[reduce as usize].winner.take();
         if let Some(row) = won.and_then(|it| self.rows.get_mut(it.row as usize)) {
-            row.how = How::Undone;
+            row.how = AttemptStatus::Undone;
         }
         self.covered[1] = false;
         self.idle[1].insert(reduce);
     }
 
-    /// A machine is lost, with all that it had made. While reduce tasks need that, it is made again, all of it: whoever
-    /// lacks one piece lacks the others as well.
-    pub(super) fn lose(&mut self, machine: usize, config: &Config, racks: &[u32]) {
+    /// Handles the failure of a machine, whose map outputs are lost.
+    pub(super) fn on_machine_failed(&mut self, machine: usize, config: &Config, racks: &[u32]) {
         self.moved.1[machine] = [0; 3];
-        self.undo(machine, config, racks);
+        self.discard_map_outputs(machine, config, racks);
     }
 
-    /// What a machine has made is not there any more.
-    pub(super) fn undo(&mut self, machine: usize, config: &Config, racks: &[u32]) {
+    /// Reschedules all map tasks whose output was on a machine, unless every reduce task already has a
+    /// winner.
+    pub(super) fn discard_map_outputs(&mut self, machine: usize, config: &Config, racks: &[u32]) {
         let needed = self.reduces.iter().any(|it| it.winner.is_none());
         if !needed || self.kept[machine].maps().is_empty() || config.breaks(Mutant::KeepFinished) {
             return;
@@ -477,33 +485,34 @@ impl Course {
             let Some(won) = task.winner.take() else { continue };
             self.done[0] -= 1;
             if let Some(row) = self.rows.get_mut(won.row as usize) {
-                row.how = How::Undone;
+                row.how = AttemptStatus::Undone;
             }
             if self.maps[made.task as usize].live.is_empty() {
                 self.set_idle(Kind::Map, made.task, racks);
             }
         }
-        self.news.push(News::Lost { machine: machine as u32 });
+        self.news.push(MapEvent::Lost { machine: machine as u32 });
     }
 
-    /// What a machine must know that has heard so much of the news.
-    pub(super) fn told(
+    /// Returns the update for a machine that has received `seen` map events: its winning outputs, and the
+    /// event log if it has changed.
+    pub(super) fn update_for(
         &self,
         number: u32,
         machine: usize,
-        heard: u32,
-    ) -> (u32, Arc<Kept>, Option<Chronicle>) {
-        let news = (self.news.len() != heard as usize).then(|| self.news.clone());
+        seen: u32,
+    ) -> (u32, Arc<Kept>, Option<MapEventLog>) {
+        let news = (self.news.len() != seen as usize).then(|| self.news.clone());
         (number, self.kept[machine].clone(), news)
     }
 
-    /// A machine has read, fetched and written so many bytes until now.
+    /// Adds the increase in a machine's reported byte counts to the current interval.
     pub(super) fn count_moved(&mut self, machine: usize, moved: [u64; 3], now: Reading) {
         let before = std::mem::replace(&mut self.moved.1[machine], moved);
         if before == moved {
             return;
         }
-        let interval = usize::try_from((now - self.began) / RATES).unwrap_or(0);
+        let interval = usize::try_from((now - self.began) / RATE_INTERVAL).unwrap_or(0);
         let rates = &mut self.moved.0;
         if rates.len() <= interval {
             rates.resize(interval + 1, [0; 3]);
@@ -513,24 +522,27 @@ impl Course {
         }
     }
 
-    /// How long a task of a kind takes, on the average of those that are done.
-    pub(super) fn usual(&self, kind: Kind) -> Option<Time> {
+    /// Returns the mean duration of the winning attempts of a kind.
+    pub(super) fn mean_duration(&self, kind: Kind) -> Option<Time> {
         let (sum, count) = self.took[kind as usize];
         sum.checked_div(count)
     }
 
-    /// Whether a machine takes more than twice as long as others, on the average of what it has done and of what it is doing,
-    /// going by how far that is.
+    /// Returns `true` if a machine's mean task duration, including estimates for its running attempts, is
+    /// more than twice the job's.
     pub(super) fn is_slow(&self, machine: usize, tasks: &[AttemptId], now: Reading) -> bool {
         [Kind::Map, Kind::Reduce].into_iter().any(|kind| {
             let live = tasks.iter().filter_map(|id| self.live.get(id)).filter(|it| it.attempt.kind == kind);
             let done = self.pace[machine][kind as usize];
-            let (sum, count) = live.fold(done, |(sum, count), it| (sum + it.takes(now), count + 1));
-            self.usual(kind).zip(sum.checked_div(count)).is_some_and(|(usual, own)| own / 2 > usual)
+            let (sum, count) =
+                live.fold(done, |(sum, count), it| (sum + it.estimated_duration(now), count + 1));
+            self.mean_duration(kind)
+                .zip(sum.checked_div(count))
+                .is_some_and(|(mean_duration, own)| own / 2 > mean_duration)
         })
     }
 
-    /// What has become of it.
+    /// Returns the results and statistics of the job.
     pub(super) fn summary(&self) -> Summary {
         let tasks = |kind, tasks: &[Task]| -> Vec<(Kind, u32, u32)> {
             let all = (0..).zip(tasks).map(|(task, it)| (kind, task, it.counted));
