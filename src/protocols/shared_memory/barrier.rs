@@ -1,67 +1,70 @@
-//! The barrier: the first machine waits for all, and then tells all. That is also when old diffs are collected.
+//! A centralized barrier, managed by machine 0. Garbage collection of diffs also takes place here.
 //!
 //! ```text
-//!  each --Arrive--> machine 0, when all are there --Depart--> each                    2(n - 1) messages
-//!  if somebody keeps too many diffs: who has written to a page last gets all diffs of it, the others give it up,
-//!  they meet again, and all diffs and notices are forgotten                           2(n - 1) more
+//!  each machine --Arrive--> machine 0 --Depart, once all have arrived--> each machine      2(n - 1) messages
 //! ```
+//! If a machine stores too many diffs, the barrier starts a garbage collection. For each page, one of its
+//! last writers fetches all diffs, and the other machines drop their stale copies. After a second barrier
+//! round, which takes another 2(n - 1) messages, all diffs and write notices are discarded.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, SortedSet};
 
 use super::config::Kind;
-use super::deeds::Deed;
+use super::history::ProgramOp;
 use super::log::Event;
 use super::machine::{Machine, Phase, Provided};
 use super::message::{Arrival, Departure, Interval, Msg, News, Tag};
-use super::requests::What;
+use super::requests::RequestKind;
 
-/// Who manages the barrier.
+/// The machine that manages the barrier.
 const MANAGER: NodeId = NodeId(0);
 
-/// Who has come to the barrier.
+/// The machines that have arrived at the barrier, with their requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Gathered(SortedMap<NodeId, (Tag, Arc<Arrival>)>);
+#[serde(rename = "Gathered")]
+pub struct BarrierArrivals(SortedMap<NodeId, (Tag, Arc<Arrival>)>);
 
-impl Gathered {
-    /// The machines that wait for the others.
+impl BarrierArrivals {
+    /// Iterates over the machines that are waiting at the barrier.
     pub fn machines(&self) -> impl Iterator<Item = NodeId> {
         self.0.keys().copied()
     }
 }
 
 impl Machine {
-    /// The job waits for all others.
-    pub(super) fn meet(&mut self, cx: &mut Cx<'_, Self>) -> Provided {
+    /// Runs the next phase of a barrier for the current job.
+    pub(super) fn enter_barrier(&mut self, cx: &mut Cx<'_, Self>) -> Provided {
         if let Some(lost) = self.refuse_if_lost() {
             return lost;
         }
         if self.phase == Phase::Begins {
-            if self.config.protocol == Kind::Eager && self.tell_all(cx) {
+            if self.config.protocol == Kind::Eager && self.flush_updates(cx) {
                 return Provided::Awaited;
             }
             self.phase = Phase::Told;
         }
         if self.phase == Phase::Collects {
-            if let Some(page) = self.next_to_keep() {
-                return self.ask_for_diffs(cx, page);
+            if let Some(page) = self.next_page_to_update() {
+                return self.request_diffs(cx, page);
             }
             self.phase = Phase::Collected;
         }
         if self.phase == Phase::Told {
-            self.close();
+            self.close_interval();
             self.memory.log.push(Event::Arrive);
-            self.note(cx, Deed::Arrive, 0);
+            self.note(cx, ProgramOp::Arrive, 0);
         }
-        let news = News { vector: self.knows.vector.clone(), intervals: self.knows.untold(self.me) };
+        let news =
+            News { vector: self.knows.vector.clone(), intervals: self.knows.own_since_barrier(self.me) };
         let full = self.phase == Phase::Told && self.config.causal && self.kept > self.config.collect_above;
-        let tag = self.begin(cx, What::Barrier, SortedSet::new());
-        self.say(cx, MANAGER, Msg::Arrive(tag, Arc::new(Arrival { news, full })));
+        let tag = self.begin_request(cx, RequestKind::Barrier, SortedSet::new());
+        self.send_for_request(cx, MANAGER, Msg::Arrive(tag, Arc::new(Arrival { news, full })));
         Provided::Awaited
     }
 
-    /// As the manager: somebody has come.
+    /// On the manager: handles an arrival, and releases all machines after the last one.
     pub(super) fn on_arrive(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, arrival: Arc<Arrival>) {
         self.gathered.0.insert(tag.machine, (tag, arrival));
         if self.gathered.0.len() < self.config.machines as usize {
@@ -82,27 +85,28 @@ impl Machine {
             };
             let intervals = intervals.iter().filter(|it| !known(it)).cloned().collect();
             let news = News { vector: vector.clone(), intervals };
-            self.say(cx, machine, Msg::Depart(tag, Arc::new(Departure { news, collect })));
+            self.send_for_request(cx, machine, Msg::Depart(tag, Arc::new(Departure { news, collect })));
         }
     }
 
-    /// All have come.
+    /// Handles the release from the barrier: applies the write notices, and continues with garbage collection
+    /// or with the job.
     pub(super) fn on_depart(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, departure: &Departure) {
         if !self.awaits(tag) {
             return;
         }
-        let _ = self.end(cx);
-        self.learn(&departure.news);
-        self.knows.all_know(self.me);
+        let _ = self.end_request(cx);
+        self.merge_intervals(&departure.news);
+        self.knows.mark_barrier(self.me);
         if self.phase == Phase::Collected {
-            self.forget();
+            self.finish_collection();
         } else if departure.collect {
             self.phase = Phase::Collects;
-            self.choose_keepers();
-            return self.go_on(cx);
+            self.choose_homes();
+            return self.advance(cx);
         }
         self.memory.log.push(Event::Depart);
-        self.note(cx, Deed::Depart, 0);
-        self.have(cx);
+        self.note(cx, ProgramOp::Depart, 0);
+        self.resume(cx);
     }
 }

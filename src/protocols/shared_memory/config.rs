@@ -1,137 +1,141 @@
-//! How a shared memory is set up, and the ways to set it up wrong on purpose.
+//! Configuration of a distributed shared memory, and the deliberate bugs for mutation testing.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Time};
 
-/// How all machines of a shared memory are set up. They are the first nodes of their world.
+/// The configuration that all machines share. The machines must be the first nodes of their world.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// How many machines there are.
+    /// Number of machines.
     pub machines: u32,
-    /// How pages are kept alike.
+    /// The coherence protocol.
     pub protocol: Kind,
-    /// Who has which page at first.
+    /// The initial distribution of pages.
     pub start: Start,
-    /// How many bytes a page has: a multiple of 8.
+    /// Page size in bytes; a multiple of 8.
     pub page_size: u32,
-    /// The variables, each with the place of its 8 bytes.
+    /// The named variables, each with the address of its 8 bytes.
     #[serde(default)]
     pub variables: Vec<(Arc<str>, u64)>,
-    /// The locks. The i-th is managed by machine i, counted round and round.
+    /// The names of the locks. Lock i is managed by machine i mod n.
     #[serde(default)]
     pub locks: Vec<Arc<str>>,
-    /// Whether a lock brings all that its last holder knew, and not only what was written under it.
-    #[serde(default = "yes")]
+    /// Whether a lock carries all write notices that its last holder had seen. Otherwise it carries only the
+    /// writes made under that lock.
+    #[serde(default = "default_causal")]
     pub causal: bool,
-    /// What takes time on a machine.
+    /// The processing costs of received messages.
     #[serde(default)]
     pub costs: Costs,
-    /// How long a machine waits for an answer before it asks again, and then twice as long each time; 0: for ever.
+    /// Initial retransmission timeout, which doubles with each attempt. 0 disables retransmission.
     #[serde(default)]
     pub retry: Time,
-    /// How many bytes of diffs a machine keeps before the next barrier collects them all.
-    #[serde(default = "many")]
+    /// Size of one machine's stored diffs, in bytes, above which the next barrier collects garbage.
+    #[serde(default = "default_limit")]
     pub collect_above: u64,
-    /// How many bytes a program written elsewhere may have been told by others, and still be copied.
-    #[serde(default = "many")]
+    /// Maximum number of bytes of remote changes that are recorded for an external program. Beyond that, the
+    /// program cannot be copied.
+    #[serde(default = "default_limit")]
     pub replay_limit: u64,
-    /// The rule that is broken: for testing the tests.
+    /// A deliberate bug, for mutation testing.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
 
-const fn yes() -> bool {
+const fn default_causal() -> bool {
     true
 }
 
-const fn many() -> u64 {
+const fn default_limit() -> u64 {
     1 << 28
 }
 
-/// How pages are kept alike.
+/// The coherence protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// There is one copy of a page, and it moves.
+    /// Page migration: each page has a single copy, which moves to the machine that accesses it.
     Swap,
-    /// Many may read a page, or one may write it.
+    /// IVY: a page has either many readers or one writer, and a write invalidates the other copies.
     Ivy,
-    /// One may write a page; the others then get what has changed.
+    /// One writer at a time; readers fetch a diff against their old copy.
     SingleWriter,
-    /// Many may write a page; who takes a lock hears of it, and asks for what has changed when it looks.
+    /// TreadMarks: multiple writers and lazy release consistency. An acquire brings write notices, and diffs
+    /// are fetched on access.
     Treadmarks,
-    /// Many may write a page; who gives a lock back sends what has changed to all.
+    /// Multiple writers and eager release consistency: a release sends diffs to all copies.
     Eager,
 }
 
 impl Kind {
-    /// Whether several machines may write to a page at the same time.
+    /// Returns `true` if several machines may write to a page at the same time.
     pub const fn has_many_writers(self) -> bool {
         matches!(self, Self::Treadmarks | Self::Eager)
     }
 }
 
-/// Who has which page at first.
+/// The initial distribution of pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Start {
-    /// Everybody may read every page.
+    /// Every machine has a readable copy of every page.
     Everywhere,
-    /// Each machine has a part of the pages, one after another.
+    /// Each machine has one contiguous block of pages.
     Divided,
-    /// The first machine has all.
+    /// Machine 0 has all pages.
     First,
 }
 
-/// What takes time on a machine, one thing after another.
+/// The CPU time that a machine needs to process a received message. Messages are processed one at a time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Costs {
-    /// To take a lock that comes from another machine.
+    /// Time to process a lock grant from another machine.
     pub lock: Time,
-    /// To receive one machine at a barrier.
+    /// Time for the barrier manager to process one arrival.
     pub client: Time,
-    /// To receive a byte of content, in picoseconds.
+    /// Time per byte of page data, in picoseconds.
     pub byte_ps: u64,
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the call of `breaks(..)` next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Taking a lock does not end an interval.
+    /// Acquiring a lock does not end the current interval.
     OpenAcquire,
-    /// A lock brings only what its last holder has done itself.
+    /// A lock carries only the write notices of its last holder's own intervals.
     OnlyLastHolder,
-    /// A page is given up without a diff of what one has written to it.
+    /// A page is invalidated without first making a diff of the local writes.
     NoOwnDiff,
-    /// A diff counts as of the interval in which it is made.
+    /// A diff is attributed to the interval in which it is made, instead of the interval of its twin.
     LateTag,
-    /// Who is asked for diffs sends newer ones, too.
+    /// A response to a diff request includes newer diffs that were not requested.
     Unasked,
-    /// Diffs are put in as they come.
+    /// Diffs are applied in arrival order instead of happens-before order.
     ArrivalOrder,
 }
 
 impl Config {
-    /// Whether a rule is broken.
+    /// Returns `true` if this deliberate bug is enabled.
     pub fn breaks(&self, mutant: Mutant) -> bool {
         self.mutant == Some(mutant)
     }
 
-    /// All machines but one.
+    /// Iterates over all machines except `than`.
     pub fn others(&self, than: NodeId) -> impl Iterator<Item = NodeId> + Clone + use<> {
         (0..self.machines).map(NodeId).filter(move |it| *it != than)
     }
 
-    /// Who manages a lock.
+    /// Returns the manager of a lock.
     pub fn manager(&self, lock: u32) -> NodeId {
         NodeId(lock % self.machines)
     }
 
-    /// Which machine has the i-th of some pages that are divided: the first ones have one more if it does not come out even.
+    /// Returns the machine that gets page `index` when `count` pages are divided into contiguous blocks. If
+    /// the division leaves a remainder, the first machines get one more page.
     pub fn part(&self, index: u32, count: u32) -> NodeId {
         let (each, more) = (count / self.machines, count % self.machines);
         let long = more * (each + 1);

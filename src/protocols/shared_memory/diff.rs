@@ -1,28 +1,30 @@
-//! What has changed on a page: runs of words.
+//! Run-length encoded differences between two versions of a page.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Bytes;
 
-/// How many bytes are compared at a time.
+/// Word size in bytes: the default granularity of a diff.
 pub const WORD: usize = 4;
 
-/// The items of a page that have changed, with what they are now.
+/// The changed items of a page, with their new values.
 ///
-/// An item has as many bytes as those that one program writes and its neighbour does not, and at most a word: what is between
-/// two changed ones may have been changed by somebody else. What is counted are the words that something has changed in.
+/// Pages are compared by words, or by items of 1 or 2 bytes if the array on the page has such small elements.
+/// A coarser diff would overwrite a neighboring element that another machine has changed. The size of a diff
+/// is always counted in whole words.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Diff {
-    /// Runs of bytes: the first, and how many.
+    /// The changed byte ranges, as `(offset, length)`.
     runs: Vec<(u32, u32)>,
-    /// What they are, one run after another.
+    /// The new bytes of all ranges, concatenated.
     bytes: Bytes,
-    /// In how many words something has changed.
+    /// Number of words that contain a change.
     words: u32,
 }
 
 impl Diff {
-    /// What `new` has that `old` has not, by items of 1 or 2 bytes or else by words. Both are as long.
+    /// Computes the diff from `old` to `new`, which must have the same length. `item` is the granularity in
+    /// bytes: 1, 2, or any other value for words.
     pub fn between(old: &[u8], new: &[u8], item: u8) -> Self {
-        assert_eq!(old.len(), new.len(), "two states of one page");
+        assert_eq!(old.len(), new.len(), "both versions of a page have the same length");
         match item {
             1 => Self::by::<1>(old, new),
             2 => Self::by::<2>(old, new),
@@ -40,7 +42,7 @@ impl Diff {
             runs.push(((first * ITEM) as u32, (count * ITEM) as u32));
             bytes.extend_from_slice(new[first..first + count].as_flattened());
             at = first + count;
-            // It may begin in the word in which the last one has ended.
+            // Do not count a word twice if the previous run ended in it.
             let end = (at * ITEM).div_ceil(WORD);
             words += end - (first * ITEM / WORD).max(counted);
             counted = end;
@@ -48,7 +50,7 @@ impl Diff {
         Self { runs, bytes: bytes.into(), words: words as u32 }
     }
 
-    /// Puts it into a page.
+    /// Applies the diff to a page.
     pub fn apply(&self, page: &mut [u8]) {
         let mut rest: &[u8] = &self.bytes;
         for (first, len) in &self.runs {
@@ -59,12 +61,12 @@ impl Diff {
         }
     }
 
-    /// How many bytes the words have in which something has changed.
+    /// Returns the total size of the changed words, in bytes.
     pub fn len(&self) -> u64 {
         u64::from(self.words) * WORD as u64
     }
 
-    /// Whether nothing has.
+    /// Returns `true` if nothing has changed.
     pub fn is_empty(&self) -> bool {
         self.runs.is_empty()
     }
@@ -78,7 +80,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_diff_makes_one_page_of_another(
+        fn applying_a_diff_reproduces_the_new_page(
             old in prop::collection::vec(0u8..2, 64),
             new in prop::collection::vec(0u8..2, 64),
             item in prop::sample::select(vec![1u8, 2, 4]),
@@ -97,11 +99,11 @@ mod tests {
         fn neighbours_do_not_overwrite_each_other(
             old in prop::collection::vec(0u8..9, 64),
             new in prop::collection::vec(0u8..9, 64),
-            whose in prop::collection::vec(any::<bool>(), 64),
+            writer in prop::collection::vec(any::<bool>(), 64),
             item in prop::sample::select(vec![1u8, 2, 4]),
         ) {
             let written = |by: bool| -> Vec<u8> {
-                (0..64).map(|it| if whose[it / item as usize] == by { new[it] } else { old[it] }).collect()
+                (0..64).map(|it| if writer[it / item as usize] == by { new[it] } else { old[it] }).collect()
             };
             let mut page = old.clone();
             for by in [true, false] {

@@ -1,7 +1,7 @@
-//! Pages that many write to, kept up to date by who has written: when a lock is given back, and before a barrier, what has
-//! changed goes to all who have a copy, and they say that it is in.
+//! Eager release consistency with multiple writers. Before a release or a barrier, the writer sends its diffs
+//! to all machines that have a copy, and waits for their acknowledgments.
 //!
-//! Whose copies there are knows the home of a page, where they come from.
+//! The home of a page serves the initial copies, and so tracks its copy set.
 use std::sync::Arc;
 
 use distlab_sim::{Cx, NodeId, SortedMap, SortedSet};
@@ -10,17 +10,18 @@ use super::config::Start;
 use super::diff::Diff;
 use super::machine::{Machine, Phase};
 use super::memory::Access;
-use super::message::{Dated, Msg, Tag};
-use super::requests::What;
+use super::message::{Msg, Tag, TimestampedDiff};
+use super::requests::RequestKind;
 
-/// What has changed on some pages.
+/// Diffs, each with its page number.
 type Changes = Vec<(u32, Arc<Diff>)>;
 
-/// What comes before a page is there goes in after it.
-const LATER: u64 = 1 << 63;
+/// Sort key for updates that arrive while their page is being fetched. They are applied after the fetched
+/// data.
+const APPLY_LAST: u64 = 1 << 63;
 
 impl Machine {
-    /// Who has copies of a page, as far as this machine knows.
+    /// Returns the copy set of a page, as far as it is known to this machine.
     pub(super) fn copies(&mut self, page: u32) -> &mut SortedSet<NodeId> {
         let (all, home) = (self.config.machines, self.memory.pages[page as usize].home);
         let first = match self.config.start {
@@ -30,15 +31,15 @@ impl Machine {
         self.copied.entry(page).or_insert(first)
     }
 
-    /// Sends what was written to all who have a copy. False: nobody needs to know anything.
-    pub(super) fn tell_all(&mut self, cx: &mut Cx<'_, Self>) -> bool {
+    /// Sends diffs of all dirty pages to their copy sets. Returns `false` if there was nothing to send.
+    pub(super) fn flush_updates(&mut self, cx: &mut Cx<'_, Self>) -> bool {
         let mut dirty = std::mem::take(&mut self.memory.dirty);
         dirty.sort_unstable();
         let (me, mut changes) = (self.me, Changes::new());
         for number in dirty {
             self.memory.pages[number as usize].access = Access::Read;
             if self.copies(number).iter().all(|it| *it == me) {
-                self.memory.pages[number as usize].twin = None; // nobody else needs to know what has changed
+                self.memory.pages[number as usize].twin = None; // no other machine has a copy
                 continue;
             }
             let Some((_, diff)) = self.memory.take_diff(number) else { continue };
@@ -47,21 +48,22 @@ impl Machine {
                 changes.push((number, Arc::new(diff)));
             }
         }
-        self.tell(cx, changes, SortedMap::new())
+        self.send_updates(cx, changes, SortedMap::new())
     }
 
-    /// Sends changes to all who have a copy and have not been told.
-    fn tell(
+    /// Sends diffs to the members of each copy set that are not yet in `notified`. Returns `false` if there
+    /// are none.
+    fn send_updates(
         &mut self,
         cx: &mut Cx<'_, Self>,
         changes: Changes,
-        mut told: SortedMap<u32, SortedSet<NodeId>>,
+        mut notified: SortedMap<u32, SortedSet<NodeId>>,
     ) -> bool {
         let mut parts: SortedMap<NodeId, Changes> = SortedMap::new();
         for (page, diff) in &changes {
-            let (copies, told) = (self.copies(*page).clone(), told.entry(*page).or_default());
+            let (copies, notified) = (self.copies(*page).clone(), notified.entry(*page).or_default());
             for machine in copies.into_iter().filter(|it| *it != self.me) {
-                if told.insert(machine) {
+                if notified.insert(machine) {
                     parts.entry(machine).or_default().push((*page, diff.clone()));
                 }
             }
@@ -69,33 +71,37 @@ impl Machine {
         if parts.is_empty() {
             return false;
         }
-        let tag = self.begin(cx, What::Update(changes, told), parts.keys().copied().collect());
+        let tag =
+            self.begin_request(cx, RequestKind::Update(changes, notified), parts.keys().copied().collect());
         for (machine, part) in parts {
-            self.say(cx, machine, Msg::Update(tag, Arc::new(part)));
+            self.send_for_request(cx, machine, Msg::Update(tag, Arc::new(part)));
         }
         true
     }
 
-    /// Somebody has written to pages.
+    /// Applies the diffs of another machine, and acknowledges them with the copy sets of the pages whose home
+    /// is here.
     pub(super) fn on_update(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, changes: &Changes) {
         let mut copies = Vec::new();
         for (page, diff) in changes {
             if !self.memory.pages[*page as usize].frame.is_missing() {
                 self.memory.apply(*page, diff);
-            } else if let Some(What::Diffs(wanted, _, diffs)) = self.pending.as_mut().map(|it| &mut it.what)
+            } else if let Some(RequestKind::Diffs(wanted, _, diffs)) =
+                self.pending.as_mut().map(|it| &mut it.what)
                 && wanted == page
             {
-                let order = LATER + diffs.len() as u64;
-                diffs.push(Dated { order, machine: tag.machine, interval: 0, diff: diff.clone() });
+                let order = APPLY_LAST + diffs.len() as u64;
+                diffs.push(TimestampedDiff { order, machine: tag.machine, interval: 0, diff: diff.clone() });
             }
             if self.config.start != Start::Everywhere && self.memory.pages[*page as usize].home == self.me {
                 copies.extend(self.copies(*page).iter().map(|it| (*page, *it)));
             }
         }
-        self.say(cx, tag.machine, Msg::Updated(tag, Arc::new(copies)));
+        self.send_for_request(cx, tag.machine, Msg::Updated(tag, Arc::new(copies)));
     }
 
-    /// It is in.
+    /// Handles an acknowledgment. After the last one, sends the diffs to newly discovered copies, or resumes
+    /// the job.
     pub(super) fn on_updated(
         &mut self,
         cx: &mut Cx<'_, Self>,
@@ -109,12 +115,12 @@ impl Machine {
         for (page, machine) in copies {
             self.copies(*page).insert(*machine);
         }
-        if self.heard(from)
-            && let Some(What::Update(changes, told)) = self.end(cx)
-            && !self.tell(cx, changes, told)
+        if self.record_response(from)
+            && let Some(RequestKind::Update(changes, notified)) = self.end_request(cx)
+            && !self.send_updates(cx, changes, notified)
         {
             self.phase = Phase::Told;
-            self.go_on(cx);
+            self.advance(cx);
         }
     }
 }

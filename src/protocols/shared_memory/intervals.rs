@@ -1,10 +1,13 @@
-//! What machines know of each other's writes: intervals, vectors and notices. The six rules of the page array stand here and
-//! in `lazy.rs`.
+//! Intervals, vector timestamps and write notices of TreadMarks. The protocol has six rules; the first three
+//! are implemented here, and the others in `lazy.rs`.
 //!
-//! 1. An interval ends when a lock is given back, at a barrier, and when a lock comes from another machine, if anything was
-//!    written in it ([`Machine::close`]). Then its owner's entry grows; while it lasts, its vector is fixed.
-//! 2. A lock brings the notices of all intervals that its last holder knows ([`Machine::news_for`]).
-//! 3. Before a page is given up that one has written to, a diff of that is made ([`Machine::heed`]).
+//! 1. An interval that contains a write ends at a release, at a barrier, and when a lock is acquired from
+//!    another machine ([`Machine::close_interval`]). The machine's own vector entry then increases. During an
+//!    interval, the vector is constant.
+//! 2. A lock grant carries the write notices of all intervals that the last holder has seen
+//!    ([`Machine::news_for`]).
+//! 3. Before a locally modified page is invalidated, a diff of the local writes is made
+//!    ([`Machine::apply_notice`]).
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -15,27 +18,28 @@ use super::machine::Machine;
 use super::memory::{Access, Open};
 use super::message::{Interval, News};
 
-/// What a machine knows of everybody's intervals.
+/// The intervals of all machines that one machine has seen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Knowledge {
-    /// Of each machine: how many of its intervals it knows. Its own: how many it has had.
+#[serde(rename = "Knowledge")]
+pub struct IntervalLog {
+    /// The vector timestamp: for each machine, the number of its completed intervals that have been seen.
     pub vector: Vec<u32>,
-    /// Of each machine: its intervals since diffs were collected last.
+    /// For each machine, its intervals since the last garbage collection.
     intervals: Vec<Vec<Arc<Interval>>>,
-    /// Of each machine: how many intervals came before those.
+    /// For each machine, the number of its intervals that were garbage-collected.
     forgotten: Vec<u32>,
-    /// How many of its own intervals all others know.
+    /// Number of this machine's own intervals that all other machines have seen.
     told: u32,
 }
 
-impl Knowledge {
+impl IntervalLog {
     pub(super) fn new(machines: u32) -> Self {
         let machines = machines as usize;
         let (vector, forgotten) = (vec![0; machines], vec![0; machines]);
         Self { vector, intervals: vec![Vec::new(); machines], forgotten, told: 0 }
     }
 
-    /// One of the intervals, if it is known and not forgotten.
+    /// Returns an interval, unless it has not been seen or has been garbage-collected.
     pub fn interval(&self, machine: NodeId, number: u32) -> Option<&Arc<Interval>> {
         let before = *self.forgotten.get(machine.index())?;
         self.intervals[machine.index()].get(number.checked_sub(before + 1)? as usize)
@@ -47,17 +51,17 @@ impl Knowledge {
         self.intervals[machine].push(interval);
     }
 
-    /// Its own intervals that not all others know.
-    pub(super) fn untold(&self, me: NodeId) -> Vec<Arc<Interval>> {
+    /// Returns this machine's own intervals since the last barrier.
+    pub(super) fn own_since_barrier(&self, me: NodeId) -> Vec<Arc<Interval>> {
         let known = self.told.saturating_sub(self.forgotten[me.index()]) as usize;
         self.intervals[me.index()].iter().skip(known).cloned().collect()
     }
 
-    pub(super) fn all_know(&mut self, me: NodeId) {
+    pub(super) fn mark_barrier(&mut self, me: NodeId) {
         self.told = self.vector[me.index()];
     }
 
-    /// Forgets all intervals: nobody will ask about them any more.
+    /// Discards all intervals during garbage collection.
     pub(super) fn forget(&mut self) {
         self.forgotten.clone_from(&self.vector);
         self.intervals.iter_mut().for_each(Vec::clear);
@@ -69,8 +73,8 @@ impl Knowledge {
 }
 
 impl Machine {
-    /// Ends the interval that is open, if anything was written in it.
-    pub(super) fn close(&mut self) {
+    /// Ends the current interval if it contains a write.
+    pub(super) fn close_interval(&mut self) {
         if self.memory.dirty.is_empty() || self.config.protocol != Kind::Treadmarks {
             return;
         }
@@ -84,18 +88,19 @@ impl Machine {
             lock.under.extend(all.map(|page| ((page, self.me), number)));
         }
         self.knows.add(Arc::new(Interval { machine: self.me, number, vector, pages }));
-        self.reopen();
+        self.open_interval();
     }
 
-    /// The next interval is open: its place among all others comes after whatever is known.
-    pub(super) fn reopen(&mut self) {
+    /// Starts the next interval. Its sort key is greater than that of every interval seen so far.
+    pub(super) fn open_interval(&mut self) {
         let order = self.knows.vector.iter().map(|it| u64::from(*it)).sum::<u64>() + 1;
         let interval = self.knows.vector.get(self.me.index()).copied().unwrap_or(0) + 1;
         self.memory.open = Open { interval, order };
     }
 
-    /// What this machine knows and another one does not.
-    pub(super) fn news_for(&self, theirs: &[u32]) -> News {
+    /// Returns the intervals that this machine has seen, and that a machine with the vector timestamp
+    /// `other_vector` has not.
+    pub(super) fn news_for(&self, other_vector: &[u32]) -> News {
         if self.config.protocol != Kind::Treadmarks {
             return News::default();
         }
@@ -104,34 +109,35 @@ impl Machine {
             return news;
         }
         if self.config.breaks(Mutant::OnlyLastHolder) {
-            news.vector = theirs.to_vec();
+            news.vector = other_vector.to_vec();
             news.vector[self.me.index()] = self.knows.vector[self.me.index()];
         }
-        for (machine, known) in (0..).map(NodeId).zip(theirs) {
+        for (machine, known) in (0..).map(NodeId).zip(other_vector) {
             let numbers = known + 1..=news.vector[machine.index()];
             news.intervals.extend(numbers.filter_map(|it| self.knows.interval(machine, it)).cloned());
         }
         news
     }
 
-    /// Learns what others have written.
-    pub(super) fn learn(&mut self, news: &News) {
+    /// Merges received intervals and their vector timestamp, and applies their write notices.
+    pub(super) fn merge_intervals(&mut self, news: &News) {
         for interval in &news.intervals {
             if interval.number == self.knows.vector[interval.machine.index()] + 1 {
                 self.knows.add(interval.clone());
             }
             for (first, count) in &interval.pages {
-                (*first..first + count).for_each(|it| self.heed(interval.machine, interval.number, it));
+                (*first..first + count)
+                    .for_each(|it| self.apply_notice(interval.machine, interval.number, it));
             }
         }
         self.knows.vector.iter_mut().zip(&news.vector).for_each(|(it, other)| *it = (*it).max(*other));
         if !news.vector.is_empty() {
-            self.reopen();
+            self.open_interval();
         }
     }
 
-    /// Another machine has written to a page: it must not be read as it is.
-    pub(super) fn heed(&mut self, machine: NodeId, interval: u32, page: u32) {
+    /// Applies a write notice: invalidates the page, after saving any local writes in a diff.
+    pub(super) fn apply_notice(&mut self, machine: NodeId, interval: u32, page: u32) {
         if machine == self.me {
             return;
         }

@@ -1,4 +1,4 @@
-//! The invariants of a shared memory: see the list in `mod.rs`.
+//! The invariants of the distributed shared memory, which are listed in `mod.rs`.
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, NodeId, SortedMap, Step, StepKind, View};
@@ -9,46 +9,49 @@ use super::log::Event;
 use super::machine::Machine;
 use super::memory::Access;
 
-/// What the invariants remember between steps.
+/// Checks the invariants, and stores the history that they need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Monitor {
-    /// Who holds which lock.
+    /// The holder of each held lock.
     holders: SortedMap<u32, NodeId>,
-    /// Of each machine: its vector, and whether it had written something in its open interval.
+    /// For each machine, its vector timestamp and whether its current interval had a write.
     vectors: SortedMap<NodeId, (Vec<u32>, bool)>,
-    /// What happened before what, as locks and barriers order it.
-    order: Order,
-    /// The last value that was written to each word, by page.
+    /// The happens-before order that locks and barriers define.
+    order: HappensBefore,
+    /// The last write to each word, by page.
     written: SortedMap<u32, Vec<Word>>,
 }
 
-/// A word, as it should be.
+/// The last write to one word.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Word {
     value: [u8; WORD],
-    /// Who has written it, counted from 1; 0: nobody.
+    /// Index of the writing machine plus 1, or 0 if the word has not been written.
     writer: u32,
     epoch: u32,
-    /// Whether two have written it whom nothing orders: then nobody knows what it should be.
+    /// Whether the word has had concurrent writes, which leave its value undefined.
     raced: bool,
 }
 
-/// Which epochs of others happened before the present one of each machine.
+/// Vector clocks that track which epochs happened before the current epoch of each machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Order {
-    /// Of each machine: how far its log was read, and how much of its last event.
+#[serde(rename = "Order")]
+struct HappensBefore {
+    /// For each machine, the number of log events processed, and the processed length of the last one in
+    /// bytes.
     read: SortedMap<NodeId, (u64, u64)>,
     clocks: SortedMap<NodeId, Clock>,
-    /// The clock of a machine as it gave a lock back at the end of an epoch.
+    /// The clock at each release, by machine and epoch.
     releases: SortedMap<(NodeId, u32), Clock>,
-    /// Of each barrier that not all have left: the clocks of all who have come, together, and how many have left.
+    /// For each barrier that some machine has not left: the join of the clocks of all arrivals, and the
+    /// number of departures.
     barriers: SortedMap<u32, (Clock, u32)>,
-    /// How many barriers each machine has come to.
+    /// For each machine, the number of barriers at which it has arrived.
     met: SortedMap<NodeId, u32>,
 }
 
-/// Of each machine: up to which of its epochs all is known; 0: nothing is, 1: its first one.
+/// For each machine, the number of its epochs that happened before.
 type Clock = SortedMap<NodeId, u32>;
 
 fn join(clock: &mut Clock, other: &Clock) {
@@ -73,13 +76,14 @@ impl distlab_sim::Monitor<Machine> for Monitor {
         self.vectors_grow(id, machine, report);
         let is_edited = step.kind == StepKind::Edited;
         if view.now.is_none() || is_edited {
-            // What was done is no part of an explored state, nor written down where somebody changes things from outside.
+            // The access log is not part of a model checker state, and does not record external edits, so
+            // check every page.
             (0..machine.memory.pages.len() as u32).for_each(|page| one_writer(view, id, page, report));
         }
         if view.now.is_none() {
             return;
         }
-        let events = self.order.news(id, machine, is_edited);
+        let events = self.order.new_events(id, machine, is_edited);
         for (event, _) in &events {
             if let Event::Own(page) = event {
                 one_writer(view, id, *page, report);
@@ -96,7 +100,7 @@ fn broken(report: &mut Vec<Broken>, invariant: &'static str, detail: String) {
     report.push(Broken { invariant: invariant.into(), detail });
 }
 
-/// Who may write to a page that only one may write to is the only one who may read it.
+/// Checks that no other machine has access to a page that `id` may write, in protocols with a single writer.
 fn one_writer(view: &View<'_, Machine>, id: NodeId, page: u32, report: &mut Vec<Broken>) {
     let access = |of| {
         let machine = (view.get)(of)?.state?;
@@ -145,7 +149,7 @@ impl Monitor {
         }
     }
 
-    /// Whoever reads a word gets the last value that was written before, as locks and barriers order it.
+    /// Checks that each read returns the last write that happened before it.
     fn no_stale_after_acquire(
         &mut self,
         id: NodeId,
@@ -156,8 +160,8 @@ impl Monitor {
         let size = u64::from(machine.config.page_size);
         let clock = self.order.clocks.get(&id).cloned().unwrap_or_default();
         let before = |it: &Word| clock.get(&NodeId(it.writer.wrapping_sub(1))).is_some_and(|e| *e > it.epoch);
-        // One after the other, but with the values that are there in the end: what is written later in the same step is
-        // compared with itself.
+        // Only the values at the end of the step are available. So process all writes first: a word that is
+        // read and then written in the same step is compared with itself.
         let words = |at: u64, len: u32| at / WORD as u64..(at + u64::from(len)).div_ceil(WORD as u64);
         let place = |word: u64| ((word * WORD as u64 / size) as u32, (word * WORD as u64 % size) as usize);
         for writes in [true, false] {
@@ -204,17 +208,17 @@ fn value(machine: &Machine, page: u32, from: usize) -> Option<[u8; WORD]> {
     Some(value)
 }
 
-impl Order {
-    /// What a machine has done since it was looked at last, and in which epoch each, with what that means for the order of
-    /// things. A program may go through many epochs in one step.
-    fn news(&mut self, id: NodeId, machine: &Machine, skip: bool) -> Vec<(Event, u32)> {
+impl HappensBefore {
+    /// Returns the new events in a machine's log, each with its epoch, and updates the clocks. One step may
+    /// span many epochs.
+    fn new_events(&mut self, id: NodeId, machine: &Machine, skip: bool) -> Vec<(Event, u32)> {
         let log = &machine.memory.log;
         let (count, part) = self.read.get(&id).copied().unwrap_or_default();
         let mut events: Vec<Event> = log.since(count.saturating_sub(1) as usize).copied().collect();
         if count > 0
             && let Some(first) = events.first_mut()
         {
-            // The last one may have become longer.
+            // The last processed event may have been extended since.
             match first {
                 Event::Read(at, len) | Event::Write(at, len) => {
                     (*at, *len) = (*at + part, *len - part as u32)
@@ -235,12 +239,12 @@ impl Order {
         let mut dated = Vec::with_capacity(events.len());
         for event in events {
             dated.push((event, epoch));
-            self.heed(id, event, &mut epoch, machine.config.machines);
+            self.advance_clock(id, event, &mut epoch, machine.config.machines);
         }
         dated
     }
 
-    fn heed(&mut self, id: NodeId, event: Event, epoch: &mut u32, machines: u32) {
+    fn advance_clock(&mut self, id: NodeId, event: Event, epoch: &mut u32, machines: u32) {
         let clock = self.clocks.entry(id).or_default();
         match event {
             Event::Release => {
@@ -265,7 +269,7 @@ impl Order {
                 let Some((all, left)) = self.barriers.get_mut(&met) else { return };
                 join(clock, all);
                 if *left == 0 {
-                    self.releases.clear(); // what was before, everybody knows
+                    self.releases.clear(); // the barrier orders all earlier releases
                 }
                 *left += 1;
                 if *left == machines {

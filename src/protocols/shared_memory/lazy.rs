@@ -1,13 +1,14 @@
-//! Pages that many write to, brought up to date by who looks at them: twins, diffs, and whom to ask for them.
+//! Lazy release consistency with multiple writers: twins, diffs, and the fetching of diffs on a page fault.
 //!
-//! The rest of the six rules (the others: `intervals.rs`):
+//! This file implements the last three rules of the protocol; the others are in `intervals.rs`.
 //!
-//! 4. A diff made late may stand for many intervals. It counts as of the one in which its twin was made
-//!    ([`Machine::make_diff`]).
-//! 5. Only diffs that were asked for are sent: a newer one that comes early would be overwritten by an older one of a third
-//!    machine ([`Machine::on_want`]).
-//! 6. Only machines are asked whose last interval on the page nobody else's follows: they have the others' diffs
-//!    ([`Machine::whom_to_ask`]). Diffs go in by vector, not as they come ([`Machine::put_in`]).
+//! 4. Diffs are made lazily, so one diff may cover many intervals. It is attributed to the interval in which
+//!    its twin was made ([`Machine::make_diff`]).
+//! 5. Only the requested diffs are sent. A newer diff that arrived early would be overwritten by an older
+//!    diff from a third machine ([`Machine::on_want`]).
+//! 6. Diffs are requested only from the writers whose last interval on the page did not happen before another
+//!    writer's, because they also have the other diffs ([`Machine::diff_sources`]). Diffs are applied in
+//!    happens-before order, not in arrival order ([`Machine::apply_diffs`]).
 use std::sync::Arc;
 
 use distlab_components::content::Content;
@@ -16,43 +17,48 @@ use distlab_sim::{Cx, NodeId, SortedMap};
 use super::config::{Kind, Mutant};
 use super::machine::{Machine, Provided};
 use super::memory::{Access, Frame, Writer};
-use super::message::{Dated, Found, Msg, Tag, Want};
-use super::requests::What;
+use super::message::{Found, Msg, Tag, TimestampedDiff, Want};
+use super::requests::RequestKind;
 
-/// Of which machines diffs are wanted, after which interval of each, and up to which.
+/// The requested diffs as `(writer, after, up_to)`, for the writer's intervals in `after + 1..=up_to`.
 type Wanted = Vec<(NodeId, u32, u32)>;
 
 impl Machine {
-    /// Asks for what others have written to a page, or for all of it.
-    pub(super) fn ask_for_diffs(&mut self, cx: &mut Cx<'_, Self>, number: u32) -> Provided {
+    /// Requests the missing diffs of a page, and the whole page if there is no local copy.
+    pub(super) fn request_diffs(&mut self, cx: &mut Cx<'_, Self>, number: u32) -> Provided {
         let page = &self.memory.pages[number as usize];
-        let (mut whole, mut asked) = (page.frame.is_missing(), self.whom_to_ask(number));
-        if whole && asked.is_empty() {
-            asked.insert(page.home, Vec::new());
+        let (mut whole, mut sources) = (page.frame.is_missing(), self.diff_sources(number));
+        if whole && sources.is_empty() {
+            sources.insert(page.home, Vec::new());
         }
-        if asked.is_empty() {
+        if sources.is_empty() {
             self.memory.pages[number as usize].access = Access::Read;
             return Provided::Here;
         }
-        let tag = self.begin(cx, What::Diffs(number, None, Vec::new()), asked.keys().copied().collect());
-        for (machine, diffs) in asked {
-            self.say(cx, machine, Msg::Want(tag, Arc::new(Want { page: number, whole, diffs })));
+        let tag = self.begin_request(
+            cx,
+            RequestKind::Diffs(number, None, Vec::new()),
+            sources.keys().copied().collect(),
+        );
+        for (machine, diffs) in sources {
+            self.send_for_request(cx, machine, Msg::Want(tag, Arc::new(Want { page: number, whole, diffs })));
             whole = false;
         }
         Provided::Awaited
     }
 
-    /// Who has what is missing of a page.
-    fn whom_to_ask(&self, page: u32) -> SortedMap<NodeId, Wanted> {
+    /// Returns the machines from which to request the missing diffs of a page, with the diffs to request from
+    /// each.
+    fn diff_sources(&self, page: u32) -> SortedMap<NodeId, Wanted> {
         let stale = self.memory.pages[page as usize].writers.iter().filter(|it| it.noticed > it.applied);
         let stale: Vec<&Writer> = stale.collect();
-        // Who has nothing of the page gets all diffs: others may ask for them here.
+        // A machine without a copy fetches all diffs, because other machines may later request them from it.
         let has_some = !self.memory.pages[page as usize].frame.is_missing();
         let after = |it: &Writer| {
             let applied = if has_some { it.applied } else { 0 };
             (it.machine, applied.max(self.knows.forgotten(it.machine)), it.noticed)
         };
-        // Whether the last interval of one comes after that of another.
+        // Whether the last interval of `other` happened before that of `one`.
         let follows = |one: &Writer, other: &Writer| {
             let interval = self.knows.interval(one.machine, one.noticed).filter(|_| self.config.causal);
             interval.is_some_and(|it| it.vector[other.machine.index()] >= other.noticed)
@@ -60,15 +66,16 @@ impl Machine {
         let is_last =
             |it: &&Writer| !stale.iter().any(|other| other.machine != it.machine && follows(other, it));
         let last: Vec<&Writer> = stale.iter().copied().filter(is_last).collect();
-        let mut asked: SortedMap<NodeId, Wanted> = SortedMap::new();
+        let mut sources: SortedMap<NodeId, Wanted> = SortedMap::new();
         for it in &stale {
-            let who = last.iter().find(|last| last.machine == it.machine || follows(last, it)).unwrap_or(it);
-            asked.entry(who.machine).or_default().push(after(it));
+            let source =
+                last.iter().find(|last| last.machine == it.machine || follows(last, it)).unwrap_or(it);
+            sources.entry(source.machine).or_default().push(after(it));
         }
-        asked
+        sources
     }
 
-    /// Makes a diff of what was written to a page since its twin was made.
+    /// Makes and stores a diff between a page and its twin.
     pub(super) fn make_diff(&mut self, page: u32) {
         let Some((twin, diff)) = self.memory.take_diff(page) else { return };
         self.counts.diffs += 1;
@@ -78,19 +85,19 @@ impl Machine {
             interval = self.knows.vector[self.me.index()] + u32::from(is_open);
             order = self.memory.open.order - u64::from(!is_open);
         }
-        let dated = Dated { order, machine: self.me, interval, diff: Arc::new(diff) };
-        self.keep(page, dated);
+        let dated = TimestampedDiff { order, machine: self.me, interval, diff: Arc::new(diff) };
+        self.store_diff(page, dated);
     }
 
-    /// Keeps a diff for whoever asks for it.
-    fn keep(&mut self, page: u32, dated: Dated) {
+    /// Stores a diff for later requests.
+    fn store_diff(&mut self, page: u32, dated: TimestampedDiff) {
         let (key, len) = ((dated.machine, dated.interval), dated.diff.len());
         if self.diffs.entry(page).or_default().insert(key, dated).is_none() {
             self.kept += len;
         }
     }
 
-    /// Somebody lacks what was written to a page.
+    /// Responds to a request for diffs.
     pub(super) fn on_want(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, want: &Want) {
         let (number, all) = (want.page, self.config.breaks(Mutant::Unasked));
         let is_lazy = self.config.protocol == Kind::Treadmarks;
@@ -110,32 +117,36 @@ impl Machine {
                 diffs.extend(kept.range((*machine, after + 1)..=(*machine, upto)).map(|it| it.1.clone()));
             }
         }
-        self.say(cx, tag.machine, Msg::Diffs(tag, Arc::new(Found { page: number, whole, diffs })));
+        self.send_for_request(
+            cx,
+            tag.machine,
+            Msg::Diffs(tag, Arc::new(Found { page: number, whole, diffs })),
+        );
     }
 
-    /// Somebody has sent what was missing, or some of it.
+    /// Collects a response to a diff request. After the last one, updates the page and resumes the job.
     pub(super) fn on_diffs(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, tag: Tag, found: &Found) {
         if !self.awaits(tag) {
             return;
         }
         if let Some(pending) = self.pending.as_mut().filter(|it| it.awaited.contains(&from))
-            && let What::Diffs(_, whole, diffs) = &mut pending.what
+            && let RequestKind::Diffs(_, whole, diffs) = &mut pending.what
         {
             diffs.extend(found.diffs.iter().cloned());
             if found.whole.is_some() {
                 whole.clone_from(&found.whole);
             }
         }
-        if self.heard(from)
-            && let Some(What::Diffs(page, whole, diffs)) = self.end(cx)
+        if self.record_response(from)
+            && let Some(RequestKind::Diffs(page, whole, diffs)) = self.end_request(cx)
         {
-            self.put_in(page, whole, diffs);
-            self.go_on(cx);
+            self.apply_diffs(page, whole, diffs);
+            self.advance(cx);
         }
     }
 
-    /// Brings a page up to date.
-    fn put_in(&mut self, number: u32, whole: Option<Content>, mut diffs: Vec<Dated>) {
+    /// Updates a page with a fetched copy and diffs, and makes it readable.
+    fn apply_diffs(&mut self, number: u32, whole: Option<Content>, mut diffs: Vec<TimestampedDiff>) {
         let me = self.me;
         if let Some(content) = whole {
             self.memory.replace(number, Frame::Shared(content));
@@ -154,15 +165,15 @@ impl Machine {
         page.writers.iter_mut().for_each(|it| it.applied = it.applied.max(it.noticed));
         page.access = Access::Read;
         if self.config.protocol == Kind::Treadmarks {
-            diffs.into_iter().for_each(|it| self.keep(number, it)); // somebody may ask for them here
+            diffs.into_iter().for_each(|it| self.store_diff(number, it)); // other machines may request them from here
         }
     }
 
-    // -- collecting diffs -----------------------------------------------------------------------------------
+    // -- garbage collection ---------------------------------------------------------------------------------
 
-    /// Each page that was written since the last time is kept by one who has written to it last. Whoever else lacks some of
-    /// it gives it up.
-    pub(super) fn choose_keepers(&mut self) {
+    /// Makes one of its last writers the home of each page written since the previous collection. The other
+    /// machines drop their stale copies.
+    pub(super) fn choose_homes(&mut self) {
         self.keeps.clear();
         for number in 0..self.memory.pages.len() as u32 {
             let page = &self.memory.pages[number as usize];
@@ -187,8 +198,8 @@ impl Machine {
         }
     }
 
-    /// A page that this machine keeps and lacks some of.
-    pub(super) fn next_to_keep(&mut self) -> Option<u32> {
+    /// Returns the next stale page that this machine must update as its new home.
+    pub(super) fn next_page_to_update(&mut self) -> Option<u32> {
         while let Some(page) = self.keeps.pop() {
             if self.memory.pages[page as usize].is_stale() {
                 return Some(page);
@@ -197,8 +208,8 @@ impl Machine {
         None
     }
 
-    /// All pages are where they are kept: nobody will ask for a diff any more.
-    pub(super) fn forget(&mut self) {
+    /// Discards all diffs, twins and write notices, once every page is up to date at its home.
+    pub(super) fn finish_collection(&mut self) {
         self.counts.collections += 1;
         self.diffs.clear();
         self.kept = 0;

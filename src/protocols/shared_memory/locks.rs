@@ -1,7 +1,8 @@
-//! Locks: each has a manager who knows who wanted it last, and whoever wants it waits for that one.
+//! Distributed locks. The manager of a lock stores its last requester, and forwards each new request to that
+//! machine.
 //!
 //! ```text
-//!  asker --Lock--> manager --Pass--> who wanted it last --Grant--> asker      3 messages, 2 if roles coincide
+//!  requester --Lock--> manager --Pass--> last requester --Grant--> requester      3 messages, fewer if roles coincide
 //! ```
 use std::sync::Arc;
 
@@ -9,29 +10,29 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, SortedSet};
 
 use super::config::{Kind, Mutant};
-use super::deeds::Deed;
+use super::history::ProgramOp;
 use super::log::Event;
 use super::machine::{Job, Machine, Phase, Provided};
-use super::message::{Grant, Msg, Notice, Reason, Tag, Wish};
-use super::requests::What;
+use super::message::{Grant, LockRequest, Msg, Notice, Reason, Tag};
+use super::requests::RequestKind;
 
-/// A lock, as one machine knows it.
+/// One machine's state of a lock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Lock {
-    /// Whether it is here.
+    /// Whether this machine has the lock token, so that it can acquire the lock without messages.
     pub here: bool,
     /// Whether this machine holds it.
     pub held: bool,
-    /// Whether it was no program that took it.
+    /// Whether the lock was acquired by a direct call rather than by a program.
     #[serde(default)]
     pub by_hand: bool,
-    /// Who gets it next.
-    next: Option<(Tag, Arc<Wish>)>,
-    /// As its manager: who wanted it last.
+    /// The request that gets the lock next.
+    next: Option<(Tag, Arc<LockRequest>)>,
+    /// On the manager, the last requester.
     last: Option<NodeId>,
-    /// Who has given it back last, and at the end of which epoch.
+    /// The machine that released the lock last, and the epoch that this release ended.
     released: Option<(NodeId, u32)>,
-    /// If a lock brings nothing else: the last interval in which each machine has written to each page under it.
+    /// Without `Config::causal`: for each page and machine, the last interval with a write under this lock.
     pub(super) under: SortedMap<(u32, NodeId), u32>,
 }
 
@@ -46,8 +47,8 @@ impl Machine {
         self.config.locks.get(lock as usize).cloned().unwrap_or_else(|| "".into())
     }
 
-    /// The job wants a lock.
-    pub(super) fn take_lock(&mut self, cx: &mut Cx<'_, Self>, number: u32) -> Provided {
+    /// Acquires a lock for the current job, or sends a request for it.
+    pub(super) fn acquire_lock(&mut self, cx: &mut Cx<'_, Self>, number: u32) -> Provided {
         if number as usize >= self.config.locks.len() {
             return Provided::Refused(Reason::Unknown, "a lock that does not exist".into());
         }
@@ -56,49 +57,49 @@ impl Machine {
             return Provided::Refused(Reason::Held, detail.into());
         }
         if !self.config.causal {
-            self.close(); // what was written before belongs to no lock
+            self.close_interval(); // earlier writes must not count as made under this lock
         }
         if self.lock(number).here {
             let by_hand = self.job.as_ref().is_some_and(Job::is_by_hand);
             let lock = self.lock(number);
             (lock.held, lock.by_hand) = (true, by_hand);
-            self.note(cx, Deed::Lock, number);
+            self.note(cx, ProgramOp::Lock, number);
             return Provided::Here;
         }
         if let Some(lost) = self.refuse_if_lost() {
             return lost;
         }
         if !self.config.breaks(Mutant::OpenAcquire) {
-            self.close();
+            self.close_interval();
         }
         let manager = self.config.manager(number);
-        let tag = self.begin(cx, What::Lock(number), SortedSet::new());
-        let wish = Wish { lock: number, vector: self.knows.vector.clone() };
-        self.say(cx, manager, Msg::Lock(tag, Arc::new(wish)));
+        let tag = self.begin_request(cx, RequestKind::Lock(number), SortedSet::new());
+        let request = LockRequest { lock: number, vector: self.knows.vector.clone() };
+        self.send_for_request(cx, manager, Msg::Lock(tag, Arc::new(request)));
         Provided::Awaited
     }
 
-    /// As the manager: somebody wants a lock.
-    pub(super) fn on_lock(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, wish: Arc<Wish>) {
-        if let Some(last) = self.lock(wish.lock).last.replace(tag.machine) {
-            self.say(cx, last, Msg::Pass(tag, wish));
+    /// On the manager: forwards a lock request to the previous requester.
+    pub(super) fn on_lock(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, request: Arc<LockRequest>) {
+        if let Some(last) = self.lock(request.lock).last.replace(tag.machine) {
+            self.send_for_request(cx, last, Msg::Pass(tag, request));
         }
     }
 
-    /// Who wanted it last is to give it to somebody.
-    pub(super) fn on_pass(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, wish: Arc<Wish>) {
-        let lock = wish.lock;
-        self.lock(lock).next = Some((tag, wish));
-        self.pass_on(cx, lock);
+    /// On the previous requester: queues the forwarded request.
+    pub(super) fn on_pass(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, request: Arc<LockRequest>) {
+        let lock = request.lock;
+        self.lock(lock).next = Some((tag, request));
+        self.grant_if_free(cx, lock);
     }
 
-    /// Gives a lock to who is next, if it is free.
-    fn pass_on(&mut self, cx: &mut Cx<'_, Self>, number: u32) {
+    /// Grants a lock to the queued request, if the token is here and the lock is free.
+    fn grant_if_free(&mut self, cx: &mut Cx<'_, Self>, number: u32) {
         let lock = self.lock(number);
         if !lock.here || lock.held {
             return;
         }
-        let Some((tag, wish)) = lock.next.take() else { return };
+        let Some((tag, request)) = lock.next.take() else { return };
         lock.here = false;
         let released = lock.released;
         let under = lock.under.iter().map(|((page, machine), interval)| Notice {
@@ -107,52 +108,56 @@ impl Machine {
             interval: *interval,
         });
         let under = under.collect();
-        let news = self.news_for(&wish.vector);
-        self.say(cx, tag.machine, Msg::Grant(tag, Arc::new(Grant { lock: number, released, news, under })));
+        let news = self.news_for(&request.vector);
+        self.send_for_request(
+            cx,
+            tag.machine,
+            Msg::Grant(tag, Arc::new(Grant { lock: number, released, news, under })),
+        );
     }
 
-    /// The lock is here.
+    /// Handles a lock grant: applies its write notices, and resumes the job.
     pub(super) fn on_grant(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, grant: &Grant) {
         if !self.awaits(tag) {
             return;
         }
-        let _ = self.end(cx);
+        let _ = self.end_request(cx);
         if let Some((machine, epoch)) = grant.released {
             self.memory.log.push(Event::Acquire(machine, epoch));
         }
-        self.learn(&grant.news);
+        self.merge_intervals(&grant.news);
         for notice in &grant.under {
-            self.heed(notice.machine, notice.interval, notice.page);
+            self.apply_notice(notice.machine, notice.interval, notice.page);
         }
         let under = grant.under.iter().map(|it| ((it.page, it.machine), it.interval)).collect();
         let by_hand = self.job.as_ref().is_some_and(Job::is_by_hand);
         let lock = self.lock(grant.lock);
         (lock.here, lock.held, lock.by_hand) = (true, true, by_hand);
         (lock.released, lock.under) = (grant.released, under);
-        self.note(cx, Deed::Lock, grant.lock);
-        self.have(cx);
+        self.note(cx, ProgramOp::Lock, grant.lock);
+        self.resume(cx);
     }
 
-    /// The job gives a lock back.
-    pub(super) fn give_back(&mut self, cx: &mut Cx<'_, Self>, number: u32) -> Provided {
+    /// Releases a lock for the current job.
+    pub(super) fn release_lock(&mut self, cx: &mut Cx<'_, Self>, number: u32) -> Provided {
         let known = (number as usize) < self.config.locks.len();
         if !known || !self.lock(number).held {
             let detail = format!("unlocks {}, which it does not hold", self.name_of(number));
             return Provided::Refused(Reason::NotHeld, detail.into());
         }
-        if self.config.protocol == Kind::Eager && self.phase == Phase::Begins && self.tell_all(cx) {
+        if self.config.protocol == Kind::Eager && self.phase == Phase::Begins && self.flush_updates(cx) {
             let Some(lost) = self.refuse_if_lost() else { return Provided::Awaited };
-            let _ = self.end(cx); // a machine that has crashed would never acknowledge the update
+            let _ = self.end_request(cx); // a crashed machine would never acknowledge the update
             return lost;
         }
         self.phase = Phase::Begins;
-        self.close();
+        self.close_interval();
         let released = Some((self.me, self.memory.log.epoch()));
         self.memory.log.push(Event::Release);
-        self.note(cx, Deed::Unlock, number);
+        self.note(cx, ProgramOp::Unlock, number);
         let lock = self.lock(number);
         (lock.held, lock.by_hand, lock.released) = (false, false, released);
-        self.pass_on(cx, number);
+        self.grant_if_free(cx, number);
         Provided::Here
     }
 }

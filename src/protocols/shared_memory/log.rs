@@ -1,44 +1,45 @@
-//! What a machine has done to the memory, for whoever looks on: traces, races, invariants. No rule hangs on it.
+//! The access log of a machine, for traces, race detection and invariants. It does not affect the protocol.
 use distlab_sim::{Bytes, Chunked, NodeId};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// After so many events a machine writes down no more.
-pub const MOST: usize = 4_000_000;
+/// Maximum number of events in a log. Later events are dropped.
+pub const MAX_EVENTS: usize = 4_000_000;
 
-/// Something that a machine has done.
+/// An entry of the access log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// It has read so many bytes from there on.
+    /// A read, as address and length.
     Read(u64, u32),
-    /// It has written them.
+    /// A write, as address and length.
     Write(u64, u32),
-    /// It has given a lock back: what comes after belongs to the next epoch.
+    /// The release of a lock, which ends the current epoch.
     Release,
-    /// It has taken a lock that another one gave back at the end of this epoch.
+    /// The acquisition of a lock that the given machine released at the end of the given epoch.
     Acquire(NodeId, u32),
-    /// It has come to a barrier: what comes after belongs to the next epoch.
+    /// The arrival at a barrier, which ends the current epoch.
     Arrive,
-    /// It has left a barrier.
+    /// The departure from a barrier.
     Depart,
-    /// It has become the only one who may write to a page.
+    /// The machine has obtained, or tried to obtain, exclusive write access to this page.
     Own(u32),
 }
 
-/// All events, in order.
+/// The events of one machine, in program order.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
     events: Chunked<Event>,
-    /// The last one, which may become longer.
+    /// The last event, which an adjacent access may still extend.
     last: Option<Event>,
-    /// In which epoch the machine is: how often it has given a lock back or come to a barrier.
+    /// The current epoch: the number of releases and barrier arrivals so far.
     epoch: u32,
-    /// Whether there were too many.
+    /// Whether events were dropped because the log was full.
     cut_short: bool,
 }
 
 impl Log {
-    /// One event more. What goes on from the last one becomes a part of it.
+    /// Appends an event. An access that directly continues the previous one of the same kind is merged into
+    /// it.
     #[inline]
     pub fn push(&mut self, event: Event) {
         match (&mut self.last, event) {
@@ -54,43 +55,43 @@ impl Log {
 
     fn push_new(&mut self, event: Event) {
         self.epoch += u32::from(matches!(event, Event::Release | Event::Arrive));
-        if self.events.len() >= MOST {
+        if self.events.len() >= MAX_EVENTS {
             self.cut_short = true;
         } else if let Some(last) = self.last.replace(event) {
             self.events.push(last);
         }
     }
 
-    /// Something else begins: what comes next is no part of what was before.
+    /// Prevents the next access from being merged into the last event.
     pub fn cut(&mut self) {
         if let Some(last) = self.last.take() {
             self.events.push(last);
         }
     }
 
-    /// In which epoch the machine is.
+    /// Returns the current epoch.
     pub fn epoch(&self) -> u32 {
         self.epoch
     }
 
-    /// How many events there are.
+    /// Returns the number of events.
     pub fn len(&self) -> usize {
         self.events.len() + usize::from(self.last.is_some())
     }
 
-    /// Whether there are none.
+    /// Returns `true` if there are no events.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The events from one on. The last one may have become longer since.
+    /// Iterates over the events from `index` on. The last event may still grow.
     pub fn since(&self, index: usize) -> impl Iterator<Item = &Event> {
         let last = self.last.iter().skip(index.saturating_sub(self.events.len()));
         self.events.iter_from(index).chain(last)
     }
 }
 
-/// An event as 16 bytes, little end first: a place or number of 8, a length of 4, a kind of 4.
+/// A serialized event, in little-endian order: 8 bytes of address or number, 4 of length, and 4 of kind.
 type Row = [u8; 16];
 
 fn row(event: Event) -> Row {
@@ -110,7 +111,7 @@ fn row(event: Event) -> Row {
     row
 }
 
-/// The event of a row; `None`: there is none of its kind.
+/// Decodes a row. Returns `None` if its kind is unknown.
 fn event(row: &Row) -> Option<Event> {
     let number = |from: usize| u32::from_le_bytes([row[from], row[from + 1], row[from + 2], row[from + 3]]);
     let at = u64::from(number(0)) | u64::from(number(4)) << 32;
@@ -138,8 +139,9 @@ impl<'de> Deserialize<'de> for Log {
         let (bytes, cut_short) = <(Bytes, bool)>::deserialize(deserializer)?;
         let (rows, rest) = bytes.as_chunks::<16>();
         let events: Option<Vec<Event>> = rows.iter().map(event).collect();
-        let mut events =
-            events.filter(|_| rest.is_empty()).ok_or_else(|| D::Error::custom("no such events"))?;
+        let mut events = events.filter(|_| rest.is_empty()).ok_or_else(|| {
+            D::Error::custom("the access log has an invalid length or an unknown kind of event")
+        })?;
         let epoch = events.iter().filter(|it| matches!(it, Event::Release | Event::Arrive)).count();
         let last = events.pop();
         Ok(Self { events: events.into(), last, epoch: epoch as u32, cut_short })
@@ -151,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_goes_on_is_one_event_and_all_come_back() {
+    fn adjacent_accesses_merge_and_the_log_round_trips() {
         let mut log = Log::default();
         let events = [
             Event::Read(0, 8),

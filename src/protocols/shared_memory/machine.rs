@@ -1,10 +1,13 @@
-//! A machine: does one thing after another, and gets what it needs for that from the others.
+//! A machine of the shared memory: executes one job at a time, and obtains the pages and locks that the job
+//! needs from other machines.
 //!
 //! ```text
-//!  rests --a call, or the next one [go_on]--> needs something [provide] --here--> does it, and needs the next thing
-//!                                               '--elsewhere--> waits --it comes--> [go_on]
+//!  idle    --a call [advance]--> running
+//!  running --the job needs a page or lock that is not here [provide]--> waiting
+//!  waiting --the response arrives [advance]--> running
 //! ```
-//! What others ask of it meanwhile is done at once, but for pages that it is just using.
+//! Requests of other machines are served immediately, except those for a page that is still in transit or
+//! that the current access needs.
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -13,87 +16,88 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Aside, Cx, NodeId, OpId, SortedMap, SortedSet, Span, Status, Time, Value};
 
 use super::HEADER;
-use super::barrier::Gathered;
+use super::barrier::BarrierArrivals;
 use super::config::{Config, Kind};
-use super::deeds::Deed;
-use super::intervals::Knowledge;
+use super::history::ProgramOp;
+use super::intervals::IntervalLog;
 use super::locks::Lock;
 use super::memory::Memory;
-use super::message::{Call, Dated, Msg, Reason, Reply, Timer};
+use super::message::{Call, Msg, Reason, Reply, Timer, TimestampedDiff};
 use super::owned::Managed;
 use super::programs::{Here, Next, Program};
 use super::requests::{Pending, Served};
 
-/// How long after a crash the others notice.
-const NOTICED: Time = 100_000_000;
+/// Delay until the other machines detect a crash, in nanoseconds.
+const CRASH_DETECTION_DELAY: Time = 100_000_000;
 
-/// A machine. All is volatile: who crashes is lost with its pages.
+/// A machine. All state is volatile, so its pages and locks are lost in a crash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Machine {
-    /// How it is set up.
+    /// The configuration.
     pub config: Arc<Config>,
-    /// What is in the memory at first.
+    /// The initial contents of the memory.
     #[serde(default)]
     pub initial: Content,
-    /// Which machine it is.
+    /// The ID of this machine.
     #[serde(default)]
     pub(super) me: NodeId,
-    /// What it has of the memory.
+    /// The local page table and page contents.
     #[serde(default)]
     pub memory: Memory,
-    /// The locks that it has had to do with.
+    /// The locks that this machine has used or managed, by number.
     #[serde(default)]
     pub locks: SortedMap<u32, Lock>,
-    /// What it knows of everybody's writes.
+    /// The intervals that this machine has seen, and its vector timestamp.
     #[serde(default)]
-    pub knows: Knowledge,
-    /// Diffs, its own and those of others, by page.
+    pub knows: IntervalLog,
+    /// The stored diffs of all machines, by page and then by writer and interval.
     #[serde(default)]
-    pub(super) diffs: SortedMap<u32, SortedMap<(NodeId, u32), Dated>>,
-    /// How many bytes of changes are in them.
+    pub(super) diffs: SortedMap<u32, SortedMap<(NodeId, u32), TimestampedDiff>>,
+    /// Total size of the stored diffs, in bytes.
     #[serde(default)]
     pub(super) kept: u64,
-    /// Pages that it keeps while diffs are collected, and lacks some of.
+    /// During garbage collection, the stale pages that this machine must update as their new home.
     #[serde(default)]
     pub(super) keeps: Vec<u32>,
-    /// Who has copies of pages, if all are told of changes.
+    /// With the eager protocol, the known copy set of each page.
     #[serde(default)]
     pub(super) copied: SortedMap<u32, SortedSet<NodeId>>,
-    /// Pages that it manages.
+    /// The directory entries of the pages that this machine manages.
     #[serde(default)]
     pub(super) managed: SortedMap<u32, Managed>,
-    /// Who has come to the barrier, if it manages that.
+    /// On the barrier manager, the machines that have arrived.
     #[serde(default)]
-    pub(super) gathered: Gathered,
-    /// Whether it sends what has changed, or collects diffs, in the course of a barrier or an unlock.
+    pub(super) gathered: BarrierArrivals,
+    /// The progress of a barrier or an unlock that takes several requests.
     #[serde(default)]
     pub(super) phase: Phase,
-    /// What it does, and what it will do after that.
+    /// The current job. Later calls wait in `queue`.
     #[serde(default)]
     pub(super) job: Option<Job>,
     #[serde(default)]
     queue: VecDeque<(OpId, Call)>,
-    /// Programs that it must not begin any more, and why.
+    /// The programs that were stopped before they started, each with the reason.
     #[serde(default)]
     stopped: Vec<(OpId, Arc<str>)>,
-    /// How many requests it has had, the last one while it is not answered, and the last ones of others.
+    /// Number of requests sent so far. `pending` is the outstanding one, and `served` has the last request of
+    /// each other machine.
     #[serde(default)]
     pub(super) requests: u64,
     #[serde(default)]
     pub(super) pending: Option<Pending>,
     #[serde(default)]
     pub(super) served: SortedMap<NodeId, Served>,
-    /// What waits until a page is here and not in use.
+    /// The messages that wait until their page has arrived and is not in use.
     #[serde(default)]
     deferred: VecDeque<(NodeId, Msg)>,
-    /// What has come and takes time to receive.
+    /// The received messages that wait for their processing time to pass.
     #[serde(default)]
     arriving: VecDeque<(NodeId, Msg)>,
-    /// Who has crashed.
+    /// The first machine known to have crashed.
     #[serde(default)]
     lost: Option<NodeId>,
-    /// What all this has cost.
+    /// Cost counters.
     #[serde(default)]
     pub counts: Counts,
     /// Rebuilt from `config` when it is first needed.
@@ -104,7 +108,7 @@ pub struct Machine {
 /// The addresses of variables and the numbers of locks, by name.
 #[derive(Debug, Default)]
 struct Index {
-    /// The configuration that it was built from.
+    /// The configuration from which the index was built.
     of: Option<Arc<Config>>,
     variables: SortedMap<Arc<str>, u64>,
     locks: SortedMap<Arc<str>, u32>,
@@ -121,87 +125,87 @@ impl Index {
     }
 }
 
-/// What a machine has done so far.
+/// The cost counters of one machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Counts {
-    /// Messages that it has sent, but for repeated ones.
+    /// Messages sent, excluding retransmissions.
     pub messages: u64,
-    /// Messages that it has sent again.
+    /// Messages retransmitted.
     pub repeated: u64,
-    /// Bytes of the memory that were in them.
+    /// Bytes of page data and diffs sent, excluding retransmissions.
     pub payload: u64,
-    /// Diffs that it has made.
+    /// Diffs made.
     pub diffs: u64,
-    /// How often it has lacked a page.
+    /// Page faults.
     pub faults: u64,
-    /// How often diffs were collected.
+    /// Garbage collections.
     pub collections: u64,
 }
 
-/// How far something is that takes several requests.
+/// The progress of a barrier or an unlock that takes several requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Phase {
-    /// It has not begun.
+    /// No step has completed yet.
     #[default]
     Begins,
-    /// What was written is everywhere.
+    /// The eager updates, if any, have been acknowledged.
     Told,
-    /// All have met, and whoever keeps a page gets all diffs of it.
+    /// Garbage collection: all machines have arrived, and each page's new home is fetching its diffs.
     Collects,
-    /// It waits until all have them.
+    /// Garbage collection: waiting in the second barrier round until all homes are up to date.
     Collected,
 }
 
-/// What a machine does.
+/// The call that a machine is executing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Job {
-    /// For which operation.
+    /// The ID of the call.
     op: OpId,
     task: Task,
-    /// What is needed before it can go on.
+    /// The action that must complete before the job continues.
     pub(super) need: Option<Next>,
-    /// Whether it waits for time to pass.
+    /// Whether the job is waiting for its timer.
     rests: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Task {
-    /// Something that is done when what it needs is there.
+    /// A call that is complete as soon as the job's `need` is satisfied.
     Plain,
-    /// Read bytes; whether as a number.
+    /// A read, as address, length, and whether to return the bytes as an integer.
     Read(u64, u64, bool),
-    /// Write bytes.
+    /// A write, as address and data.
     Write(u64, Content),
-    /// Carry out a program.
+    /// A program.
     Run(Box<Program>),
 }
 
 impl Job {
-    /// Whether it waits for others to change something.
-    fn looks(&self) -> bool {
+    /// Returns `true` if the job is paused until another machine changes something.
+    fn is_paused(&self) -> bool {
         self.rests && matches!(self.need, Some(Next::Pause(_)))
     }
 
-    /// Whether somebody has asked for just this, and it is no part of a program.
+    /// Returns `true` if the job is a single direct call rather than a program.
     pub(super) fn is_by_hand(&self) -> bool {
         !matches!(self.task, Task::Run(_))
     }
 }
 
-/// Whether a machine has what it needs.
+/// The result of trying to satisfy a job's need.
 pub(super) enum Provided {
     Here,
-    /// It was asked for.
+    /// A request has been sent or a timer started, and the job must wait.
     Awaited,
-    /// It cannot be had.
+    /// The need cannot be satisfied, and the job fails.
     Refused(Reason, Arc<str>),
 }
 
 impl Machine {
-    /// A machine before its first start, with what is in the memory.
+    /// Creates a machine that has not started yet, with the initial contents of the memory.
     pub fn new(config: Arc<Config>, initial: Content) -> Self {
         let (queue, arriving, deferred) = Default::default();
         Self {
@@ -210,13 +214,13 @@ impl Machine {
             me: NodeId(0),
             memory: Memory::default(),
             locks: SortedMap::new(),
-            knows: Knowledge::default(),
+            knows: IntervalLog::default(),
             diffs: SortedMap::new(),
             kept: 0,
             keeps: Vec::new(),
             copied: SortedMap::new(),
             managed: SortedMap::new(),
-            gathered: Gathered::default(),
+            gathered: BarrierArrivals::default(),
             phase: Phase::Begins,
             job: None,
             queue,
@@ -232,57 +236,57 @@ impl Machine {
         }
     }
 
-    pub(super) fn started(&mut self, cx: &mut Cx<'_, Self>) {
+    pub(super) fn start(&mut self, cx: &mut Cx<'_, Self>) {
         self.me = cx.id;
         self.memory = Memory::new(&self.config);
         self.memory.grow(&self.config, self.me, &std::mem::take(&mut self.initial), 0);
         let variables = self.memory.len();
         self.memory.deeds.end_of_variables(variables);
-        self.knows = Knowledge::new(self.config.machines);
-        self.reopen();
+        self.knows = IntervalLog::new(self.config.machines);
+        self.open_interval();
         if cx.boots() > 1 {
             self.lost = Some(cx.id);
             cx.note("lost", cx.id.0.into());
         }
-        self.config.others(cx.id).for_each(|it| cx.watch(it, NOTICED));
+        self.config.others(cx.id).for_each(|it| cx.watch(it, CRASH_DETECTION_DELAY));
     }
 
-    /// Another machine has crashed: its pages and locks are gone, and what needs them cannot go on.
-    pub(super) fn crashed(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
+    /// Handles the crash of another machine. Its pages and locks are lost, so the pending request fails.
+    pub(super) fn on_machine_crashed(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
         if self.lost.is_none() {
             self.lost = Some(node);
             cx.note("lost", node.0.into());
         }
         if self.pending.is_some() {
-            let _ = self.end(cx);
-            self.fail(cx, Reason::Lost, self.who_is_lost());
-            self.go_on(cx);
-            self.settle(cx);
+            let _ = self.end_request(cx);
+            self.fail(cx, Reason::Lost, self.crash_message());
+            self.advance(cx);
+            self.handle_deferred(cx);
         }
     }
 
-    fn who_is_lost(&self) -> Arc<str> {
+    fn crash_message(&self) -> Arc<str> {
         format!("m{} has crashed", self.lost.map_or(0, |it| it.0)).into()
     }
 
     // -- messages -------------------------------------------------------------------------------------------
 
-    /// A message has come. Some take time to receive, one after another.
-    pub(super) fn comes(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
+    /// Receives a message. Messages that have a processing cost are queued and processed one at a time.
+    pub(super) fn receive(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         if self.lost == Some(self.me) {
             return; // it has restarted without its pages and locks; the sender is notified of the crash
         }
-        let takes = if from == self.me { 0 } else { self.takes(&msg) };
-        if takes == 0 && (self.arriving.is_empty() || from == self.me) {
-            return self.take_in(cx, from, msg);
+        let delay = if from == self.me { 0 } else { self.processing_time(&msg) };
+        if delay == 0 && (self.arriving.is_empty() || from == self.me) {
+            return self.process(cx, from, msg);
         }
         self.arriving.push_back((from, msg));
         if self.arriving.len() == 1 {
-            cx.arm(Timer::Received, Span::exactly(takes));
+            cx.arm(Timer::Received, Span::exactly(delay));
         }
     }
 
-    fn takes(&self, msg: &Msg) -> Time {
+    fn processing_time(&self, msg: &Msg) -> Time {
         let costs = &self.config.costs;
         let own = match msg {
             Msg::Grant(..) => costs.lock,
@@ -294,37 +298,37 @@ impl Machine {
 
     fn received(&mut self, cx: &mut Cx<'_, Self>) {
         let Some((from, msg)) = self.arriving.pop_front() else { return };
-        self.take_in(cx, from, msg);
+        self.process(cx, from, msg);
         if let Some((_, next)) = self.arriving.front() {
-            cx.arm(Timer::Received, Span::exactly(self.takes(next)));
+            cx.arm(Timer::Received, Span::exactly(self.processing_time(next)));
         }
     }
 
-    fn take_in(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
+    fn process(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         if let Some(order) = msg.order()
             && !self.is_new(cx, msg.tag(), order)
         {
             if let Msg::Ask(_, place) = msg {
-                self.ask_who_is_late(cx, place);
+                self.request_confirmation(cx, place);
             }
             return;
         }
         let changes = matches!(msg, Msg::Pass(..) | Msg::Forward(..) | Msg::Invalidate(..) | Msg::Update(..));
-        if self.is_free(&msg) {
-            self.hear(cx, from, msg)
+        if self.can_handle(&msg) {
+            self.dispatch(cx, from, msg)
         } else {
             self.deferred.push_back((from, msg))
         }
-        self.settle(cx);
-        if changes && self.job.as_ref().is_some_and(Job::looks) {
+        self.handle_deferred(cx);
+        if changes && self.job.as_ref().is_some_and(Job::is_paused) {
             cx.disarm(Timer::Computed);
-            self.have(cx);
-            self.settle(cx);
+            self.resume(cx);
+            self.handle_deferred(cx);
         }
     }
 
-    /// Whether a message can be heeded now: it may want a page that is not here yet, or in use.
-    fn is_free(&self, msg: &Msg) -> bool {
+    /// Returns `false` if a message must be deferred, because its page has not arrived yet or is in use.
+    fn can_handle(&self, msg: &Msg) -> bool {
         let page = match msg {
             Msg::Forward(_, place) if self.config.protocol == Kind::Swap => {
                 if !self.memory.allows(place.page, true) {
@@ -340,7 +344,7 @@ impl Machine {
         !self.uses(page)
     }
 
-    /// Whether a page is one of several that the machine needs together, and has got already.
+    /// Returns `true` if the current access spans several pages and has already obtained this one.
     fn uses(&self, page: u32) -> bool {
         let Some(Next::Fault { at, len, write }) = self.job.as_ref().and_then(|it| it.need.as_ref()) else {
             return false;
@@ -349,18 +353,18 @@ impl Machine {
         (first..end).contains(&page) && (first..=page).all(|it| self.memory.allows(it, *write))
     }
 
-    /// Heeds what had to wait, as far as it can be.
-    fn settle(&mut self, cx: &mut Cx<'_, Self>) {
-        while let Some(at) = self.deferred.iter().position(|(_, msg)| self.is_free(msg)) {
-            let (from, msg) = self.deferred.remove(at).expect("it is there");
-            self.hear(cx, from, msg);
+    /// Handles the deferred messages that are no longer blocked.
+    fn handle_deferred(&mut self, cx: &mut Cx<'_, Self>) {
+        while let Some(at) = self.deferred.iter().position(|(_, msg)| self.can_handle(msg)) {
+            let (from, msg) = self.deferred.remove(at).expect("the position was just found");
+            self.dispatch(cx, from, msg);
         }
     }
 
-    fn hear(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
+    fn dispatch(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         match msg {
-            Msg::Lock(tag, wish) => self.on_lock(cx, tag, wish),
-            Msg::Pass(tag, wish) => self.on_pass(cx, tag, wish),
+            Msg::Lock(tag, request) => self.on_lock(cx, tag, request),
+            Msg::Pass(tag, request) => self.on_pass(cx, tag, request),
             Msg::Grant(tag, grant) => self.on_grant(cx, tag, &grant),
             Msg::Arrive(tag, arrival) => self.on_arrive(cx, tag, arrival),
             Msg::Depart(tag, departure) => self.on_depart(cx, tag, &departure),
@@ -380,18 +384,18 @@ impl Machine {
         }
     }
 
-    pub(super) fn goes_off(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
+    pub(super) fn handle_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
         match timer {
-            Timer::Retry => self.ask_again(cx),
+            Timer::Retry => self.on_retry_timeout(cx),
             Timer::Received => self.received(cx),
-            Timer::Computed => self.have(cx),
+            Timer::Computed => self.resume(cx),
         }
-        self.settle(cx);
+        self.handle_deferred(cx);
     }
 
-    // -- what it does ---------------------------------------------------------------------------------------
+    // -- jobs -----------------------------------------------------------------------------------------------
 
-    pub(super) fn asked(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
+    pub(super) fn handle_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
         match call {
             Call::Grow { content, item } => {
                 self.memory.grow(&self.config, self.me, &content, item);
@@ -407,37 +411,37 @@ impl Machine {
                 cx.reply_at_once(op, Reply::Done);
                 if self.job.as_ref().is_some_and(|it| it.op == program) {
                     if self.pending.is_some() {
-                        let _ = self.end(cx);
+                        let _ = self.end_request(cx);
                     }
                     self.fail(cx, Reason::Stuck, why);
-                    self.go_on(cx);
+                    self.advance(cx);
                 } else {
                     self.stopped.push((program, why));
                 }
             }
             call => {
                 self.queue.push_back((op, call));
-                self.go_on(cx);
+                self.advance(cx);
             }
         }
-        self.settle(cx);
+        self.handle_deferred(cx);
     }
 
-    /// What the job needs is there.
-    pub(super) fn have(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Marks the job's need as satisfied, and resumes the job.
+    pub(super) fn resume(&mut self, cx: &mut Cx<'_, Self>) {
         if let Some(job) = &mut self.job {
             (job.need, job.rests) = (None, false);
         }
         self.phase = Phase::Begins;
-        self.go_on(cx);
+        self.advance(cx);
     }
 
-    /// Carries on until something is needed that is not here.
-    pub(super) fn go_on(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Executes jobs until one must wait, or none is left.
+    pub(super) fn advance(&mut self, cx: &mut Cx<'_, Self>) {
         while self.pending.is_none() {
             let Some(job) = &mut self.job else {
                 let Some((op, call)) = self.queue.pop_front() else { return };
-                self.take_up(cx, op, call);
+                self.start_job(cx, op, call);
                 continue;
             };
             if job.rests {
@@ -455,12 +459,12 @@ impl Machine {
                 }
                 continue;
             }
-            self.work(cx);
+            self.run_job(cx);
         }
     }
 
-    /// The job does what it can.
-    fn work(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Runs the current job until it completes or needs something.
+    fn run_job(&mut self, cx: &mut Cx<'_, Self>) {
         let Some(mut job) = self.job.take() else { return };
         let is_blind = self.config.protocol == Kind::Treadmarks;
         let here = Here { machine: self.me, machines: self.config.machines, is_blind };
@@ -499,14 +503,14 @@ impl Machine {
         }
     }
 
-    /// Writes down what a program does with a lock or at the barrier.
-    pub(super) fn note(&mut self, cx: &Cx<'_, Self>, deed: Deed, lock: u32) {
+    /// Records a lock or barrier operation in the program history, if the current job is a program.
+    pub(super) fn note(&mut self, cx: &Cx<'_, Self>, op: ProgramOp, lock: u32) {
         if self.job.as_ref().is_some_and(|it| !it.is_by_hand()) {
-            self.memory.deeds.note(cx.instant(), deed, lock);
+            self.memory.deeds.note(cx.instant(), op, lock);
         }
     }
 
-    /// The job ends without success.
+    /// Fails the current job.
     pub(super) fn fail(&mut self, cx: &mut Cx<'_, Self>, reason: Reason, detail: Arc<str>) {
         self.phase = Phase::Begins;
         self.memory.end_record();
@@ -518,8 +522,8 @@ impl Machine {
         }
     }
 
-    /// Begins with what it was asked for.
-    fn take_up(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
+    /// Turns a call into the current job, or refuses it.
+    fn start_job(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
         if let Some(at) = self.stopped.iter().position(|it| it.0 == op) {
             let detail = self.stopped.remove(at).1;
             return cx.reply_at_once(op, Reply::Refused { reason: Reason::Stuck, detail });
@@ -547,28 +551,28 @@ impl Machine {
             Call::Run { program } => (Some(Task::Run(program.clone())), None),
             Call::Stop { .. } | Call::Grow { .. } | Call::Declare { .. } => (None, None),
         };
-        let is_there = |task: &Task| match task {
+        let is_in_bounds = |task: &Task| match task {
             Task::Read(at, len, _) => at.checked_add(*len).is_some_and(|end| end <= self.memory.len()),
             Task::Write(at, data) => at.checked_add(data.len()).is_some_and(|end| end <= self.memory.len()),
             _ => true,
         };
         if self.lost == Some(self.me) {
-            let (reason, detail) = (Reason::Lost, self.who_is_lost());
+            let (reason, detail) = (Reason::Lost, self.crash_message());
             return cx.reply_at_once(op, Reply::Refused { reason, detail });
         }
-        match task.filter(is_there) {
+        match task.filter(is_in_bounds) {
             Some(task) => self.job = Some(Job { op, task, need, rests: false }),
             None => cx.reply_at_once(op, Reply::Refused { reason: Reason::Unknown, detail: "".into() }),
         }
     }
 
-    /// Gets what the job needs, or asks for it.
+    /// Satisfies a need of the job, or sends a request for it.
     fn provide(&mut self, cx: &mut Cx<'_, Self>, need: &Next) -> Provided {
         match need {
-            Next::Fault { at, len, write } => self.reach(cx, *at, *len, *write),
-            Next::Lock(lock) => self.take_lock(cx, *lock),
-            Next::Unlock(lock) => self.give_back(cx, *lock),
-            Next::Barrier => self.meet(cx),
+            Next::Fault { at, len, write } => self.handle_fault(cx, *at, *len, *write),
+            Next::Lock(lock) => self.acquire_lock(cx, *lock),
+            Next::Unlock(lock) => self.release_lock(cx, *lock),
+            Next::Barrier => self.enter_barrier(cx),
             Next::Work(0) | Next::Done(_) => Provided::Here,
             Next::Fail(why) => Provided::Refused(Reason::Raised, why.clone()),
             Next::Work(time) | Next::Pause(time) => {
@@ -581,8 +585,9 @@ impl Machine {
         }
     }
 
-    /// Makes pages accessible, one after another as a processor comes to them.
-    fn reach(&mut self, cx: &mut Cx<'_, Self>, at: u64, len: u64, write: bool) -> Provided {
+    /// Handles a page fault: requests the first inaccessible page of a byte range. Pages are obtained in
+    /// address order.
+    fn handle_fault(&mut self, cx: &mut Cx<'_, Self>, at: u64, len: u64, write: bool) -> Provided {
         let (first, end) = self.memory.pages_of(at, len);
         if end as usize > self.memory.pages.len() {
             return Provided::Refused(Reason::Unknown, "a place outside of the memory".into());
@@ -595,19 +600,19 @@ impl Machine {
         }
         self.counts.faults += 1;
         match self.config.protocol {
-            Kind::Swap | Kind::Ivy => self.ask_for(cx, page, write),
-            Kind::SingleWriter => self.catch_up(cx, page, write),
-            Kind::Treadmarks | Kind::Eager => self.ask_for_diffs(cx, page),
+            Kind::Swap | Kind::Ivy => self.request_page(cx, page, write),
+            Kind::SingleWriter => self.fetch_or_claim(cx, page, write),
+            Kind::Treadmarks | Kind::Eager => self.request_diffs(cx, page),
         }
     }
 
-    /// What needs others cannot be done once one of them is lost.
+    /// Returns a refusal if some machine has crashed, because requests may then never complete.
     pub(super) fn refuse_if_lost(&self) -> Option<Provided> {
-        self.lost.map(|_| Provided::Refused(Reason::Lost, self.who_is_lost()))
+        self.lost.map(|_| Provided::Refused(Reason::Lost, self.crash_message()))
     }
 
-    /// What it does, in a word, and of which lock that is.
-    fn doing(&self) -> (&'static str, Value) {
+    /// Returns the machine's activity for its status, and the name of the lock involved, if any.
+    fn activity(&self) -> (&'static str, Value) {
         let Some(job) = &self.job else { return ("idle", Value::Null) };
         let name = |lock: &u32| self.config.locks.get(*lock as usize).cloned().into();
         match &job.need {
@@ -622,9 +627,9 @@ impl Machine {
         }
     }
 
-    pub(super) fn facts(&self) -> Status {
-        let whole = |it: u64| Value::from(i64::try_from(it).unwrap_or(i64::MAX));
-        let (doing, lock) = self.doing();
+    pub(super) fn report_status(&self) -> Status {
+        let int_value = |it: u64| Value::from(i64::try_from(it).unwrap_or(i64::MAX));
+        let (doing, lock) = self.activity();
         let held = |by_hand: bool| {
             let held = self.locks.iter().filter(move |(_, it)| it.held && (it.by_hand || !by_hand));
             held.filter_map(|(lock, _)| self.config.locks.get(*lock as usize).cloned()).map(Value::from)
@@ -637,21 +642,21 @@ impl Machine {
             ("by_hand", held(true).collect()),
             ("gathered", self.gathered.machines().map(|it| Value::from(i64::from(it.0))).collect()),
             ("vector", self.knows.vector.iter().map(|it| Value::from(i64::from(*it))).collect()),
-            ("messages", whole(self.counts.messages)),
-            ("payload", whole(self.counts.payload)),
-            ("diffs", whole(self.counts.diffs)),
+            ("messages", int_value(self.counts.messages)),
+            ("payload", int_value(self.counts.payload)),
+            ("diffs", int_value(self.counts.diffs)),
         ]
     }
 
-    /// Whether it runs, or will run, a program that was written elsewhere.
+    /// Returns `true` if the current job or a queued call is an external program.
     pub(super) fn has_foreign_program(&self) -> bool {
         let runs = |job: &Job| matches!(&job.task, Task::Run(program) if program.is_foreign());
-        let will = |call: &Call| matches!(call, Call::Run { program } if program.is_foreign());
-        self.job.as_ref().is_some_and(runs) || self.queue.iter().any(|(_, call)| will(call))
+        let is_foreign_call = |call: &Call| matches!(call, Call::Run { program } if program.is_foreign());
+        self.job.as_ref().is_some_and(runs) || self.queue.iter().any(|(_, call)| is_foreign_call(call))
     }
 
-    /// What a message weighs, in bytes.
-    pub(super) fn weighs(msg: &Msg) -> u64 {
+    /// Returns the size of a message in bytes.
+    pub(super) fn message_size(msg: &Msg) -> u64 {
         HEADER + msg.payload() + msg.notices()
     }
 }

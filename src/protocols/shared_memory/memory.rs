@@ -1,10 +1,13 @@
-//! What a machine has of the memory: its page array, and the bytes behind it.
+//! One machine's view of the shared memory: its page table and the contents of its pages.
 //!
 //! ```text
-//!  access None --[Machine::reach]--> Read --[open]--> Write --an interval ends [close]--> Read
-//!      ^-- a notice, an invalidation, another owner --'--------'
+//!  access rights of a page:
+//!  None --page fault [Machine::handle_fault]--> Read --first write [open]--> Write
+//!  Write --the interval ends [close]--> Read
+//!  Read or Write --write notice, invalidation, or transfer to another owner--> None
 //! ```
-//! Bytes are shared until somebody writes: a twin and what is under way are handles of the same block.
+//! Page contents are copy-on-write: a twin or a message in flight shares the buffer of the page until the
+//! page is written.
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -13,38 +16,38 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Aside, NodeId};
 
 use super::config::{Config, Kind, Start};
-use super::deeds::{Deed, Deeds};
 use super::diff::Diff;
+use super::history::{ProgramHistory, ProgramOp};
 use super::log::{Event, Log};
-use super::programs::ToldChange;
+use super::programs::RemoteChange;
 
-/// What a machine may do with a page.
+/// A machine's access rights to a page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
-    /// Nothing.
+    /// No access; any access faults.
     #[default]
     None,
-    /// Read it.
+    /// Read access.
     Read,
-    /// Read and write it.
+    /// Read and write access.
     Write,
 }
 
-/// The bytes of a page.
+/// The contents of a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Frame {
-    /// There are none.
+    /// The machine has no copy.
     #[default]
     Missing,
-    /// Bytes that nobody changes.
+    /// Immutable bytes, which are copied on the first write.
     Shared(Content),
-    /// Bytes that this machine changes in place, if nobody else has a handle of them.
+    /// A buffer that is modified in place, unless it is shared with a twin or a message.
     Own(Arc<Vec<u8>>),
 }
 
-/// A block whose handle is kept by a content.
+/// Lets a [`Content`] share the buffer of a frame.
 struct Block(Arc<Vec<u8>>);
 
 impl AsRef<[u8]> for Block {
@@ -54,12 +57,12 @@ impl AsRef<[u8]> for Block {
 }
 
 impl Frame {
-    /// Whether there are none.
+    /// Returns `true` if the machine has no copy.
     pub fn is_missing(&self) -> bool {
         matches!(self, Self::Missing)
     }
 
-    /// As something to send.
+    /// Returns the bytes as a [`Content`], without copying them.
     pub fn content(&self) -> Content {
         match self {
             Self::Missing => Content::default(),
@@ -68,7 +71,7 @@ impl Frame {
         }
     }
 
-    /// The bytes.
+    /// Returns the bytes of the page.
     pub fn bytes(&self) -> Cow<'_, [u8]> {
         match self {
             Self::Missing => Cow::Borrowed(&[]),
@@ -77,7 +80,7 @@ impl Frame {
         }
     }
 
-    /// The bytes, to be changed.
+    /// Returns the bytes for modification, and copies them first if they are shared.
     pub fn bytes_mut(&mut self) -> &mut [u8] {
         if !matches!(self, Self::Own(_)) {
             *self = Self::Own(Arc::new(self.bytes().into_owned()));
@@ -97,53 +100,54 @@ impl Frame {
     }
 }
 
-/// A page as it was before one wrote to it.
+/// The copy of a page from before the first local write, against which a diff is computed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Twin {
-    /// The bytes.
+    /// The old contents.
     pub frame: Frame,
-    /// In which interval that was.
+    /// The interval in which the twin was made.
     pub interval: u32,
-    /// The place of that interval in an order of all that keeps what happened before what.
+    /// The sort key of that interval, which is consistent with happens-before.
     pub order: u64,
 }
 
-/// What a machine knows of another one's writes to a page.
+/// The state of one remote machine's writes to a page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Writer {
-    /// The other one.
+    /// The writing machine.
     pub machine: NodeId,
-    /// Up to which interval its changes are in.
+    /// Its last interval whose diffs have been applied.
     pub applied: u32,
-    /// Up to which interval it is known to have written.
+    /// Its last interval for which a write notice has been received.
     pub noticed: u32,
 }
 
-/// A page, as one machine has it.
+/// An entry of a machine's page table.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Page {
-    /// What the machine may do with it.
+    /// The local access rights.
     pub access: Access,
-    /// What it has of it, perhaps of old.
+    /// The local copy, which may be stale.
     pub frame: Frame,
-    /// What it was, if changes since are in no diff yet.
+    /// The twin, if there are local writes that are not in a diff yet.
     #[serde(default)]
     pub twin: Option<Box<Twin>>,
-    /// Who else has written to it.
+    /// The other machines that have written to the page, sorted by ID.
     #[serde(default)]
     pub writers: Vec<Writer>,
-    /// The last interval in which this machine has written to it.
+    /// The last interval in which this machine wrote to the page.
     #[serde(default)]
     pub written: u32,
-    /// How often it has been written, as far as this machine knows.
+    /// The version of the local copy: the number of writes that it includes.
     #[serde(default)]
     pub version: u64,
-    /// Who is asked for it.
+    /// The machine to which requests for the page go: its manager, home or probable owner, depending on the
+    /// protocol.
     pub home: NodeId,
-    /// The latest version to which somebody is known to have wanted to write.
+    /// With a single writer, the highest version that some machine is known to have claimed for writing.
     #[serde(default)]
     pub claimed: u64,
-    /// How many bytes an item on it has, if that is less than a word: 1 or 2.
+    /// The element size in bytes if it is 1 or 2. Any other value means that diffs compare words.
     #[serde(default)]
     pub item: u8,
     /// With a single writer, while `home` is only a guess: the latest machine that is known to have owned the page.
@@ -162,12 +166,12 @@ impl Page {
         (self.home, self.confirmed) = (owner, None);
     }
 
-    /// Records whom to ask next for the page, without evidence that it is a later owner.
+    /// Records the probable owner of the page, without evidence that it is a later owner.
     pub(super) fn guess_owner(&mut self, guess: NodeId) {
         (self.home, self.confirmed) = (guess, Some(self.last_owner()));
     }
 
-    /// What is known of a machine's writes.
+    /// Returns the entry for a machine's writes, and creates it if necessary.
     pub fn writer(&mut self, machine: NodeId) -> &mut Writer {
         let at = self.writers.binary_search_by_key(&machine, |it| it.machine).unwrap_or_else(|at| {
             self.writers.insert(at, Writer { machine, ..Writer::default() });
@@ -176,55 +180,56 @@ impl Page {
         &mut self.writers[at]
     }
 
-    /// Whether others have written what is not in yet.
+    /// Returns `true` if there are write notices whose diffs have not been applied.
     pub fn is_stale(&self) -> bool {
         self.writers.iter().any(|it| it.noticed > it.applied)
     }
 }
 
-/// The interval that is open on a machine.
+/// The current interval of a machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Open {
-    /// Its number, once it ends.
+    /// The number that the interval gets when it ends.
     pub interval: u32,
-    /// Its place in an order of all.
+    /// Its sort key, which is consistent with happens-before.
     pub order: u64,
 }
 
-/// A place that a machine may not read or write as it is.
+/// The error of an access to a page without sufficient rights: a page fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Missing;
 
-/// What a machine has of the memory.
+/// One machine's page table, page contents and access logs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Memory {
     page_size: u32,
-    /// Whether it writes to what it may read, since others do, too.
+    /// Whether the protocol has multiple writers, so that a readable page may be written after making a twin.
     keeps_twins: bool,
-    /// The pages.
+    /// The page table.
     pub pages: Vec<Page>,
-    /// Those that were written in the open interval.
+    /// The pages written in the current interval.
     pub dirty: Vec<u32>,
-    /// The open interval.
+    /// The current interval.
     pub open: Open,
-    /// What it has done.
+    /// The access log.
     pub log: Aside<Log>,
-    /// What programs have done to variables, locks and the barrier.
+    /// The history of programs' operations on variables, locks and the barrier.
     #[serde(default)]
-    pub deeds: Aside<Deeds>,
-    /// What others have changed since the program was told last, if that is written down.
+    pub deeds: Aside<ProgramHistory>,
+    /// The remote changes since the external program last ran, or `None` if changes are not being recorded.
     #[serde(default)]
-    recorded: Option<Vec<(u32, ToldChange)>>,
+    recorded: Option<Vec<(u32, RemoteChange)>>,
 }
 
 impl Memory {
-    /// A memory without pages.
+    /// Creates a memory without pages.
     pub fn new(config: &Config) -> Self {
         let keeps_twins = config.protocol.has_many_writers();
         Self { page_size: config.page_size.max(8), keeps_twins, ..Self::default() }
     }
 
-    /// Adds pages with these bytes, as a machine has them at first, for items of so many bytes.
+    /// Appends pages with the contents `bytes` and the initial access rights of machine `me`. `item` is the
+    /// element size; see [`Page::item`].
     pub fn grow(&mut self, config: &Config, me: NodeId, bytes: &Content, item: u8) {
         let (size, before) = (u64::from(self.page_size), self.pages.len() as u32);
         let count = bytes.len().div_ceil(size) as u32;
@@ -248,25 +253,25 @@ impl Memory {
                 _ => Frame::Shared(full.slice(u64::from(index) * size..u64::from(index + 1) * size)),
             };
             if let Some(recorded) = &mut self.recorded {
-                recorded.push((self.pages.len() as u32, ToldChange::Whole(frame.content())));
+                recorded.push((self.pages.len() as u32, RemoteChange::Whole(frame.content())));
             }
             self.pages.push(Page { access, frame, home, item, ..Page::default() });
         }
     }
 
-    /// How many bytes there are.
+    /// Returns the size of the address space in bytes.
     pub fn len(&self) -> u64 {
         self.pages.len() as u64 * u64::from(self.page_size)
     }
 
-    /// Whether there are none.
+    /// Returns `true` if there are no pages.
     pub fn is_empty(&self) -> bool {
         self.pages.is_empty()
     }
 
-    /// On which page a byte is, and where there.
+    /// Splits an address into page number and offset.
     #[inline]
-    fn place(&self, at: u64) -> (usize, usize) {
+    fn split_address(&self, at: u64) -> (usize, usize) {
         let size = u64::from(self.page_size);
         if size.is_power_of_two() {
             return ((at >> size.trailing_zeros()) as usize, (at & (size - 1)) as usize);
@@ -274,22 +279,22 @@ impl Memory {
         ((at / size) as usize, (at % size) as usize)
     }
 
-    /// Which pages some bytes are on: the first, and the one behind the last.
+    /// Returns the pages that a byte range touches, as `(first, end)` with `end` exclusive.
     pub fn pages_of(&self, at: u64, len: u64) -> (u32, u32) {
-        let first = self.place(at).0 as u32;
-        (first, if len == 0 { first } else { self.place(at.saturating_add(len - 1)).0 as u32 + 1 })
+        let first = self.split_address(at).0 as u32;
+        (first, if len == 0 { first } else { self.split_address(at.saturating_add(len - 1)).0 as u32 + 1 })
     }
 
-    /// Whether a page can be read, or written.
+    /// Returns `true` if a page can be read, or with `write` written, without a page fault.
     pub fn allows(&self, page: u32, write: bool) -> bool {
         let access = self.pages[page as usize].access;
         if write && !self.keeps_twins { access == Access::Write } else { access != Access::None }
     }
 
-    /// Reads bytes.
+    /// Fills `to` with the bytes at address `at`.
     ///
     /// # Errors
-    /// [`Missing`] if some of them cannot be read; then none are.
+    /// [`Missing`] if any of the pages is not readable. Nothing is read in that case.
     pub fn read(&mut self, at: u64, to: &mut [u8]) -> Result<(), Missing> {
         self.check(at, to.len(), false)?;
         if to.is_empty() {
@@ -298,30 +303,30 @@ impl Memory {
         self.log.push(Event::Read(at, to.len() as u32));
         let (size, mut next, mut rest) = (self.page_size as usize, at, &mut *to);
         while !rest.is_empty() {
-            let (page, from) = self.place(next);
+            let (page, from) = self.split_address(next);
             let (now, later) = rest.split_at_mut(rest.len().min(size - from));
             self.pages[page].frame.read(from, now);
             next += now.len() as u64;
             rest = later;
         }
-        self.deeds.access(Deed::Read, at, to);
+        self.deeds.access(ProgramOp::Read, at, to);
         Ok(())
     }
 
-    /// Writes bytes.
+    /// Writes `bytes` at address `at`.
     ///
     /// # Errors
-    /// [`Missing`] if some of them cannot be written; then none are.
+    /// [`Missing`] if any of the pages is not writable. Nothing is written in that case.
     pub fn write(&mut self, at: u64, bytes: &[u8]) -> Result<(), Missing> {
         self.check(at, bytes.len(), true)?;
         if bytes.is_empty() {
             return Ok(());
         }
         self.log.push(Event::Write(at, bytes.len() as u32));
-        self.deeds.access(Deed::Write, at, bytes);
+        self.deeds.access(ProgramOp::Write, at, bytes);
         let (size, mut at, mut rest) = (self.page_size as usize, at, bytes);
         while !rest.is_empty() {
-            let (page, from) = self.place(at);
+            let (page, from) = self.split_address(at);
             let (now, later) = rest.split_at(rest.len().min(size - from));
             if self.keeps_twins {
                 self.open(page as u32);
@@ -337,11 +342,11 @@ impl Memory {
 
     fn check(&self, at: u64, len: usize, write: bool) -> Result<(), Missing> {
         let (first, end) = self.pages_of(at, len as u64);
-        let fine = end as usize <= self.pages.len() && (first..end).all(|page| self.allows(page, write));
-        if fine { Ok(()) } else { Err(Missing) }
+        let allowed = end as usize <= self.pages.len() && (first..end).all(|page| self.allows(page, write));
+        if allowed { Ok(()) } else { Err(Missing) }
     }
 
-    /// A page is about to be written that others may write, too.
+    /// Prepares a page for a write in a multiple-writer protocol: marks it dirty and makes a twin.
     fn open(&mut self, number: u32) {
         let page = &mut self.pages[number as usize];
         if page.access == Access::Read {
@@ -354,7 +359,8 @@ impl Memory {
         }
     }
 
-    /// The open interval ends: which pages were written in it, as runs of the first and how many.
+    /// Ends the current interval, and write-protects its dirty pages. Returns those pages as runs of
+    /// `(first, count)`.
     pub fn close(&mut self) -> Vec<(u32, u32)> {
         let mut dirty = std::mem::take(&mut self.dirty);
         dirty.sort_unstable();
@@ -373,7 +379,7 @@ impl Memory {
         runs
     }
 
-    /// What was written to a page since its twin was made. The twin is gone then.
+    /// Removes the twin of a page, and returns it with the diff from the twin to the page.
     pub fn take_diff(&mut self, page: u32) -> Option<(Twin, Diff)> {
         let page = &mut self.pages[page as usize];
         let twin = *page.twin.take()?;
@@ -381,13 +387,13 @@ impl Memory {
         Some((twin, diff))
     }
 
-    /// Puts in what another machine has written.
+    /// Applies another machine's diff to a page and to its twin.
     pub fn apply(&mut self, page: u32, diff: &Arc<Diff>) {
         if diff.is_empty() {
             return;
         }
         if let Some(recorded) = &mut self.recorded {
-            recorded.push((page, ToldChange::Diff(diff.clone())));
+            recorded.push((page, RemoteChange::Diff(diff.clone())));
         }
         let page = &mut self.pages[page as usize];
         diff.apply(page.frame.bytes_mut());
@@ -396,31 +402,31 @@ impl Memory {
         }
     }
 
-    /// Puts other bytes in the place of a page.
+    /// Replaces the contents of a page.
     pub fn replace(&mut self, page: u32, frame: Frame) {
         if let Some(recorded) = &mut self.recorded {
-            recorded.push((page, ToldChange::Whole(frame.content())));
+            recorded.push((page, RemoteChange::Whole(frame.content())));
         }
         self.pages[page as usize].frame = frame;
     }
 
-    /// Writes down from now on what others change. What there is now, and the size of a page.
+    /// Starts recording remote changes. Returns the current contents of all pages, and the page size.
     pub fn record(&mut self) -> (Vec<Frame>, u32) {
         self.recorded = Some(Vec::new());
         (self.pages.iter().map(|it| it.frame.clone()).collect(), self.page_size)
     }
 
-    /// Whether what others change is written down.
+    /// Returns `true` if remote changes are being recorded.
     pub fn is_recorded(&self) -> bool {
         self.recorded.is_some()
     }
 
-    /// What others have changed since this was asked last.
-    pub fn take_changes(&mut self) -> Vec<(u32, ToldChange)> {
+    /// Returns and clears the remote changes recorded since the last call.
+    pub fn take_changes(&mut self) -> Vec<(u32, RemoteChange)> {
         self.recorded.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
-    /// Writes it down no more.
+    /// Stops recording remote changes.
     pub fn end_record(&mut self) {
         self.recorded = None;
     }

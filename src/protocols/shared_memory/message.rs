@@ -1,4 +1,4 @@
-//! What machines say, and what they can be asked.
+//! The messages, timers, calls and replies of the distributed shared memory.
 use std::sync::Arc;
 
 use distlab_components::content::Content;
@@ -8,236 +8,241 @@ use distlab_sim::{NodeId, OpId, Value};
 use super::diff::Diff;
 use super::programs::Program;
 
-/// On behalf of which request something is said. A machine has one request after the other.
+/// The ID of the request to which a message belongs. A machine has at most one outstanding request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Tag {
-    /// Whose.
+    /// The requesting machine.
     pub machine: NodeId,
-    /// How often it has been repeated.
+    /// Number of retransmissions so far.
     pub attempt: u32,
-    /// Greater for every further one.
+    /// Sequence number among the requests of that machine.
     pub number: u64,
 }
 
 impl Tag {
-    /// Whether it is of the same request.
+    /// Returns `true` if both tags belong to the same request, whatever their attempts.
     pub fn is_same(self, other: Self) -> bool {
         (self.machine, self.number) == (other.machine, other.number)
     }
 }
 
-/// A message.
+/// A message between machines.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// To the manager of a lock: somebody wants it.
-    Lock(Tag, Arc<Wish>),
-    /// To who wanted the lock last: it is next.
-    Pass(Tag, Arc<Wish>),
-    /// The lock.
+    /// To the manager of a lock: a lock request.
+    Lock(Tag, Arc<LockRequest>),
+    /// To the previous requester of a lock: the forwarded request.
+    Pass(Tag, Arc<LockRequest>),
+    /// To the requester: the lock, with write notices.
     Grant(Tag, Arc<Grant>),
-    /// Somebody has come to the barrier.
+    /// To the barrier manager: the sender has arrived.
     Arrive(Tag, Arc<Arrival>),
-    /// All have.
+    /// From the barrier manager: all machines have arrived.
     Depart(Tag, Arc<Departure>),
-    /// Somebody wants what has changed on a page.
+    /// A request for the diffs of a page.
     Want(Tag, Arc<Want>),
-    /// Here it is.
+    /// The response to `Want`.
     Diffs(Tag, Arc<Found>),
-    /// To the manager of a page: somebody wants it, perhaps to write.
-    Ask(Tag, Place),
-    /// To who has it: give it to somebody.
-    Forward(Tag, Place),
-    /// The page; without bytes if the other one has them.
+    /// To the manager of a page: a request for read or write access.
+    Ask(Tag, PageRequest),
+    /// To the owner of a page: the forwarded request.
+    Forward(Tag, PageRequest),
+    /// To the requester: the page. The contents are omitted if the requester has a valid copy.
     Page(Tag, Arc<Sent>),
-    /// To the manager: the page is there.
-    Confirm(Tag, Place),
-    /// From the manager: is it?
-    Settle(Tag, Place),
-    /// Somebody wants to write to a page: nobody else may read it any more.
-    Invalidate(Tag, Place),
-    /// It is so. Whether the page was the other one's to give, and whose it is.
+    /// To the manager: the page has arrived.
+    Confirm(Tag, PageRequest),
+    /// From the manager: a request to repeat a `Confirm` that may have been lost.
+    Settle(Tag, PageRequest),
+    /// A request to invalidate a page, because another machine wants to write it.
+    Invalidate(Tag, PageRequest),
+    /// The acknowledgment of `Invalidate`.
     Invalidated(Tag, Answer),
-    /// Somebody wants what has changed on a page since it last had it.
+    /// With a single writer: a request for the latest version of a page.
     Fetch(Tag, Arc<Sent>),
-    /// Here it is, or who has it.
+    /// The response to `Fetch`.
     Fetched(Tag, Arc<Fetched>),
-    /// What has changed on some pages.
+    /// With the eager protocol: diffs, each with its page number.
     Update(Tag, Arc<Vec<(u32, Arc<Diff>)>>),
-    /// It is in. Who else has copies of these pages, as far as one knows.
+    /// The acknowledgment of `Update`, with the copy sets of the pages whose home is the sender.
     Updated(Tag, Arc<Vec<(u32, NodeId)>>),
 }
 
-/// A page, and what is to be done with it.
+/// A request for access to a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Place {
-    /// The page.
+#[serde(rename = "Place")]
+pub struct PageRequest {
+    /// The page number.
     pub page: u32,
-    /// Whether it is to be written.
+    /// `true` for write access.
     pub write: bool,
-    /// Whether its bytes are wanted.
+    /// Whether the contents must be sent.
     pub whole: bool,
-    /// Its version, if that matters.
+    /// With a single writer, the version of the requester's copy.
     pub version: u64,
 }
 
-/// The answer to who wants to write to a page.
+/// The response to an invalidation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Answer {
-    /// The page.
+    /// The page number.
     pub page: u32,
-    /// Whether it was this machine's, and is the other one's now.
+    /// Whether the sender owned the page, and has transferred it to the requester.
     pub granted: bool,
-    /// Whose it is, as far as this machine knows.
+    /// The latest owner known to the sender.
     pub owner: NodeId,
 }
 
-/// Who wants a lock, and what it knows.
+/// A request for a lock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Wish {
-    /// The lock.
+#[serde(rename = "Wish")]
+pub struct LockRequest {
+    /// Number of the lock.
     pub lock: u32,
-    /// Up to which interval of each machine it knows all.
+    /// The requester's vector timestamp.
     pub vector: Vec<u32>,
 }
 
-/// A lock on its way.
+/// A lock grant.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Grant {
-    /// The lock.
+    /// Number of the lock.
     pub lock: u32,
-    /// Who has given it back last, and at the end of which epoch; none: nobody has had it.
+    /// The machine that released the lock last and the epoch that this release ended, or `None` if it was
+    /// never held.
     pub released: Option<(NodeId, u32)>,
-    /// What its last holder knows.
+    /// The intervals that the last holder has seen and the requester has not.
     pub news: News,
-    /// If a lock brings nothing else: what was written under it.
+    /// Without `Config::causal`: the write notices of the writes made under this lock.
     pub under: Vec<Notice>,
 }
 
-/// What somebody knows that another one does not.
+/// A vector timestamp, with the intervals that the receiver lacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct News {
-    /// Up to which interval of each machine it knows all.
+    /// The sender's vector timestamp.
     pub vector: Vec<u32>,
-    /// The intervals that the other one does not know, of each machine in order.
+    /// The missing intervals. Those of each machine are in ascending order.
     pub intervals: Vec<Arc<Interval>>,
 }
 
-/// A time in which a machine has taken no lock from others and given none back.
+/// A period of one machine's execution between two synchronization operations, with its write notices.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Interval {
-    /// Whose.
+    /// The machine.
     pub machine: NodeId,
-    /// Which of its intervals, counted from 1.
+    /// Number of the interval on that machine, from 1.
     pub number: u32,
-    /// Up to which interval of each machine it knew all.
+    /// The vector timestamp of the interval.
     pub vector: Vec<u32>,
-    /// The pages that it has written to: runs of the first and how many.
+    /// The pages written, as runs of `(first, count)`.
     pub pages: Vec<(u32, u32)>,
 }
 
-/// A machine has written to a page in an interval.
+/// A write notice: a machine has written to a page in an interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Notice {
-    /// The page.
+    /// The page number.
     pub page: u32,
-    /// The machine.
+    /// The writing machine.
     pub machine: NodeId,
-    /// Its interval.
+    /// Number of its interval.
     pub interval: u32,
 }
 
-/// Somebody has come to a barrier.
+/// A machine's arrival at the barrier.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Arrival {
-    /// What it knows; its own intervals since the last barrier.
+    /// Its vector timestamp, and its own intervals since the last barrier.
     pub news: News,
-    /// Whether it keeps too many diffs.
+    /// Whether its stored diffs exceed `Config::collect_above`.
     pub full: bool,
 }
 
-/// All have come to the barrier.
+/// The release of a machine from the barrier.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Departure {
-    /// What all of them know.
+    /// The join of all vector timestamps, and the intervals that the receiver lacks.
     pub news: News,
-    /// Whether diffs are to be collected before anybody goes on.
+    /// Whether garbage collection must run before the machines continue.
     pub collect: bool,
 }
 
-/// What somebody wants of a page.
+/// A request for the diffs of a page.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Want {
-    /// The page.
+    /// The page number.
     pub page: u32,
-    /// Whether it has nothing of it.
+    /// Whether the requester has no copy, and needs the whole page.
     pub whole: bool,
-    /// Diffs of which machines, after which of their intervals, and up to which.
+    /// The requested diffs as `(writer, after, up_to)`, for the writer's intervals in `after + 1..=up_to`.
     pub diffs: Vec<(NodeId, u32, u32)>,
 }
 
-/// A diff of a page, and when it was made.
+/// A diff of a page, with the interval to which it is attributed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Dated {
-    /// The place of its interval in an order of all that keeps what happened before what.
+#[serde(rename = "Dated")]
+pub struct TimestampedDiff {
+    /// The sort key of the interval, which is consistent with happens-before.
     pub order: u64,
-    /// Whose changes.
+    /// The writing machine.
     pub machine: NodeId,
-    /// As of which of its intervals.
+    /// Number of its interval.
     pub interval: u32,
     /// The changes.
     pub diff: Arc<Diff>,
 }
 
-/// What there is of a page.
+/// The response to a request for diffs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Found {
-    /// The page.
+    /// The page number.
     pub page: u32,
-    /// All of it as one has it, perhaps with changes that come again as diffs.
+    /// The sender's whole copy, if it was requested. It may already include some of the diffs.
     pub whole: Option<Content>,
-    /// The diffs.
-    pub diffs: Vec<Dated>,
+    /// The requested diffs.
+    pub diffs: Vec<TimestampedDiff>,
 }
 
-/// A page with its bytes.
+/// A version of a page, optionally with its contents.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Sent {
-    /// The page.
+    /// The page number.
     pub page: u32,
-    /// Its version; in a `Fetch`, the oldest version that the asker accepts.
+    /// The version. In a `Fetch`, the oldest version that the requester accepts.
     pub version: u64,
-    /// Its bytes; none: the other one has them, or nobody.
+    /// The contents. `None` in a `Page` if the receiver has them, and in a `Fetch` if the requester has no
+    /// old copy.
     pub content: Option<Content>,
 }
 
-/// What has changed on a page.
+/// The response to a `Fetch`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Fetched {
-    /// The page.
+    /// The page number.
     pub page: u32,
-    /// Whose it is, as far as one knows.
+    /// The latest owner known to the sender.
     pub owner: NodeId,
-    /// Its version now.
+    /// The sender's version of the page.
     pub version: u64,
-    /// What there is.
+    /// The data.
     pub change: Change,
 }
 
-/// What somebody gets who wants what has changed.
+/// The data in a response to a `Fetch`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
-    /// Nothing: somebody else has the page.
+    /// No data, because the sender is not the owner.
     Elsewhere,
-    /// What has changed.
+    /// A diff against the requester's old copy.
     Diff(Arc<Diff>),
-    /// All.
+    /// The whole page.
     Whole(Content),
 }
 
 impl Msg {
-    /// On behalf of which request it is said.
+    /// Returns the tag of the request to which the message belongs.
     pub fn tag(&self) -> Tag {
         match self {
             Self::Lock(tag, _) | Self::Pass(tag, _) | Self::Grant(tag, _) => *tag,
@@ -250,7 +255,7 @@ impl Msg {
         }
     }
 
-    /// The same, said again.
+    /// Returns the message as a retransmission with this attempt number.
     #[must_use]
     pub fn again(mut self, attempt: u32) -> Self {
         match &mut self {
@@ -265,7 +270,8 @@ impl Msg {
         self
     }
 
-    /// Of those that ask for something to be done, one bit each: of one request a machine does each once.
+    /// Returns a bit that identifies the kind of a request message, for duplicate detection, or `None` for
+    /// other messages. A machine executes each kind at most once per request.
     pub fn order(&self) -> Option<u16> {
         Some(match self {
             Self::Lock(..) => 1,
@@ -281,7 +287,7 @@ impl Msg {
         })
     }
 
-    /// How many bytes of the memory it carries.
+    /// Returns the number of bytes of page data and diffs in the message.
     pub fn payload(&self) -> u64 {
         match self {
             Self::Diffs(_, it) => {
@@ -299,7 +305,7 @@ impl Msg {
         }
     }
 
-    /// How many bytes it takes to say what was written where.
+    /// Returns the number of bytes of vector timestamps and write notices in the message.
     pub fn notices(&self) -> u64 {
         let news = |it: &News| {
             let words = |it: &Arc<Interval>| 2 + it.vector.len() + 2 * it.pages.len();
@@ -319,128 +325,128 @@ impl Msg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// An answer is late.
+    /// The pending request has timed out.
     Retry,
-    /// The next message has been received.
+    /// The processing time of the first queued message has passed.
     Received,
-    /// It has computed for as long as it should.
+    /// The job's computation or pause has ended.
     Computed,
 }
 
-/// What may be asked of a machine.
+/// A request to a machine from outside the system.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
-    /// Read a variable.
+    /// Reads a variable.
     Read {
-        /// Its name.
+        /// Name of the variable.
         key: Arc<str>,
     },
-    /// Write a variable.
+    /// Writes a variable.
     Write {
-        /// Its name.
+        /// Name of the variable.
         key: Arc<str>,
-        /// What.
+        /// The new value.
         value: i64,
     },
-    /// Read bytes.
+    /// Reads a byte range.
     Get {
-        /// From which on.
+        /// Address of the first byte.
         at: u64,
-        /// How many.
+        /// Number of bytes.
         len: u64,
-        /// What they are called.
+        /// A label for the range in the history.
         name: Arc<str>,
     },
-    /// Write bytes.
+    /// Writes a byte range.
     Put {
-        /// From which on.
+        /// Address of the first byte.
         at: u64,
-        /// What.
+        /// The bytes to write.
         data: Content,
-        /// What they are called.
+        /// A label for the range in the history.
         name: Arc<str>,
     },
-    /// Take a lock.
+    /// Acquires a lock.
     Lock {
-        /// Its name.
+        /// Name of the lock.
         key: Arc<str>,
     },
-    /// Give a lock back.
+    /// Releases a lock.
     Unlock {
-        /// Its name.
+        /// Name of the lock.
         key: Arc<str>,
     },
-    /// Wait until all machines are here.
+    /// Waits until all machines have arrived at the barrier.
     Barrier,
-    /// Compute.
+    /// Computes for a given time.
     Work {
-        /// For so many nanoseconds.
+        /// Duration in nanoseconds.
         time: u64,
     },
-    /// Carry out a program.
+    /// Runs a program.
     Run {
-        /// Which.
+        /// The program.
         program: Box<Program>,
     },
-    /// End the program, since it can never go on.
+    /// Aborts a program that can never continue, for example because of a deadlock.
     Stop {
-        /// The operation that it was begun with.
+        /// The `Run` call that started the program.
         op: OpId,
-        /// Why not.
+        /// The explanation, for the error reply.
         why: Arc<str>,
     },
-    /// Have more memory, at once: all machines are told in one moment.
+    /// Appends pages to the address space. Must be called on all machines at the same instant.
     Grow {
-        /// What is in it.
+        /// The initial contents of the new pages.
         content: Content,
-        /// How many bytes an item in it has, if that is less than a word: 1 or 2.
+        /// The element size in bytes if it is 1 or 2. Any other value means that diffs compare words.
         #[serde(default)]
         item: u8,
     },
-    /// Add variables and locks, at once: all machines are told in one moment.
+    /// Adds variables and locks. Must be called on all machines at the same instant.
     Declare {
         /// The variables, each with the address of its 8 bytes.
         variables: Vec<(Arc<str>, u64)>,
-        /// The locks.
+        /// The names of the locks.
         locks: Vec<Arc<str>>,
     },
 }
 
-/// What the asker is told.
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// It is done.
+    /// The call succeeded.
     Done,
-    /// What a variable holds.
+    /// The value of a variable.
     Value(i64),
-    /// What was read.
+    /// The bytes read.
     Bytes(Content),
-    /// The program has ended, and returned this.
+    /// The program has finished with this result.
     Ended(Value),
-    /// It cannot be done.
+    /// The call failed.
     Refused {
-        /// Why not.
+        /// The cause of the failure.
         reason: Reason,
-        /// More of that, in words.
+        /// A human-readable explanation, which may be empty.
         detail: Arc<str>,
     },
 }
 
-/// Why something cannot be done.
+/// The reason why a call failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reason {
-    /// There is no such variable, lock or place.
+    /// The variable, lock or address does not exist.
     Unknown,
     /// The machine holds the lock already.
     Held,
     /// The machine does not hold the lock.
     NotHeld,
-    /// A machine has crashed, and its pages and locks with it.
+    /// A machine has crashed, and its pages and locks are lost.
     Lost,
-    /// It can never go on.
+    /// The program was aborted because it could never continue.
     Stuck,
     /// The program has raised an error.
     Raised,

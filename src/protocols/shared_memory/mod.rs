@@ -1,35 +1,40 @@
-//! Distributed shared memory: programs on many machines read and write one memory, page by page.
+//! Distributed shared memory (DSM): programs on several machines read and write one address space, which is
+//! kept coherent page by page.
 //!
-//! Notes, section 2.8, definitions 8.1 to 8.6 and figures 2.45 and 2.46; Li and Hudak, *Memory coherence in shared virtual
-//! memory systems* (1989); Keleher, Cox, Dwarkadas and Zwaenepoel, *TreadMarks* (1994).
+//! Follows Li and Hudak, *Memory coherence in shared virtual memory systems* (1989); Keleher, Cox, Dwarkadas
+//! and Zwaenepoel, *TreadMarks* (1994); and the notes, section 2.8, definitions 8.1 to 8.6 and figures 2.45
+//! and 2.46.
 //!
-//! ```text
-//!  swap, ivy       a page has an owner; who wants it asks its manager                        `owned.rs`
-//!  single_writer   a page has versions; one machine may write the next                       `versions.rs`
-//!  treadmarks      all may write; who takes a lock hears of it, and asks when it looks       `intervals.rs`, `lazy.rs`
-//!  eager           all may write; who gives a lock back tells everybody                      `eager.rs`
-//! ```
-//! What is common to all: a machine and what it does (`machine.rs`), its part of the memory (`memory.rs`), locks, the barrier,
-//! and requests that are repeated (`requests.rs`).
+//! | protocol | method | files |
+//! |---|---|---|
+//! | `swap`, `ivy` | each page has an owner, which its manager tracks | `owned.rs` |
+//! | `single_writer` | pages have versions, and one machine may write the next version | `versions.rs` |
+//! | `treadmarks` | lazy release consistency: write notices travel with locks, and diffs are fetched on access | `intervals.rs`, `lazy.rs` |
+//! | `eager` | eager release consistency: a release sends diffs to all copies | `eager.rs` |
+//!
+//! All protocols share the execution loop (`machine.rs`), the local page table (`memory.rs`), the locks, the
+//! barrier, and the retransmission of requests (`requests.rs`).
 //!
 //! # Invariants
-//! | | invariant | |
+//! | | invariant | meaning |
 //! |---|---|---|
-//! | 1 | `OneWriter` | who may write to a page is the only one who may use it (not with `treadmarks` and `eager`) |
-//! | 2 | `NoStaleAfterAcquire` | what was written before a lock was given back is there when somebody else takes it |
-//! | 3 | `VectorsGrow` | vectors grow, and not within an interval in which something is written |
-//! | 4 | `LockExclusive` | a lock has one holder |
+//! | 1 | `OneWriter` | while one machine may write a page, no other may access it (except with `treadmarks` and `eager`) |
+//! | 2 | `NoStaleAfterAcquire` | writes before the release of a lock are visible after its next acquisition |
+//! | 3 | `VectorsGrow` | vector timestamps never decrease, and do not change during an interval with writes |
+//! | 4 | `LockExclusive` | a lock has at most one holder |
 //!
 //! # Deviations
-//! - The notes' definition 8.3 does not say what happens when two want to write at a time: here the owner of a page gives it
-//!   away once (`versions.rs`).
-//! - TreadMarks' barrier sends the intervals of all to all; so does this one, but for those that somebody knows.
-//! - Nothing is recovered when a machine crashes. The others notice, and say so to whoever needs them.
+//! - Definition 8.3 of the notes does not cover two concurrent writers. Here the owner of a page transfers it
+//!   to only one of them (`versions.rs`).
+//! - The barrier of TreadMarks sends all intervals to all machines. This one omits the intervals that the
+//!   receiver already has.
+//! - There is no crash recovery. The other machines detect a crash, and then fail every operation that needs
+//!   communication.
 mod barrier;
 mod config;
-mod deeds;
 mod diff;
 mod eager;
+mod history;
 mod intervals;
 mod invariants;
 mod lazy;
@@ -43,14 +48,14 @@ pub mod programs;
 mod requests;
 mod versions;
 
-pub use barrier::Gathered;
+pub use barrier::BarrierArrivals;
 pub use config::{Config, Costs, Kind, Mutant, Start};
-pub use deeds::{Deed, Deeds};
 pub use diff::Diff;
 use distlab_sim::{
     Access as Kinds, Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
 };
-pub use intervals::Knowledge;
+pub use history::{ProgramHistory, ProgramOp};
+pub use intervals::IntervalLog;
 pub use invariants::Monitor;
 pub use locks::Lock;
 pub use log::{Event, Log};
@@ -58,9 +63,16 @@ pub use machine::{Counts, Job, Machine, Machine as Node, Phase};
 pub use memory::{Access, Frame, Memory, Missing, Open, Page, Twin, Writer};
 pub use message::*;
 pub use owned::Managed;
-pub use requests::{Pending, Served, What};
+pub use requests::{Pending, RequestKind, Served};
 
-/// What a message weighs beside what it carries, in bytes.
+// Former names, which keep working.
+#[doc(hidden)]
+pub use self::{
+    BarrierArrivals as Gathered, IntervalLog as Knowledge, LockRequest as Wish, PageRequest as Place,
+    ProgramHistory as Deeds, ProgramOp as Deed, RequestKind as What, TimestampedDiff as Dated,
+};
+
+/// Size of a message without its payload, in bytes.
 const HEADER: u64 = 64;
 
 impl Protocol for Machine {
@@ -72,19 +84,19 @@ impl Protocol for Machine {
     type Monitor = Monitor;
 
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
-        self.started(cx);
+        self.start(cx);
     }
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
-        self.comes(cx, from, msg);
+        self.receive(cx, from, msg);
     }
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
-        self.goes_off(cx, timer);
+        self.handle_timer(cx, timer);
     }
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
-        self.asked(cx, op, call);
+        self.handle_call(cx, op, call);
     }
     fn on_down(&mut self, cx: &mut Cx<'_, Self>, node: NodeId, _: u32) {
-        self.crashed(cx, node);
+        self.on_machine_crashed(cx, node);
     }
     fn watches(&self) -> bool {
         true
@@ -93,19 +105,20 @@ impl Protocol for Machine {
         self.has_foreign_program()
     }
     fn status(&self, (): &()) -> Status {
-        self.facts()
+        self.report_status()
     }
     fn weight(msg: &Msg) -> Option<u64> {
-        Some(Self::weighs(msg))
+        Some(Self::message_size(msg))
     }
-    /// Reads and writes of variables, locks, and of commands `("lock", name)`, `("unlock", name)`, `("read", name)`,
-    /// `("write", name, value)`, `("barrier",)`.
+    /// Converts a workload request into a call. Supports reads and writes of variables, lock operations, and
+    /// the commands `("lock", name)`, `("unlock", name)`, `("read", name)`, `("write", name, value)` and
+    /// `("barrier",)`.
     fn compose(&self, request: &Request) -> Option<Call> {
         let key = request.key.clone();
-        let whole = |value: &Value| if let Value::Int(it) = value { Some(*it) } else { None };
+        let integer = |value: &Value| if let Value::Int(it) = value { Some(*it) } else { None };
         match (&request.kind, &request.value) {
             (Kinds::Read, _) => Some(Call::Read { key }),
-            (Kinds::Update | Kinds::Insert, value) => Some(Call::Write { key, value: whole(value)? }),
+            (Kinds::Update | Kinds::Insert, value) => Some(Call::Write { key, value: integer(value)? }),
             (Kinds::Only(Verb::Acquire), _) => Some(Call::Lock { key }),
             (Kinds::Only(Verb::Release), _) => Some(Call::Unlock { key }),
             (Kinds::Only(Verb::Command), Value::List(words)) => {
@@ -117,7 +130,7 @@ impl Protocol for Machine {
                     "lock" => Call::Lock { key: text(1)? },
                     "unlock" => Call::Unlock { key: text(1)? },
                     "read" => Call::Read { key: text(1)? },
-                    "write" => Call::Write { key: text(1)?, value: whole(words.get(2)?)? },
+                    "write" => Call::Write { key: text(1)?, value: integer(words.get(2)?)? },
                     "barrier" => Call::Barrier,
                     _ => return None,
                 })

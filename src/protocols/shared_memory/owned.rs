@@ -1,9 +1,10 @@
-//! Pages that have an owner, and a manager who knows who that is.
+//! The `swap` and `ivy` protocols: each page has an owner, and a fixed manager tracks the owner and the copy
+//! set.
 //!
 //! ```text
-//!  swap   asker --Ask--> manager --Forward--> who wanted it last --Page--> asker
-//!  ivy    asker --Ask--> manager --Invalidate--> each reader --Invalidated--> manager      only to write
-//!                        manager --Forward--> owner --Page--> asker --Confirm--> manager
+//!  swap   requester --Ask--> manager --Forward--> last requester --Page--> requester
+//!  ivy    requester --Ask--> manager --Invalidate--> each reader --Invalidated--> manager     (writes only)
+//!                            manager --Forward--> owner --Page--> requester --Confirm--> manager
 //! ```
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,20 +16,20 @@ use super::config::{Kind, Start};
 use super::log::Event;
 use super::machine::{Machine, Provided};
 use super::memory::{Access, Frame};
-use super::message::{Answer, Msg, Place, Sent, Tag};
-use super::requests::What;
+use super::message::{Answer, Msg, PageRequest, Sent, Tag};
+use super::requests::RequestKind;
 
-/// A page, as its manager knows it.
+/// The manager's directory entry for one page.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Managed {
-    /// Who has it, or gets it before all who ask from now on.
+    /// The owner. With `swap`, the last requester, which may still be waiting for the page.
     owner: NodeId,
-    /// Who may read it.
+    /// The copy set: the machines that may read the page.
     copies: SortedSet<NodeId>,
-    /// On its way to somebody, and who must give up a copy before that.
-    busy: Option<(Tag, Place, SortedSet<NodeId>)>,
-    /// Who else wants it.
-    waiting: VecDeque<(Tag, Place)>,
+    /// The request in progress, and the readers that have not acknowledged its invalidation yet.
+    busy: Option<(Tag, PageRequest, SortedSet<NodeId>)>,
+    /// The queued requests.
+    waiting: VecDeque<(Tag, PageRequest)>,
 }
 
 impl Machine {
@@ -42,21 +43,25 @@ impl Machine {
         self.managed.entry(page).or_insert_with(|| Managed { owner, copies, ..Managed::default() })
     }
 
-    /// Asks for a page.
-    pub(super) fn ask_for(&mut self, cx: &mut Cx<'_, Self>, page: u32, write: bool) -> Provided {
+    /// Requests a page from its manager.
+    pub(super) fn request_page(&mut self, cx: &mut Cx<'_, Self>, page: u32, write: bool) -> Provided {
         let manager = self.memory.pages[page as usize].home;
-        let tag = self.begin(cx, What::Page(page, write), SortedSet::new());
-        self.say(cx, manager, Msg::Ask(tag, Place { page, write, whole: true, version: 0 }));
+        let tag = self.begin_request(cx, RequestKind::Page(page, write), SortedSet::new());
+        self.send_for_request(
+            cx,
+            manager,
+            Msg::Ask(tag, PageRequest { page, write, whole: true, version: 0 }),
+        );
         Provided::Awaited
     }
 
-    /// As the manager: somebody wants a page.
-    pub(super) fn on_ask(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, place: Place) {
-        let is_one = self.config.protocol == Kind::Swap;
+    /// On the manager: forwards or queues a page request.
+    pub(super) fn on_ask(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, place: PageRequest) {
+        let is_swap = self.config.protocol == Kind::Swap;
         let managed = self.managed(place.page);
-        if is_one {
+        if is_swap {
             let owner = std::mem::replace(&mut managed.owner, tag.machine);
-            return self.say(cx, owner, Msg::Forward(tag, place));
+            return self.send_for_request(cx, owner, Msg::Forward(tag, place));
         }
         managed.waiting.push_back((tag, place));
         self.serve_next(cx, place.page);
@@ -70,13 +75,13 @@ impl Machine {
         let Some((tag, place)) = managed.waiting.pop_front() else { return };
         let others = managed.copies.iter().copied().filter(|it| *it != tag.machine && *it != managed.owner);
         let readers: SortedSet<NodeId> = if place.write { others.collect() } else { SortedSet::new() };
-        let place = Place { whole: !managed.copies.contains(&tag.machine), ..place };
+        let place = PageRequest { whole: !managed.copies.contains(&tag.machine), ..place };
         managed.busy = Some((tag, place, readers.clone()));
         if readers.is_empty() {
             return self.forward(cx, page);
         }
         for reader in readers {
-            self.say(cx, reader, Msg::Invalidate(tag, place));
+            self.send_for_request(cx, reader, Msg::Invalidate(tag, place));
         }
     }
 
@@ -84,27 +89,33 @@ impl Machine {
         let managed = self.managed(page);
         if let Some((tag, place, _)) = managed.busy.clone() {
             let owner = managed.owner;
-            self.say(cx, owner, Msg::Forward(tag, place));
+            self.send_for_request(cx, owner, Msg::Forward(tag, place));
         }
     }
 
-    /// To a reader: somebody wants to write.
-    pub(super) fn give_up(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, tag: Tag, place: Place) {
+    /// On a reader: invalidates its copy, and acknowledges that to the manager.
+    pub(super) fn invalidate_copy(
+        &mut self,
+        cx: &mut Cx<'_, Self>,
+        from: NodeId,
+        tag: Tag,
+        place: PageRequest,
+    ) {
         self.memory.pages[place.page as usize].access = Access::None;
         let answer = Answer { page: place.page, granted: false, owner: from };
-        self.say(cx, from, Msg::Invalidated(tag, answer));
+        self.send_for_request(cx, from, Msg::Invalidated(tag, answer));
     }
 
-    /// As the manager: a reader has given a page up.
-    pub(super) fn given_up(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, tag: Tag, page: u32) {
+    /// On the manager: handles a reader's acknowledgment, and forwards the request after the last one.
+    pub(super) fn on_copy_invalidated(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, tag: Tag, page: u32) {
         let busy = self.managed(page).busy.as_mut().filter(|it| it.0.is_same(tag));
         if busy.is_some_and(|it| it.2.remove(&from) && it.2.is_empty()) {
             self.forward(cx, page);
         }
     }
 
-    /// To who has a page: somebody gets it.
-    pub(super) fn on_forward(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, place: Place) {
+    /// On the owner: sends the page to the requester, and gives up write access or the whole copy.
+    pub(super) fn on_forward(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, place: PageRequest) {
         let page = &mut self.memory.pages[place.page as usize];
         let moves = place.write || self.config.protocol == Kind::Swap;
         let content = place.whole.then(|| page.frame.content());
@@ -113,18 +124,18 @@ impl Machine {
             page.frame = Frame::Missing;
         }
         let sent = Sent { page: place.page, version: page.version, content };
-        self.say(cx, tag.machine, Msg::Page(tag, Arc::new(sent)));
+        self.send_for_request(cx, tag.machine, Msg::Page(tag, Arc::new(sent)));
     }
 
-    /// The page is here.
+    /// On the requester: installs the page, and resumes the job.
     pub(super) fn on_page(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, sent: &Sent) {
         if !self.awaits(tag) {
             return;
         }
-        let Some(What::Page(number, write)) = self.end(cx) else { return };
-        let is_one = self.config.protocol == Kind::Swap;
+        let Some(RequestKind::Page(number, write)) = self.end_request(cx) else { return };
+        let is_swap = self.config.protocol == Kind::Swap;
         let page = &mut self.memory.pages[number as usize];
-        page.access = if write || is_one { Access::Write } else { Access::Read };
+        page.access = if write || is_swap { Access::Write } else { Access::Read };
         page.version = sent.version;
         let is_own = page.access == Access::Write;
         if let Some(content) = &sent.content {
@@ -133,16 +144,16 @@ impl Machine {
         if is_own {
             self.memory.log.push(Event::Own(number));
         }
-        if !is_one {
+        if !is_swap {
             let page = &self.memory.pages[number as usize];
-            let (manager, place) = (page.home, Place { page: number, write, whole: false, version: 0 });
-            self.say(cx, manager, Msg::Confirm(tag, place));
+            let (manager, place) = (page.home, PageRequest { page: number, write, whole: false, version: 0 });
+            self.send_for_request(cx, manager, Msg::Confirm(tag, place));
         }
-        self.go_on(cx);
+        self.advance(cx);
     }
 
-    /// As the manager: a page has come where it should.
-    pub(super) fn on_confirm(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, place: Place) {
+    /// On the manager: completes a request whose page has arrived, and serves the next one.
+    pub(super) fn on_confirm(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, place: PageRequest) {
         let managed = self.managed(place.page);
         if !managed.busy.as_ref().is_some_and(|it| it.0.is_same(tag)) {
             return;
@@ -156,8 +167,9 @@ impl Machine {
         self.serve_next(cx, place.page);
     }
 
-    /// As the manager: somebody has waited for long. Perhaps it was lost that a page has come where it should.
-    pub(super) fn ask_who_is_late(&mut self, cx: &mut Cx<'_, Self>, place: Place) {
+    /// On the manager: handles a retransmitted request. The `Confirm` of the request in progress may have
+    /// been lost, so requests it again.
+    pub(super) fn request_confirmation(&mut self, cx: &mut Cx<'_, Self>, place: PageRequest) {
         if self.config.protocol == Kind::Ivy
             && let Some((tag, place, _)) = self.managed(place.page).busy.clone()
         {
@@ -166,8 +178,8 @@ impl Machine {
         }
     }
 
-    /// The manager asks whether a page has come.
-    pub(super) fn on_settle(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, tag: Tag, place: Place) {
+    /// Repeats the `Confirm` for a request that has completed.
+    pub(super) fn on_settle(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, tag: Tag, place: PageRequest) {
         if !self.awaits(tag) && tag.number <= self.requests {
             self.counts.repeated += 1;
             cx.send_at_once(from, Msg::Confirm(tag, place));

@@ -1,12 +1,14 @@
-//! Reliable delivery: a machine repeats its request until it is answered, and whoever has a part in the answer knows the
-//! request again and repeats what it said.
+//! Retransmission and duplicate detection. A machine retransmits its request until it has all responses. A
+//! machine that receives a retransmission does not execute it again, but resends the messages that it sent
+//! for that request.
 //!
 //! ```text
-//!  idle --[begin]--> waits --all have answered [heard]--> idle
-//!                    '--an answer is late [ask_again]--'
+//!  idle    --[begin_request]--> waiting
+//!  waiting --timeout [on_retry_timeout]--> waiting
+//!  waiting --all responses have arrived [record_response]--> idle
 //! ```
-//! A machine has one request after the other, so of each machine only the last one needs to be remembered. On a network
-//! that loses nothing this costs no message.
+//! A machine has one outstanding request at a time, so only the last request of each machine must be
+//! remembered. There are no separate acknowledgments, so this costs no messages unless a request times out.
 use std::sync::Arc;
 
 use distlab_components::content::Content;
@@ -15,60 +17,65 @@ use distlab_sim::{Cx, NodeId, SortedMap, SortedSet, Span, Time};
 
 use super::diff::Diff;
 use super::machine::Machine;
-use super::message::{Dated, Msg, Tag, Timer};
+use super::message::{Msg, Tag, Timer, TimestampedDiff};
 
-/// How long a byte may take on a busy network.
-const NS_A_BYTE: u64 = 1_000;
+/// Allowance per payload byte and per machine in the retransmission timeout, in nanoseconds.
+const TIMEOUT_NS_PER_BYTE: u64 = 1_000;
 
-/// A request of a machine's own.
+/// The outstanding request of a machine.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Pending {
-    /// Its number.
+    /// Sequence number of the request.
     pub number: u64,
-    /// For what.
-    pub what: What,
-    /// Who has not answered yet.
+    /// The kind of request, and its partial results.
+    pub what: RequestKind,
+    /// The machines that have not responded yet.
     pub awaited: SortedSet<NodeId>,
-    /// What was said, to be said again.
+    /// The messages sent for this request, for retransmission.
     said: Vec<(NodeId, Msg)>,
     attempt: u32,
-    /// How much of the memory was said.
+    /// Total payload of those messages, in bytes.
     bytes: u64,
 }
 
-/// What a machine waits for.
+/// The kind of an outstanding request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum What {
-    /// A lock.
+#[serde(rename = "What", rename_all = "snake_case")]
+pub enum RequestKind {
+    /// The acquisition of this lock.
     Lock(u32),
-    /// All others at a barrier.
+    /// An arrival at the barrier.
     Barrier,
-    /// A page, perhaps to write.
+    /// A page, and whether write access is requested.
     Page(u32, bool),
-    /// What has changed on a page, and what there is of that so far.
-    Diffs(u32, Option<Content>, Vec<Dated>),
-    /// What has changed on a page since it was here; whether somebody has wanted to write to it meanwhile.
+    /// The diffs of a page, with the whole copy and the diffs received so far.
+    Diffs(u32, Option<Content>, Vec<TimestampedDiff>),
+    /// The latest version of a page, and whether an invalidation has arrived meanwhile.
     Fetch(u32, bool),
-    /// That nobody else reads a page any more; whether its owner has given it away, and to whom.
+    /// Exclusive access to a page, whether its owner has granted it, and the owner that the response named.
     Claim(u32, bool, NodeId),
-    /// That what it has written is everywhere, and where it was sent.
+    /// An eager update: the diffs, and for each page the machines to which they were sent.
     Update(Vec<(u32, Arc<Diff>)>, SortedMap<u32, SortedSet<NodeId>>),
 }
 
-/// What a machine has done for the last request of another one.
+/// The record of another machine's last request, with the messages sent for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Served {
     number: u64,
-    /// Which orders it has had, one bit each.
+    /// The kinds of messages already executed for the request; see [`Msg::order`].
     orders: u16,
     attempt: u32,
     said: Vec<(NodeId, Msg)>,
 }
 
 impl Machine {
-    /// Begins a request, and returns its tag.
-    pub(super) fn begin(&mut self, cx: &mut Cx<'_, Self>, what: What, awaited: SortedSet<NodeId>) -> Tag {
+    /// Starts a request, and returns its tag.
+    pub(super) fn begin_request(
+        &mut self,
+        cx: &mut Cx<'_, Self>,
+        what: RequestKind,
+        awaited: SortedSet<NodeId>,
+    ) -> Tag {
         self.requests += 1;
         let number = self.requests;
         self.pending = Some(Pending { number, what, awaited, said: Vec::new(), attempt: 0, bytes: 0 });
@@ -76,26 +83,26 @@ impl Machine {
         Tag { machine: self.me, attempt: 0, number }
     }
 
-    /// Whether an answer is to the request that is pending.
+    /// Returns `true` if `tag` belongs to this machine's outstanding request.
     pub(super) fn awaits(&self, tag: Tag) -> bool {
         tag.machine == self.me && self.pending.as_ref().is_some_and(|it| it.number == tag.number)
     }
 
-    /// Somebody has answered the pending request. True: all have.
-    pub(super) fn heard(&mut self, from: NodeId) -> bool {
+    /// Records a response to the outstanding request. Returns `true` if it was the last one.
+    pub(super) fn record_response(&mut self, from: NodeId) -> bool {
         self.pending.as_mut().is_some_and(|it| it.awaited.remove(&from) && it.awaited.is_empty())
     }
 
-    /// The pending request has been answered.
-    pub(super) fn end(&mut self, cx: &mut Cx<'_, Self>) -> Option<What> {
+    /// Ends the outstanding request, and returns it.
+    pub(super) fn end_request(&mut self, cx: &mut Cx<'_, Self>) -> Option<RequestKind> {
         if self.config.retry > 0 {
             cx.disarm(Timer::Retry);
         }
         self.pending.take().map(|it| it.what)
     }
 
-    /// Says something on behalf of a request, and remembers it.
-    pub(super) fn say(&mut self, cx: &mut Cx<'_, Self>, to: NodeId, msg: Msg) {
+    /// Sends a message that belongs to a request, and stores it for retransmission.
+    pub(super) fn send_for_request(&mut self, cx: &mut Cx<'_, Self>, to: NodeId, msg: Msg) {
         let tag = msg.tag();
         if self.config.retry > 0 {
             let own = self.pending.as_mut().filter(|it| tag.machine == self.me && it.number == tag.number);
@@ -119,11 +126,12 @@ impl Machine {
         cx.send_at_once(to, msg);
     }
 
-    /// Whether something asked for is new. If it was asked for again, all that was said for it is repeated.
+    /// Returns `true` if a request message has not been executed before. For a retransmission, resends all
+    /// messages sent for that request.
     pub(super) fn is_new(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, order: u16) -> bool {
         let served = self.served.entry(tag.machine).or_default();
         if tag.number < served.number {
-            return false; // who asked has gone on
+            return false; // the requester has moved on to a later request
         }
         if tag.number > served.number {
             *served = Served { number: tag.number, attempt: tag.attempt, ..Served::default() };
@@ -133,32 +141,32 @@ impl Machine {
         if tag.attempt > served.attempt {
             served.attempt = tag.attempt;
             let said = served.said.clone();
-            self.repeat(cx, said, tag.attempt);
+            self.resend(cx, said, tag.attempt);
         }
         is_new
     }
 
-    /// An answer is late.
-    pub(super) fn ask_again(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Retransmits the outstanding request.
+    pub(super) fn on_retry_timeout(&mut self, cx: &mut Cx<'_, Self>) {
         let Some(pending) = &mut self.pending else { return };
         pending.attempt += 1;
         let (attempt, said) = (pending.attempt, pending.said.clone());
         self.arm_retry(cx);
-        self.repeat(cx, said, attempt);
+        self.resend(cx, said, attempt);
     }
 
-    fn repeat(&mut self, cx: &mut Cx<'_, Self>, said: Vec<(NodeId, Msg)>, attempt: u32) {
+    fn resend(&mut self, cx: &mut Cx<'_, Self>, said: Vec<(NodeId, Msg)>, attempt: u32) {
         for (to, msg) in said {
             self.counts.repeated += u64::from(to != self.me);
             cx.send_at_once(to, msg.again(attempt));
         }
     }
 
-    /// Whoever waits for long waits for something that takes long: each time it waits twice as long.
+    /// Starts the retransmission timer, with exponential backoff and an allowance for the payload.
     fn arm_retry(&self, cx: &mut Cx<'_, Self>) {
         let Some(pending) = self.pending.as_ref().filter(|_| self.config.retry > 0) else { return };
         let factor = 1_u64.checked_shl(pending.attempt).unwrap_or(u64::MAX);
-        let busy = pending.bytes.saturating_mul(u64::from(self.config.machines) * NS_A_BYTE);
+        let busy = pending.bytes.saturating_mul(u64::from(self.config.machines) * TIMEOUT_NS_PER_BYTE);
         let span = (self.config.retry.saturating_add(busy)).saturating_mul(factor);
         cx.arm(Timer::Retry, Span::exactly(span.min(Time::MAX / 4)));
     }

@@ -1,4 +1,4 @@
-//! The worked examples that everybody's tests share: `tests/cases/dsm.json`.
+//! Runs the worked examples in `tests/cases/dsm.json`, which the Python tests use too.
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
@@ -17,10 +17,10 @@ fn text(it: &Json) -> &str {
     it.as_str().unwrap()
 }
 
-/// A shared memory as a case describes it, and the names of its pages.
+/// Creates the shared memory that a case describes, and returns it with the names of its pages.
 fn set_up(case: &Json, protocol: &str, machines: u64, mutant: Option<Mutant>) -> (Dsm, Vec<String>) {
     let (mut pages, mut variables, mut initial) = (Vec::new(), Vec::new(), Content::default());
-    // The order of the file, which a map of `serde_json` has lost: names of pages are in that of the alphabet in all cases.
+    // `serde_json` does not preserve the order of keys, but all cases name their pages in alphabetical order.
     let listed: BTreeSet<&str> =
         case["variables"].as_object().unwrap().values().map(|it| text(&it[0])).collect();
     pages.extend(listed.into_iter().map(str::to_owned));
@@ -42,31 +42,31 @@ fn set_up(case: &Json, protocol: &str, machines: u64, mutant: Option<Mutant>) ->
 }
 
 fn call(words: &[Json]) -> Call {
-    let whole = |it: &Json| it.as_i64().unwrap_or_else(|| text(it).parse().unwrap());
+    let integer = |it: &Json| it.as_i64().unwrap_or_else(|| text(it).parse().unwrap());
     match text(&words[0]) {
         "lock" => lock(text(&words[1])),
         "unlock" => unlock(text(&words[1])),
         "read" => read(text(&words[1])),
-        "write" => write(text(&words[1]), whole(&words[2])),
+        "write" => write(text(&words[1]), integer(&words[2])),
         "barrier" => Call::Barrier,
         other => panic!("{other}"),
     }
 }
 
-/// Carries out a case; `Err`: the first thing that is not as it should be.
-fn carry_out(case: &Json, mutant: Option<Mutant>) -> Result<(), String> {
+/// Runs a case. The error describes the first mismatch.
+fn run_case(case: &Json, mutant: Option<Mutant>) -> Result<(), String> {
     let machines = case["machines"].as_u64().unwrap();
     let (mut dsm, pages) = set_up(case, text(&case["protocol"]), machines, mutant);
     let steps = case["steps"].as_array().unwrap();
-    let mut meeting = 0;
+    let mut arrivals = 0;
     for (number, step) in steps.iter().enumerate() {
         let words = step["do"].as_array().unwrap();
         let machine: u32 = text(&words[0])[1..].parse().unwrap();
         let before = dsm.counts();
-        let op = dsm.ask(machine, call(&words[1..]));
+        let op = dsm.invoke(machine, call(&words[1..]));
         if text(&words[1]) == "barrier" {
-            meeting += 1;
-            if meeting % machines != 0 {
+            arrivals += 1;
+            if arrivals % machines != 0 {
                 continue;
             }
         }
@@ -119,25 +119,25 @@ fn carry_out(case: &Json, mutant: Option<Mutant>) -> Result<(), String> {
 }
 
 #[test]
-fn every_case_comes_out_as_worked_out_by_hand() {
+fn every_case_has_its_expected_results() {
     let cases = cases();
     let programs = cases["programs"].as_array().unwrap();
-    let run = |case: &Json| carry_out(case, None).err().map(|it| format!("{}: {it}", case["name"]));
+    let run = |case: &Json| run_case(case, None).err().map(|it| format!("{}: {it}", case["name"]));
     let wrong: Vec<String> = programs.iter().filter_map(run).collect();
     assert!(wrong.is_empty() && programs.len() > 10, "{}", wrong.join("\n"));
 }
 
 #[test]
-fn each_broken_rule_is_caught_by_its_case() {
+fn each_mutant_fails_its_case() {
     let cases = cases();
     for (mutant, name, _) in MUTANTS {
         let programs = cases["programs"].as_array().unwrap();
         let case = programs.iter().find(|it| it["name"] == name).unwrap();
-        assert!(carry_out(case, Some(mutant)).is_err(), "{mutant:?} passes {name}");
+        assert!(run_case(case, Some(mutant)).is_err(), "{mutant:?} passes {name}");
     }
 }
 
-/// What all reads return, machine by machine, whatever order the steps take.
+/// Collects in `found` the read results of all machines for every interleaving of their steps.
 fn every_order(
     dsm: &Dsm,
     left: &[&[Json]],
@@ -155,9 +155,9 @@ fn every_order(
             (dsm.clone(), left.to_vec(), waiting.to_vec(), read.to_vec());
         let op = waiting[machine]
             .take()
-            .unwrap_or_else(|| dsm.ask(machine as u32, call(step.as_array().unwrap())));
+            .unwrap_or_else(|| dsm.invoke(machine as u32, call(step.as_array().unwrap())));
         match dsm.wait(op, 10 * MS).unwrap() {
-            // It waits for a lock: somebody else goes on.
+            // The machine is blocked on a lock, so another one must go first.
             None => continue,
             Some(Reply::Value(value)) => read[machine].push(value),
             Some(_) => {}
@@ -168,7 +168,7 @@ fn every_order(
 }
 
 #[test]
-fn small_programs_read_what_they_may_in_every_order() {
+fn litmus_tests_have_exactly_the_allowed_outcomes() {
     let cases = cases();
     let mut tried = 0;
     for case in cases["litmus"].as_array().unwrap() {

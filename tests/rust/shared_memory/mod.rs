@@ -1,5 +1,5 @@
-//! Distributed shared memory: the notes' examples, random programs without races under every protocol, faults, and rules
-//! that are broken on purpose.
+//! Tests of the distributed shared memory: worked examples, random race-free programs under every protocol,
+//! crashes, and mutation tests.
 mod cases;
 mod programs;
 mod random;
@@ -13,15 +13,15 @@ use distlab::sim::{self, Distribution, Invariants, Network, NodeId, OpId, Time, 
 pub const MS: Time = 1_000_000;
 pub const S: Time = 1_000 * MS;
 
-/// How a small shared memory is set up: 8 bytes for each variable, `each` of them on a page.
+/// Returns the configuration of a small shared memory, with `each` variables of 8 bytes on each page.
 pub fn config(protocol: Kind, machines: u32, variables: u32, locks: u32, each: u32) -> Config {
-    let place = |it: u32| u64::from(it / each) * 64 + u64::from(it % each) * 8;
+    let address = |it: u32| u64::from(it / each) * 64 + u64::from(it % each) * 8;
     Config {
         machines,
         protocol,
         start: if protocol == Kind::Swap { Start::Divided } else { Start::Everywhere },
         page_size: 64,
-        variables: (0..variables).map(|it| (format!("v{it}").into(), place(it))).collect(),
+        variables: (0..variables).map(|it| (format!("v{it}").into(), address(it))).collect(),
         locks: (0..locks).map(|it| format!("L{it}").into()).collect(),
         causal: true,
         costs: Costs::default(),
@@ -32,7 +32,7 @@ pub fn config(protocol: Kind, machines: u32, variables: u32, locks: u32, each: u
     }
 }
 
-/// A world in which every message takes 1 ms.
+/// Returns a world configuration in which every message takes 1 ms.
 pub fn calm(seed: u64) -> sim::Config {
     let network = Network { latency: Distribution::Constant(MS), ..Network::default() };
     sim::Config { seed, network, ..sim::Config::default() }
@@ -56,7 +56,7 @@ impl Dsm {
         Self { world, machines }
     }
 
-    pub fn ask(&mut self, machine: u32, call: Call) -> OpId {
+    pub fn invoke(&mut self, machine: u32, call: Call) -> OpId {
         self.world.call(NodeId(machine), call).unwrap()
     }
 
@@ -64,9 +64,9 @@ impl Dsm {
         self.world.op(op).unwrap().reply().cloned()
     }
 
-    /// Lets everything happen until an operation is answered, for at most `most`.
-    pub fn wait(&mut self, op: OpId, most: Time) -> Result<Option<Reply>, String> {
-        let until = self.world.now() + most;
+    /// Runs until an operation has a reply, for at most `limit`.
+    pub fn wait(&mut self, op: OpId, limit: Time) -> Result<Option<Reply>, String> {
+        let until = self.world.now() + limit;
         let open = |world: &World<Node>| world.op(op).unwrap().answer.is_none();
         while open(&self.world) {
             let more = self.world.run_while(until, u64::MAX, &mut 0, open);
@@ -81,7 +81,7 @@ impl Dsm {
         self.world.node(NodeId(machine)).state().unwrap()
     }
 
-    /// Messages, payload and diffs so far.
+    /// Returns the total numbers of messages, payload bytes and diffs so far.
     pub fn counts(&self) -> [u64; 3] {
         let all = (0..self.machines).map(|it| self.node(it).counts);
         all.fold([0; 3], |sum, it| [sum[0] + it.messages, sum[1] + it.payload, sum[2] + it.diffs])

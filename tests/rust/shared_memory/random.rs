@@ -1,4 +1,5 @@
-//! Random programs that take a lock for each variable, and so have no races: every read returns what was written last.
+//! Random race-free programs, in which a lock protects each variable. Every read must return the last value
+//! written.
 use std::collections::BTreeMap;
 
 use super::*;
@@ -7,39 +8,40 @@ use distlab::sim::{Fault, Probability, Rng};
 
 const PROTOCOLS: [Kind; 5] = [Kind::Swap, Kind::Ivy, Kind::SingleWriter, Kind::Treadmarks, Kind::Eager];
 
-/// What a machine is doing.
+/// A machine's pending operation and held locks.
 #[derive(Clone, Default)]
-struct Doing {
+struct MachineState {
     op: Option<(OpId, Call)>,
     holds: Vec<u32>,
 }
 
-/// Machines that all go on by themselves.
-struct Storm {
+/// A run in which all machines issue random operations concurrently.
+struct RandomRun {
     dsm: Dsm,
-    doing: Vec<Doing>,
+    machine_states: Vec<MachineState>,
     variables: u32,
     locks: u32,
-    /// What was written last.
+    /// The last value written to each variable.
     values: BTreeMap<String, i64>,
     done: u64,
     meeting: bool,
 }
 
-impl Storm {
+impl RandomRun {
     fn new(seed: u64, network: Network, config: Config) -> Self {
         let (machines, variables, locks) =
             (config.machines, config.variables.len() as u32, config.locks.len() as u32);
         let size = config.variables.iter().map(|it| it.1 + 8).max().unwrap_or(0);
         let world = sim::Config { seed, network, ..calm(seed) };
         let dsm = Dsm::new(world, config, Content::zeros(size));
-        let doing = vec![Doing::default(); machines as usize];
-        Self { dsm, doing, variables, locks, values: BTreeMap::new(), done: 0, meeting: false }
+        let machine_states = vec![MachineState::default(); machines as usize];
+        Self { dsm, machine_states, variables, locks, values: BTreeMap::new(), done: 0, meeting: false }
     }
 
-    /// What a machine does next: it takes locks in one order, and uses only what they guard.
+    /// Chooses a machine's next operation. Locks are acquired in ascending order, and only protected
+    /// variables are accessed.
     fn next(&mut self, dice: &mut Rng, machine: usize) -> Call {
-        let holds = &self.doing[machine].holds;
+        let holds = &self.machine_states[machine].holds;
         if holds.is_empty() && self.meeting {
             return Call::Barrier;
         }
@@ -61,8 +63,10 @@ impl Storm {
         self.done += 1;
         match (call, reply) {
             (_, Reply::Refused { detail, .. }) => return Err(format!("{call:?}: {detail}")),
-            (Call::Lock { key }, _) => self.doing[machine].holds.push(key[1..].parse().unwrap()),
-            (Call::Unlock { key }, _) => self.doing[machine].holds.retain(|it| format!("L{it}") != **key),
+            (Call::Lock { key }, _) => self.machine_states[machine].holds.push(key[1..].parse().unwrap()),
+            (Call::Unlock { key }, _) => {
+                self.machine_states[machine].holds.retain(|it| format!("L{it}") != **key)
+            }
             (Call::Write { key, value }, _) => drop(self.values.insert(key.to_string(), *value)),
             (Call::Read { key }, Reply::Value(found)) => {
                 let expected = self.values.get(&**key).copied().unwrap_or(0);
@@ -75,27 +79,29 @@ impl Storm {
         Ok(())
     }
 
-    /// Goes on until so many operations are done.
+    /// Runs until `operations` operations have completed.
     fn run(&mut self, dice: &mut Rng, operations: u64) -> Result<(), String> {
         let mut met = 0;
         while self.done < operations {
-            for machine in 0..self.doing.len() {
-                if let Some((op, call)) = self.doing[machine].op.clone() {
+            for machine in 0..self.machine_states.len() {
+                if let Some((op, call)) = self.machine_states[machine].op.clone() {
                     let Some(reply) = self.dsm.reply(op) else { continue };
-                    self.doing[machine].op = None;
+                    self.machine_states[machine].op = None;
                     if matches!(call, Call::Barrier) {
                         met += 1;
-                        if met == self.doing.len() {
+                        if met == self.machine_states.len() {
                             (met, self.meeting) = (0, false);
                         }
                     }
                     self.finish(machine, &call, &reply)?;
                 }
-                // Who has met waits for the others, or it would go ahead to the next barrier.
-                let met_already = self.meeting && self.doing[machine].holds.is_empty() && met > 0;
+                // A machine that has left the barrier waits for the others to leave it, so that it does not
+                // enter the next one.
+                let met_already = self.meeting && self.machine_states[machine].holds.is_empty() && met > 0;
                 if !met_already {
                     let call = self.next(dice, machine);
-                    self.doing[machine].op = Some((self.dsm.ask(machine as u32, call.clone()), call));
+                    self.machine_states[machine].op =
+                        Some((self.dsm.invoke(machine as u32, call.clone()), call));
                 }
             }
             if !self.meeting && met == 0 && dice.below(200) == 0 {
@@ -104,7 +110,7 @@ impl Storm {
             let (now, mut events) = (self.dsm.world.now(), 0);
             let run = self.dsm.world.run_some(now + 1_000 * S, 1, &mut events);
             if !run.map_err(|error| error.to_string())? {
-                return Err(format!("nothing happens any more after {} operations", self.done));
+                return Err(format!("the run is stuck after {} operations", self.done));
             }
         }
         Ok(())
@@ -117,8 +123,8 @@ fn lossy() -> Network {
     Network { latency, loss, duplicate, ..Network::default() }
 }
 
-/// How often diffs were collected, or what went wrong.
-fn storm(
+/// Runs random operations on a lossy network. Returns the number of garbage collections, or the first error.
+fn random_run(
     seed: u64,
     protocol: Kind,
     change: impl FnOnce(&mut Config),
@@ -133,37 +139,37 @@ fn storm(
         _ => Start::Everywhere,
     };
     change(&mut config);
-    let mut storm = Storm::new(seed, lossy(), config);
-    storm.run(&mut dice, operations)?;
-    Ok(storm.dsm.node(0).counts.collections)
+    let mut random_run = RandomRun::new(seed, lossy(), config);
+    random_run.run(&mut dice, operations)?;
+    Ok(random_run.dsm.node(0).counts.collections)
 }
 
 #[test]
-fn programs_without_races_read_what_was_written_last() {
+fn race_free_programs_read_the_last_write() {
     each_seed(60, |seed| {
         for protocol in PROTOCOLS {
-            storm(seed, protocol, |_| {}, 300).unwrap_or_else(|it| panic!("{protocol:?}: {it}"));
+            random_run(seed, protocol, |_| {}, 300).unwrap_or_else(|it| panic!("{protocol:?}: {it}"));
         }
     });
 }
 
 #[test]
-fn nothing_is_lost_when_diffs_are_collected() {
+fn garbage_collection_loses_no_write() {
     let collections = std::cell::Cell::new(0);
     each_seed(60, |seed| {
-        let more = storm(seed, Kind::Treadmarks, |config| config.collect_above = 20, 600).unwrap();
+        let more = random_run(seed, Kind::Treadmarks, |config| config.collect_above = 20, 600).unwrap();
         collections.set(collections.get() + more);
     });
     assert!(collections.get() > 0 || std::env::var("DISTLAB_SEED").is_ok());
 }
 
 #[test]
-fn each_broken_rule_breaks_its_invariant_in_random_programs() {
+fn each_mutant_violates_its_invariant_in_random_programs() {
     for (mutant, _, invariant) in MUTANTS {
         let found = (0..400).find_map(|seed| {
             let broken =
                 |config: &mut Config| (config.mutant, config.start) = (Some(mutant), Start::Everywhere);
-            storm(seed, Kind::Treadmarks, broken, 300).err()
+            random_run(seed, Kind::Treadmarks, broken, 300).err()
         });
         let found = found.unwrap_or_else(|| panic!("{mutant:?} is never caught"));
         assert!(found.contains(invariant), "{mutant:?}: {found}");
@@ -171,33 +177,33 @@ fn each_broken_rule_breaks_its_invariant_in_random_programs() {
 }
 
 #[test]
-fn who_needs_a_crashed_machine_is_told_so() {
+fn operations_that_need_a_crashed_machine_fail() {
     each_seed(20, |seed| {
         for protocol in PROTOCOLS {
             let mut dsm = Dsm::new(calm(seed), config(protocol, 3, 6, 3, 1), Content::zeros(384));
-            let held = dsm.ask(2, lock("L0"));
+            let held = dsm.invoke(2, lock("L0"));
             assert_eq!(dsm.wait(held, S).unwrap(), Some(Reply::Done));
-            let waits = dsm.ask(1, lock("L0"));
+            let waits = dsm.invoke(1, lock("L0"));
             dsm.world.run_until(dsm.world.now() + 100 * MS).unwrap();
             dsm.world.apply(&Fault::crash(NodeId(2))).unwrap();
             let reply = dsm.wait(waits, S).unwrap();
             assert!(matches!(reply, Some(Reply::Refused { .. })), "{protocol:?}: {reply:?}");
             dsm.world.apply(&Fault::Recover { node: NodeId(2) }).unwrap();
             for machine in 0..3 {
-                let op = dsm.ask(machine, Call::Barrier);
+                let op = dsm.invoke(machine, Call::Barrier);
                 assert!(matches!(dsm.wait(op, S).unwrap(), Some(Reply::Refused { .. })), "{protocol:?}");
             }
         }
     });
 }
 
-/// What no protocol does, somebody does from outside.
+/// Edits a node's state from outside, to check that the invariants detect what no protocol produces.
 #[test]
-fn two_writers_and_two_holders_are_found() {
+fn two_writers_or_two_lock_holders_violate_an_invariant() {
     let broken = |change: fn(&mut Node)| {
         let mut dsm = Dsm::new(calm(1), config(Kind::Ivy, 2, 2, 1, 1), Content::zeros(128));
         for machine in 0..2 {
-            let op = dsm.ask(machine, lock("L0"));
+            let op = dsm.invoke(machine, lock("L0"));
             if machine == 0 {
                 assert_eq!(dsm.wait(op, S).unwrap(), Some(Reply::Done));
             }

@@ -1,7 +1,8 @@
-//! A program written elsewhere, with all that it was told.
+//! External programs, which are copied by deterministic replay.
 //!
-//! It is told what it reads, and most of that it has written itself. So only what others have changed is kept, and when: a
-//! new program is given the memory as it was, and finds in it what the first one found.
+//! The input of a program is the memory that it reads, and it has written most of that itself. So only the
+//! initial memory and the changes by other machines are recorded. A new instance that is run against this
+//! record repeats the steps of the original.
 use std::fmt;
 use std::sync::Arc;
 
@@ -15,59 +16,61 @@ use super::{Here, Next};
 use crate::shared_memory::diff::Diff;
 use crate::shared_memory::memory::{Frame, Memory};
 
-/// The program.
+/// An external program, with the record from which it can be replayed.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Foreign {
-    /// What it is called.
+    /// The name under which the program is registered.
     pub kind: Arc<str>,
-    /// What it is given, as text.
+    /// The program's arguments, serialized as text.
     pub given: Arc<str>,
-    /// How much others may change before it cannot be copied any more.
+    /// Maximum number of bytes of remote changes to record. Beyond that, the program cannot be copied.
     pub limit: u64,
     #[serde(default)]
-    told: Told,
+    told: ReplayLog,
     #[serde(skip)]
     live: Live,
 }
 
-/// What a program was told, call by call.
+/// The recorded input of a program.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Told {
+#[serde(rename = "Told")]
+struct ReplayLog {
     page_size: u32,
-    /// The memory as it was at first.
+    /// The contents of all pages when the program started.
     first: Vec<Frame>,
     calls: Vec<Call>,
-    /// How many bytes others have changed.
+    /// Total size of the remote changes, in bytes.
     bytes: u64,
 }
 
-/// One time that it went on.
+/// The record of one resumption of the program.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Call {
-    /// What others had changed since the last one.
+    /// The remote changes since the previous resumption.
     changes: Vec<(u32, Change)>,
-    /// How often it could read or write before it needed something.
+    /// Number of successful memory accesses before the program yielded.
     accesses: u64,
 }
 
-/// What somebody else has changed on a page.
+/// A change that another machine has made to a page.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
-    /// Some words.
+    /// A diff was applied.
     Diff(Arc<Diff>),
-    /// All of it.
+    /// The whole page was replaced.
     Whole(Content),
 }
 
-/// A program that runs: no data, and different from no other one that was told the same.
+/// The running instance of a program. It is determined by the recorded input, so comparison and hashing
+/// ignore it.
 #[derive(Default)]
 struct Live(Option<Box<dyn Behavior>>);
 
 impl fmt::Debug for Live {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if self.0.is_some() { "live" } else { "to be told again" })
+        f.write_str(if self.0.is_some() { "live" } else { "not replayed yet" })
     }
 }
 impl PartialEq for Live {
@@ -90,10 +93,10 @@ impl std::hash::Hash for Live {
     fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
 }
 
-/// Another one that was told the same, and will be told so when it first goes on.
+/// Copies the record. The clone replays it when it is first resumed.
 impl Clone for Foreign {
     fn clone(&self) -> Self {
-        if self.is_forgotten()
+        if self.exceeds_limit()
             && let Some(origin) = origin()
         {
             (origin.refuse)(&self.kind, self.limit);
@@ -111,10 +114,13 @@ impl Serialize for Foreign {
             kind: &'a Arc<str>,
             given: &'a Arc<str>,
             limit: u64,
-            told: &'a Told,
+            told: &'a ReplayLog,
         }
-        if self.is_forgotten() {
-            let why = format!("the program {} was told more than {} bytes", self.kind, self.limit);
+        if self.exceeds_limit() {
+            let why = format!(
+                "the program {} cannot be saved: other machines have changed more than {} bytes (replay_limit)",
+                self.kind, self.limit
+            );
             return Err(S::Error::custom(why));
         }
         Saved { kind: &self.kind, given: &self.given, limit: self.limit, told: &self.told }
@@ -123,47 +129,47 @@ impl Serialize for Foreign {
 }
 
 impl Foreign {
-    /// Whether it was told too much to be written down.
-    fn is_forgotten(&self) -> bool {
+    /// Returns `true` if the remote changes have exceeded the limit, and the record has been discarded.
+    fn exceeds_limit(&self) -> bool {
         self.told.bytes > self.limit
     }
 
-    /// Carries on until something is needed.
+    /// Runs the program until it yields, and records its input.
     pub(super) fn run(&mut self, memory: &mut Memory, here: Here) -> Next {
         if !memory.is_recorded() {
             let (first, page_size) = memory.record();
-            self.told = Told { page_size, first, ..Told::default() };
+            self.told = ReplayLog { page_size, first, ..ReplayLog::default() };
         }
         let changes = memory.take_changes();
         if self.live.0.is_none() {
-            self.live = Live(self.again(here));
+            self.live = Live(self.replay(here));
         }
         let Some(live) = &mut self.live.0 else { return Next::Fail("it cannot begin".into()) };
-        let mut counted = Counted { memory, accesses: 0 };
+        let mut counted = CountingMemory { memory, accesses: 0 };
         let next = live.run(&mut counted);
         let accesses = counted.accesses;
         self.told.bytes += changes.iter().map(|(_, it)| it.len()).sum::<u64>();
-        if self.is_forgotten() {
+        if self.exceeds_limit() {
             (self.told.first, self.told.calls) = (Vec::new(), Vec::new());
         } else {
             self.told.calls.push(Call { changes, accesses });
         }
         if matches!(next, Next::Done(_)) {
             memory.end_record();
-            self.told = Told::default();
+            self.told = ReplayLog::default();
         }
         next
     }
 
-    /// A new one that has been told all of this.
-    fn again(&self, here: Here) -> Option<Box<dyn Behavior>> {
+    /// Creates a new instance, and replays the record to it.
+    fn replay(&self, here: Here) -> Option<Box<dyn Behavior>> {
         let mut live = (origin()?.make)(&self.kind, &self.given, here)?;
-        let Told { page_size, first, calls, .. } = &self.told;
-        let mut past = Past { page_size: *page_size as usize, pages: first.clone(), left: 0 };
+        let ReplayLog { page_size, first, calls, .. } = &self.told;
+        let mut recorded = ReplayMemory { page_size: *page_size as usize, pages: first.clone(), left: 0 };
         for call in calls {
-            call.changes.iter().for_each(|(page, change)| past.change(*page as usize, change));
-            past.left = call.accesses;
-            live.run(&mut past);
+            call.changes.iter().for_each(|(page, change)| recorded.change(*page as usize, change));
+            recorded.left = call.accesses;
+            live.run(&mut recorded);
         }
         Some(live)
     }
@@ -178,13 +184,13 @@ impl Change {
     }
 }
 
-/// The memory, and how often it could be read or written.
-struct Counted<'a> {
+/// Wraps the memory, and counts the successful accesses.
+struct CountingMemory<'a> {
     memory: &'a mut Memory,
     accesses: u64,
 }
 
-impl Shared for Counted<'_> {
+impl Shared for CountingMemory<'_> {
     fn get(&mut self, at: u64, to: &mut [u8]) -> bool {
         let done = self.memory.read(at, to).is_ok();
         self.accesses += u64::from(done);
@@ -197,15 +203,15 @@ impl Shared for Counted<'_> {
     }
 }
 
-/// The memory as it was.
-struct Past {
+/// The recorded memory, against which a program is replayed.
+struct ReplayMemory {
     page_size: usize,
     pages: Vec<Frame>,
-    /// How often it can be read or written before something was needed.
+    /// Number of accesses that succeed before the program must fault, as it did originally.
     left: u64,
 }
 
-impl Past {
+impl ReplayMemory {
     fn change(&mut self, page: usize, change: &Change) {
         if self.pages.len() <= page {
             self.pages.resize(page + 1, Frame::Missing);
@@ -216,8 +222,9 @@ impl Past {
         }
     }
 
-    /// Visits the part of each page that some bytes are on.
-    fn each(
+    /// Performs one access by visiting its part of each page. Returns `false` if the recorded accesses are
+    /// used up.
+    fn access(
         &mut self,
         at: u64,
         len: usize,
@@ -240,12 +247,12 @@ impl Past {
     }
 }
 
-impl Shared for Past {
+impl Shared for ReplayMemory {
     fn get(&mut self, at: u64, to: &mut [u8]) -> bool {
-        self.each(at, to.len(), |frame, from, part| frame.read(from, &mut to[part]))
+        self.access(at, to.len(), |frame, from, part| frame.read(from, &mut to[part]))
     }
     fn put(&mut self, at: u64, bytes: &[u8]) -> bool {
-        self.each(at, bytes.len(), |frame, from, part| {
+        self.access(at, bytes.len(), |frame, from, part| {
             let bytes = &bytes[part];
             frame.bytes_mut()[from..from + bytes.len()].copy_from_slice(bytes);
         })

@@ -1,8 +1,10 @@
-//! Jacobi's method: every number of a grid becomes the average of its four neighbours, again and again; the edges stay.
+//! Jacobi iteration: in each round, every inner cell of a grid becomes the average of its four neighbors. The
+//! border is fixed.
 //!
-//! Each machine has some rows. It works out the new ones beside the grid, and writes them when all have read the old ones.
-//! One row of each neighbour would do. TreadMarks' program moved two a round, as its published messages and bytes show, so it
-//! can be said how many are read.
+//! Each machine has a block of rows. It computes the new rows in a private buffer, and writes them after a
+//! barrier, when all machines have read the old ones. One row from each neighboring block would be enough.
+//! The published message and byte counts of TreadMarks show that its program transferred two per round, so
+//! the number is a parameter.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -11,21 +13,21 @@ use distlab_sim::{Time, Value};
 use super::{Here, Next, fault, part_of};
 use crate::shared_memory::memory::Memory;
 
-/// The program.
+/// The parameters and state of the program.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Jacobi {
-    /// Where the grid is: rows of numbers of 32 bits.
+    /// Address of the grid, which holds `f32` values in row-major order.
     pub grid: u64,
-    /// How many rows there are.
+    /// Number of rows.
     pub rows: u64,
-    /// How many numbers are in a row.
+    /// Number of columns.
     pub columns: u64,
-    /// How often all numbers change.
+    /// Number of iterations.
     pub rounds: u32,
-    /// How many rows of each neighbour it reads.
+    /// Number of rows read from each neighboring block.
     pub halo: u64,
-    /// How long one such round takes one machine alone.
+    /// CPU time of one iteration on a single machine.
     pub work: Time,
     #[serde(default)]
     done: u32,
@@ -39,9 +41,9 @@ enum Stage {
     /// The round has not begun.
     #[default]
     Begins,
-    /// The new rows are worked out, and some still read the old ones.
+    /// The new rows are computed. Other machines may still be reading the old ones.
     Meets(Arc<Vec<u8>>),
-    /// All have read them.
+    /// All machines have read the old rows, so the new ones can be written.
     Writes(Arc<Vec<u8>>),
     /// The new rows are written.
     Written,
@@ -51,7 +53,7 @@ impl Jacobi {
     pub(super) fn run(&mut self, memory: &mut Memory, here: Here) -> Next {
         let row = self.columns * 4;
         let (first, end) = here.share(self.rows);
-        // The edges stay as they are.
+        // Exclude the fixed border rows.
         let (first, end) = (first.max(1), end.min(self.rows.saturating_sub(1)).max(first.max(1)));
         match std::mem::take(&mut self.stage) {
             Stage::Begins if self.done == self.rounds => Next::Done(Value::Null),
@@ -90,7 +92,7 @@ impl Jacobi {
     }
 }
 
-/// The new rows of some old ones, which have one more at either end.
+/// Computes `rows` new rows from `old`, which has one extra row above and one below.
 fn averages(old: &[u8], columns: usize, rows: usize) -> Vec<u8> {
     let old: Vec<f32> = old.as_chunks::<4>().0.iter().map(|it| f32::from_le_bytes(*it)).collect();
     let mut new = vec![0; rows * columns * 4];

@@ -1,30 +1,30 @@
-//! Multiplies two square matrices of whole numbers: each machine some rows of the product.
+//! Multiplies two square integer matrices. Each machine computes a block of rows of the product.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Time, Value};
 
-use super::{Here, Next, numbers, put};
+use super::{Here, Next, read_integers, write_integers};
 use crate::shared_memory::memory::Memory;
 
-/// The program.
+/// The parameters and state of the program.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Matmul {
-    /// Where the first matrix is, row by row, 8 bytes a number.
+    /// Address of the left matrix, which holds `i64` values in row-major order.
     pub left: u64,
-    /// Where the second one is.
+    /// Address of the right matrix.
     pub right: u64,
-    /// Where the product goes.
+    /// Address of the product.
     pub product: u64,
-    /// How many rows each has.
+    /// Number of rows and columns of each matrix.
     pub size: u64,
-    /// How long all of it takes one machine alone.
+    /// CPU time of the whole multiplication on a single machine.
     pub work: Time,
-    /// The second matrix, once it is read.
+    /// A private copy of the right matrix, once it has been read.
     #[serde(default)]
     known: Option<Arc<Vec<i64>>>,
-    /// How many rows are done, and the next one if it is worked out.
+    /// Number of rows written so far. `row` is the next one, once it has been computed.
     #[serde(default)]
     done: u64,
     #[serde(default)]
@@ -53,15 +53,15 @@ impl Matmul {
             return Err(Next::Barrier);
         }
         let Some(right) = self.known.clone() else {
-            self.known = Some(Arc::new(numbers(memory, self.right, size * size)?));
+            self.known = Some(Arc::new(read_integers(memory, self.right, size * size)?));
             return Ok(());
         };
         if let Some(row) = &self.row {
-            put(memory, self.product + number * size * 8, row)?;
+            write_integers(memory, self.product + number * size * 8, row)?;
             (self.row, self.done) = (None, self.done + 1);
             return Ok(());
         }
-        let left = numbers(memory, self.left + number * size * 8, size)?;
+        let left = read_integers(memory, self.left + number * size * 8, size)?;
         let mut row = vec![0_i64; size as usize];
         for (factor, others) in left.iter().zip(right.chunks(size as usize)) {
             row.iter_mut()

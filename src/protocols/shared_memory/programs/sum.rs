@@ -1,26 +1,26 @@
-//! Adds up numbers: each machine its part, and then all of them what the others have found.
+//! Sums an array. Each machine sums one block, and after a barrier adds up the partial sums of all machines.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
-use super::{Here, Next, numbers, part_of, put};
+use super::{Here, Next, part_of, read_integers, write_integers};
 use crate::shared_memory::memory::Memory;
 
-/// How many numbers are added at a time.
-const SOME: u64 = 512;
+/// Number of values read in one access.
+const BATCH: u64 = 512;
 
-/// The program.
+/// The parameters and state of the program.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sum {
-    /// Where the numbers are: 8 bytes each.
+    /// Address of the array of `i64` values.
     pub numbers: u64,
-    /// How many.
+    /// Length of the array.
     pub count: u64,
-    /// Where each machine puts what it finds: 8 bytes each.
+    /// Address of the partial sums, one `i64` per machine.
     pub sums: u64,
-    /// How long it takes to add a thousand.
+    /// CPU time of 1,000 additions.
     pub work: Time,
-    /// How far it is.
+    /// The current stage.
     #[serde(default)]
     stage: Stage,
 }
@@ -28,14 +28,14 @@ pub struct Sum {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Stage {
-    /// Nothing is done.
+    /// The program has not started.
     #[default]
     Begins,
-    /// So many of its numbers are added, and their sum.
+    /// The number of values added so far, and their sum.
     Adds(u64, i64),
-    /// Its sum is written, and the others may not be there yet.
+    /// The partial sum is written, and the barrier is next.
     Meets,
-    /// All sums are written.
+    /// All partial sums are written.
     Reads,
 }
 
@@ -56,12 +56,12 @@ impl Sum {
                 return Err(Next::Work(part_of(self.work, end - first, 1_000)));
             }
             Stage::Adds(done, sum) if first + done < end => {
-                let count = SOME.min(end - first - done);
-                let found = numbers(memory, self.numbers + (first + done) * 8, count)?;
+                let count = BATCH.min(end - first - done);
+                let found = read_integers(memory, self.numbers + (first + done) * 8, count)?;
                 self.stage = Stage::Adds(done + count, found.into_iter().fold(sum, i64::wrapping_add));
             }
             Stage::Adds(_, sum) => {
-                put(memory, self.sums + u64::from(here.machine.0) * 8, &[sum])?;
+                write_integers(memory, self.sums + u64::from(here.machine.0) * 8, &[sum])?;
                 self.stage = Stage::Meets;
             }
             Stage::Meets => {
@@ -69,7 +69,7 @@ impl Sum {
                 return Err(Next::Barrier);
             }
             Stage::Reads => {
-                let found = numbers(memory, self.sums, here.machines.into())?;
+                let found = read_integers(memory, self.sums, here.machines.into())?;
                 return Err(Next::Done(found.into_iter().fold(0, i64::wrapping_add).into()));
             }
         }

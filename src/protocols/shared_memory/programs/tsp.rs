@@ -1,42 +1,44 @@
-//! The shortest way through all cities and back: all ways are tried, but for those that are longer than the best one so far.
+//! Branch and bound for the traveling salesman problem: tries all tours, and prunes those that are longer
+//! than the best one so far.
 //!
-//! The length of the best one is read without a lock: an old one only means more work. So the program has a race, and is
-//! faster where everybody is told at once.
+//! The bound is read without a lock, because a stale value only causes extra work. So the program has a
+//! benign data race, and runs faster with a protocol that propagates writes eagerly.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
-use super::{Here, Next, numbers, put};
+use super::{Here, Next, read_integers, write_integers};
 use crate::shared_memory::memory::Memory;
 
-/// After so many steps a machine looks at the best length again.
-const SOME: u64 = 500;
+/// Number of search steps between two reads of the bound.
+const STEPS_PER_BATCH: u64 = 500;
 
-/// The program.
+/// The parameters and state of the program.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Tsp {
-    /// From each city to each other one, row by row.
+    /// The distance matrix, in row-major order.
     pub distances: Arc<Vec<u32>>,
-    /// How many cities there are.
+    /// Number of cities.
     pub cities: u32,
-    /// Where the number of the next beginning of a way is: each takes one.
+    /// Address of the work counter: the number of the next tour prefix to explore.
     pub next: u64,
-    /// What guards it.
+    /// The lock that protects the work counter.
     pub next_lock: u32,
-    /// Where the best length is. At first it is more than any.
+    /// Address of the bound: the length of the best tour. It must initially exceed every tour length.
     pub best: u64,
-    /// What guards it.
+    /// The lock that protects the bound.
     pub best_lock: u32,
-    /// How long a step takes.
+    /// CPU time of one search step.
     pub work: Time,
     #[serde(default)]
     stage: Stage,
-    /// The way so far, with the number of the city that is tried next after each, and the length up to there.
+    /// The search stack: each city of the partial tour, with the next successor to try and the length up to
+    /// that city.
     #[serde(default)]
     way: Vec<(u32, u32, u64)>,
-    /// The best length that it knows.
+    /// The last value read for the bound.
     #[serde(default)]
     known: u64,
 }
@@ -44,20 +46,20 @@ pub struct Tsp {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Stage {
-    /// It has nothing to do.
+    /// The machine has no prefix to explore.
     #[default]
     Idle,
-    /// It may take the next beginning.
+    /// It holds the lock of the work counter, and takes the next prefix.
     Takes,
-    /// It looks at the best length, and goes on.
+    /// It reads the bound, and continues the search.
     Looks,
-    /// It has found a better one.
+    /// It has found a shorter tour with this length.
     Finds(u64),
-    /// It may write it.
+    /// It holds the lock of the bound, and updates the bound.
     Tells(u64),
-    /// No beginning is left.
+    /// No prefix is left.
     Ends,
-    /// All have ended.
+    /// All machines have finished.
     Met,
 }
 
@@ -77,13 +79,13 @@ impl Tsp {
                 Err(Next::Lock(self.next_lock))
             }
             Stage::Takes => {
-                let number = numbers(memory, self.next, 1)?[0];
-                put(memory, self.next, &[number + 1])?;
-                self.stage = if self.set_out(number as u64) { Stage::Looks } else { Stage::Ends };
+                let number = read_integers(memory, self.next, 1)?[0];
+                write_integers(memory, self.next, &[number + 1])?;
+                self.stage = if self.start_prefix(number as u64) { Stage::Looks } else { Stage::Ends };
                 Err(Next::Unlock(self.next_lock))
             }
             Stage::Looks => {
-                self.known = numbers(memory, self.best, 1)?[0] as u64;
+                self.known = read_integers(memory, self.best, 1)?[0] as u64;
                 let steps = self.search();
                 Err(Next::Work(steps.saturating_mul(self.work)))
             }
@@ -92,8 +94,8 @@ impl Tsp {
                 Err(Next::Lock(self.best_lock))
             }
             Stage::Tells(length) => {
-                if (numbers(memory, self.best, 1)?[0] as u64) > length {
-                    put(memory, self.best, &[length as i64])?;
+                if (read_integers(memory, self.best, 1)?[0] as u64) > length {
+                    write_integers(memory, self.best, &[length as i64])?;
                 }
                 self.stage = Stage::Looks;
                 Err(Next::Unlock(self.best_lock))
@@ -102,7 +104,7 @@ impl Tsp {
                 self.stage = Stage::Met;
                 Err(Next::Barrier)
             }
-            Stage::Met => Err(Next::Done(numbers(memory, self.best, 1)?[0].into())),
+            Stage::Met => Err(Next::Done(read_integers(memory, self.best, 1)?[0].into())),
         }
     }
 
@@ -110,8 +112,9 @@ impl Tsp {
         self.distances[(from * self.cities + to) as usize].into()
     }
 
-    /// Begins with the first city and two others. False: there are no more such beginnings.
-    fn set_out(&mut self, number: u64) -> bool {
+    /// Starts the search at prefix `number`, which consists of city 0 and two others. Returns `false` if
+    /// there is no such prefix.
+    fn start_prefix(&mut self, number: u64) -> bool {
         let others = u64::from(self.cities) - 1;
         if number >= others * (others - 1) {
             return false;
@@ -120,16 +123,17 @@ impl Tsp {
         let third = 1 + (number % (others - 1)) as u32;
         let third = third + u32::from(third >= second);
         let length = self.distance(0, second);
-        // What has no next city to try is a beginning.
+        // The first two cities get no successors to try, so the search stays below this prefix.
         let all = self.cities;
         self.way =
             vec![(0, all, 0), (second, all, length), (third, 1, length + self.distance(second, third))];
         true
     }
 
-    /// Goes on from where it is, for some steps or until it finds a better way; how many steps it was.
+    /// Searches until the batch of steps is used up, the prefix is exhausted, or a shorter tour is found.
+    /// Returns the number of steps.
     fn search(&mut self) -> u64 {
-        for step in 1..=SOME {
+        for step in 1..=STEPS_PER_BATCH {
             let Some((city, next, length)) = self.way.last_mut() else {
                 self.stage = Stage::Idle;
                 return step;
@@ -151,12 +155,12 @@ impl Tsp {
                 self.way.push((to, 1, longer));
                 continue;
             }
-            let whole = longer + self.distance(to, 0);
-            if whole < self.known {
-                self.stage = Stage::Finds(whole);
+            let tour_length = longer + self.distance(to, 0);
+            if tour_length < self.known {
+                self.stage = Stage::Finds(tour_length);
                 return step;
             }
         }
-        SOME
+        STEPS_PER_BATCH
     }
 }
