@@ -1,32 +1,35 @@
-//! What one node knows of the crashes of others: a part of whoever must know it.
+//! Failure detectors and leases, as a component that other protocols embed.
 //!
-//! Notes, sections 2.2 ("failures are complete and detectable") and 2.4; Chandra and Toueg, *Unreliable Failure Detectors for
-//! Reliable Distributed Systems* (1996), for the words; Hayashibara et al., *The phi Accrual Failure Detector* (2004).
+//! Follows the notes, sections 2.2 ("failures are complete and detectable") and 2.4. The terms are those of
+//! Chandra and Toueg, *Unreliable Failure Detectors for Reliable Distributed Systems* (1996). The adaptive
+//! detector is from Hayashibara et al., *The phi Accrual Failure Detector* (2004).
 //!
 //! | | completeness | accuracy |
 //! |---|---|---|
-//! | [`Detector::Told`] | every crash is told of | nobody is ever suspected wrongly: what only a simulator has |
-//! | [`Detector::Timeout`] | who is silent for long is suspected | who is slow, paused or cut off is, too |
-//! | [`Detector::Phi`] | likewise | likewise, but how long is too long hangs on how regular it was before |
+//! | [`Detector::Told`] | the simulator reports every crash | perfect: there are no false suspicions |
+//! | [`Detector::Timeout`] | a node is suspected when its heartbeats stop | slow, paused and partitioned nodes are also suspected |
+//! | [`Detector::Phi`] | the same | the same, but the timeout adapts to past heartbeat intervals |
 //!
 //! # Phi
-//! Phi is how unlikely it is, after the intervals so far, that a beat is still to come: minus the logarithm of the
-//! probability. So it reaches a given value after a time that is known when the last beat arrives, as many standard
-//! deviations after the mean as the value says; and the detector is a timeout that is set anew with every beat. Nobody asks
-//! it again and again, and no state holds floating point.
+//! Phi is the negative logarithm of the probability that a heartbeat is still to come, given the past
+//! intervals. It reaches its threshold a fixed number of standard deviations after the mean interval, so that
+//! time is known as soon as a heartbeat arrives. The detector is therefore implemented as a timeout that is
+//! recomputed at each heartbeat. It needs no polling and no floating-point state.
 //!
-//! Only the next beat says something new: copies, and beats that a later one has overtaken, do not count. Nor does the silence
-//! that ends a suspicion, or an outage would make the detector blind. But two in a row are no outages: the node is heard less
-//! often than before. Then the shorter one counts, and the older half of what is known is forgotten.
+//! Duplicated and reordered heartbeats are ignored. So is the interval that ends a suspicion, because one
+//! outage would otherwise inflate the timeout. Two such intervals in a row mean that the heartbeat rate has
+//! dropped. The detector then records the shorter one, and discards the older half of its window.
 //!
-//! # A lease
-//! Whoever hears a beat may promise not to act on a suspicion for some time, and answers: then the other knows, without
-//! asking anybody, that nobody has taken its place. It counts from when it sent the beat, and the one who promised from when
-//! that arrived; so it ends earlier there. Of the time only nine parts in ten are used, for clocks that run unlike.
+//! # Leases
+//! A watcher can acknowledge a heartbeat, and thereby guarantee not to act on a suspicion for the duration of
+//! a lease. The watched node then knows, without further messages, that it has not been replaced. The holder
+//! counts the lease from when it sent the heartbeat and the watcher from when it arrived, so the lease
+//! expires first at the holder. The holder uses only 90 % of the duration, to allow for clock drift.
 //!
 //! ```text
-//! watched:  Beat --every so often [beat]--> watchers            Heard [on_heard]: it has a lease
-//! watcher:  Beat [on_beat]: up; Heard, if there are leases      Silence: suspected      on_down: over
+//! watched node --Beat, periodically [beat]--> watcher [on_beat]: the node is up
+//! watched node [on_heard]: holds a lease <--Heard, if leases are enabled-- watcher
+//! watcher: Timer::Silence makes the node suspected; on_down marks its incarnation as crashed
 //! ```
 use std::collections::VecDeque;
 
@@ -35,53 +38,55 @@ use distlab_components::configuration::Member;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, Protocol, Reading, SortedMap, SortedSet, Span, Time};
 
-/// How many beats may wait for an answer: older ones would give no lease any more.
-const MOST_BEATS: usize = 16;
+/// Maximum number of unacknowledged heartbeats that are remembered. Older ones would no longer grant a lease.
+const MAX_UNACKED_BEATS: usize = 16;
 
-/// Where intervals between beats matter, their numbers have the node's life above this bit: no life repeats those of another.
-const LIFE: u32 = 32;
+/// With the phi detector, the bits of a heartbeat number from this position up hold the sender's incarnation,
+/// so that numbers do not repeat after a restart.
+const INCARNATION_SHIFT: u32 = 32;
 
-/// How a crash is noticed.
+/// The kind of failure detector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Detector {
-    /// By being told, so long after it; never wrongly.
+    /// A perfect detector: the simulator reports each crash after a delay.
     Told {
-        /// How long after the crash.
+        /// Delay from the crash to its detection.
         after: Time,
     },
-    /// By not hearing anything for so long.
+    /// Heartbeats with a fixed timeout.
     Timeout {
-        /// How often a node makes itself heard.
+        /// Heartbeat interval.
         every: Time,
-        /// How long it may be silent.
+        /// Time without a heartbeat after which a node is suspected.
         timeout: Time,
     },
-    /// By a silence that is unlikely after the intervals so far.
+    /// Heartbeats with an adaptive timeout (phi accrual).
     Phi(Phi),
 }
 
-/// How long a silence is unlikely.
+/// Parameters of the phi accrual detector. The timeout is
+/// `means * mean + deviations * max(deviation, least) + pause`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Phi {
-    /// How often a node makes itself heard.
+    /// Heartbeat interval.
     pub every: Time,
-    /// How many mean intervals it may be silent, in billionths.
+    /// Factor of the mean interval in the timeout, in billionths.
     pub means: u64,
-    /// And how many standard deviations more, in billionths.
+    /// Factor of the standard deviation in the timeout, in billionths.
     pub deviations: i64,
-    /// What the standard deviation counts as at least.
+    /// Lower bound on the standard deviation.
     pub least: Time,
-    /// And how much more in any case.
+    /// Acceptable pause: a constant that is added to the timeout.
     pub pause: Time,
-    /// How many intervals count.
+    /// Number of recent intervals from which the statistics are computed.
     pub window: u32,
 }
 
 impl Phi {
-    /// How long a node may be silent after these intervals.
-    pub fn patience(&self, arrivals: &Arrivals) -> Time {
+    /// Returns the timeout for a node with these past heartbeat intervals.
+    pub fn timeout(&self, arrivals: &Arrivals) -> Time {
         let (mean, deviation) = match arrivals.is_empty() {
             true => (self.every, self.every / 4),
             false => (arrivals.mean(), arrivals.deviation()),
@@ -94,8 +99,8 @@ impl Phi {
 }
 
 impl Detector {
-    /// Whether it matters in which of its lives a node is.
-    pub fn tells_lives_apart(&self) -> bool {
+    /// Returns `true` if the detector distinguishes the incarnations of a node.
+    pub fn distinguishes_incarnations(&self) -> bool {
         matches!(self, Self::Told { .. } | Self::Phi(_))
     }
 }
@@ -106,94 +111,97 @@ impl Default for Detector {
     }
 }
 
-/// What a node takes another one for.
+/// The status of another node according to the failure detector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// As far as it knows, it is up.
+    /// The node is not suspected.
     Up,
-    /// Perhaps it is down. `bound`: a lease that was given to it has not yet run out.
+    /// The node is suspected to be down.
     Suspected {
-        /// Whether nothing may be done about it yet.
+        /// Whether a lease granted to the node is still valid, so that the suspicion must not be acted on
+        /// yet.
         bound: bool,
     },
-    /// That life of it is over, for certain.
+    /// This incarnation of the node has certainly crashed.
     Over,
 }
 
-/// One node's part in it: it watches others, is watched by others, or both.
+/// The failure detector state of one node, which may watch other nodes, be watched by them, or both.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
-    /// How crashes are noticed.
+    /// The kind of failure detector.
     pub detector: Detector,
-    /// How long a lease is, if there are any.
+    /// Lease duration, or `None` to disable leases.
     #[serde(default)]
     pub lease: Option<Time>,
-    /// How long somebody else may still give leases when it begins to watch.
+    /// Time for which a previous watcher may still grant leases after this node starts to watch.
     #[serde(default)]
     pub overlap: Time,
-    /// Whom it watches.
+    /// The nodes that this node watches.
     #[serde(default)]
     pub watched: SortedSet<NodeId>,
-    /// Whether it gives no leases, though it hears.
+    /// Whether this node has stopped granting leases. It still processes heartbeats.
     #[serde(default)]
     pub mute: bool,
-    /// Who watches it, and must hear of it.
+    /// The nodes to which this node sends heartbeats.
     #[serde(default)]
     pub watchers: Vec<NodeId>,
-    /// Up to which life the lives of others are over.
+    /// For each node, the highest incarnation that is known to have crashed.
     #[serde(default)]
     over: SortedMap<NodeId, u32>,
-    /// Who has been silent for long.
+    /// The nodes whose heartbeat timeout has expired.
     #[serde(default)]
     silent: SortedSet<NodeId>,
-    /// Whom somebody else suspects: to hear of them changes nothing.
+    /// The nodes that are suspected for an external reason. A heartbeat does not clear this suspicion.
     #[serde(default)]
     accused: SortedSet<NodeId>,
-    /// To whom a promise was given that still binds.
+    /// The nodes that may hold an unexpired lease.
     #[serde(default)]
     bound: SortedSet<NodeId>,
-    /// Its own beats that were not answered yet, and when they were sent; kept where there are leases.
+    /// Unacknowledged heartbeats with their local send times. Used only with leases.
     #[serde(default)]
     beats: VecDeque<(u64, Reading)>,
-    /// The number of its last beat.
+    /// Number of the last heartbeat sent.
     #[serde(default)]
     count: u64,
-    /// Until when it has a lease.
+    /// Local time at which this node's own lease expires.
     #[serde(default)]
     until: Option<Reading>,
-    /// How regularly others made themselves heard, where that matters.
+    /// Heartbeat history of each watched node. Used only by the phi detector.
     #[serde(default)]
-    rhythms: SortedMap<NodeId, Rhythm>,
-    /// Whether the interval that ends a suspicion counts like any other: a mistake, to be found.
+    rhythms: SortedMap<NodeId, BeatHistory>,
+    /// A deliberate bug, for mutation testing: the interval that ends a suspicion is recorded like any other.
     #[serde(default)]
     pub counts_pauses: bool,
 }
 
-/// How regularly a node was heard.
+/// The heartbeat history of one watched node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Rhythm {
-    /// When it was heard last.
+#[serde(rename = "Rhythm")]
+struct BeatHistory {
+    /// Local time at which the last heartbeat arrived.
     last: Option<Reading>,
     arrivals: Arrivals,
-    /// How many intervals have counted so far.
+    /// Number of intervals recorded so far.
     #[serde(default)]
     counted: u64,
-    /// The number of the last beat.
+    /// Highest heartbeat number received.
     #[serde(default)]
     latest: u64,
-    /// How long it was silent before that one, if that was long enough for a suspicion.
+    /// The interval before the last heartbeat, if that heartbeat ended a suspicion.
     #[serde(default)]
     outage: Option<u64>,
 }
 
-impl Rhythm {
-    /// A beat arrives, which ends a suspicion or does not. Returns the interval that counts, if one does.
-    fn hear(&mut self, number: u64, now: Reading, suspected: bool) -> Option<u64> {
-        let is_same_life = number >> LIFE == self.latest >> LIFE;
+impl BeatHistory {
+    /// Records the arrival of a heartbeat. Returns the interval to add to the window, if any.
+    fn record_beat(&mut self, number: u64, now: Reading, suspected: bool) -> Option<u64> {
+        let is_same_incarnation = number >> INCARNATION_SHIFT == self.latest >> INCARNATION_SHIFT;
         self.latest = self.latest.max(number);
-        let interval = self.last.replace(now).filter(|_| is_same_life).map(|last| now.saturating_sub(last));
-        // A clock that was set back says nothing.
+        let interval =
+            self.last.replace(now).filter(|_| is_same_incarnation).map(|last| now.saturating_sub(last));
+        // Discard a negative interval, which means that the clock was set back.
         let interval = interval.and_then(|it| u64::try_from(it).ok());
         let outage = interval.filter(|_| suspected);
         let before = std::mem::replace(&mut self.outage, outage);
@@ -205,14 +213,14 @@ impl Rhythm {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// A node is up.
+    /// A heartbeat.
     Beat {
-        /// Which of its beats; 0 where they are not told apart.
+        /// Sequence number, or 0 if neither leases nor the phi detector need one.
         number: u64,
     },
-    /// Its beat was heard, and binds whoever heard it.
+    /// The acknowledgment of a heartbeat, which grants a lease.
     Heard {
-        /// Which beat.
+        /// Sequence number of the acknowledged heartbeat.
         number: u64,
     },
 }
@@ -221,21 +229,21 @@ pub enum Msg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// It must make itself heard.
+    /// The next heartbeat is due.
     Beat,
-    /// A node has been silent for long.
+    /// The heartbeat timeout of this node has expired.
     Silence(NodeId),
-    /// A promise to a node binds no longer.
+    /// The lease granted to this node has expired.
     Released(NodeId),
 }
 
 impl Node {
-    /// A part that neither watches nor is watched yet.
+    /// Creates a detector that has no watched nodes and no watchers yet.
     pub fn new(detector: Detector, lease: Option<Time>) -> Self {
         Self { detector, lease, ..Self::default() }
     }
 
-    /// How often it makes itself heard; `None`: nobody listens.
+    /// Returns the heartbeat interval, or `None` if no heartbeats are needed.
     fn every(&self) -> Option<Time> {
         match self.detector {
             Detector::Timeout { every, .. } | Detector::Phi(Phi { every, .. }) => Some(every),
@@ -243,12 +251,12 @@ impl Node {
         }
     }
 
-    /// Whether it may have to be told of crashes.
-    pub fn is_told(&self) -> bool {
+    /// Returns `true` for the perfect detector, to which the simulator reports crashes.
+    pub fn is_perfect(&self) -> bool {
         matches!(self.detector, Detector::Told { .. })
     }
 
-    /// Whether intervals between beats matter.
+    /// Returns `true` if the timeout adapts to the heartbeat intervals.
     fn is_adaptive(&self) -> bool {
         matches!(self.detector, Detector::Phi(_))
     }
@@ -258,7 +266,7 @@ impl Node {
         self.over.keys()
     }
 
-    /// What it takes somebody for.
+    /// Returns the status of one incarnation of a node.
     pub fn standing(&self, member: Member) -> Standing {
         let Member { node, incarnation } = member;
         match () {
@@ -270,7 +278,7 @@ impl Node {
         }
     }
 
-    /// Watches a node from now on.
+    /// Starts watching `node`.
     pub fn watch(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
         if node == cx.id {
             return;
@@ -281,54 +289,55 @@ impl Node {
             Detector::Told { after } => cx.watch(node, after),
             Detector::Timeout { timeout, .. } => cx.arm(Timer::Silence(node), Span::exactly(timeout)),
             Detector::Phi(phi) => {
-                // What was before says nothing of a new life.
+                // Discard the history, which may belong to an earlier incarnation.
                 self.rhythms.remove(&node);
-                cx.arm(Timer::Silence(node), Span::exactly(phi.patience(&Arrivals::default())));
+                cx.arm(Timer::Silence(node), Span::exactly(phi.timeout(&Arrivals::default())));
             }
         }
-        // Whoever watched before, in an earlier life of this node or in its place, may have given a lease.
-        self.bind(cx, node, self.overlap);
+        // A previous watcher, or an earlier incarnation of this one, may have granted a lease.
+        self.start_lease(cx, node, self.overlap);
     }
 
-    /// It has learned otherwise that the lives of a node up to this one are over.
+    /// Records that all incarnations of `node` up to `incarnation` have crashed.
     pub fn end(&mut self, node: NodeId, incarnation: u32) {
         let over = self.over.entry(node).or_default();
         *over = (*over).max(incarnation);
     }
 
-    /// Somebody suspects a node, rightly or not.
+    /// Marks `node` as suspected for an external reason, which may be wrong.
     pub fn accuse(&mut self, node: NodeId) {
         self.accused.insert(node);
     }
 
-    /// Nobody suspects it any more.
+    /// Clears a suspicion that was set by [`accuse`](Self::accuse).
     pub fn acquit(&mut self, node: NodeId) {
         self.accused.remove(&node);
     }
 
-    /// Whether it has a lease when its clock shows `now`: nobody has taken its place, and nobody will before that has run out.
+    /// Returns `true` if this node holds a lease at local time `now`. It cannot be replaced before the lease
+    /// expires.
     pub fn has_lease(&self, now: Reading) -> bool {
         self.until.is_some_and(|until| now < until)
     }
 
-    fn bind(&mut self, cx: &mut Cx<'_, Self>, node: NodeId, longer: Time) {
+    fn start_lease(&mut self, cx: &mut Cx<'_, Self>, node: NodeId, extra: Time) {
         if let Some(lease) = self.lease {
             self.bound.insert(node);
-            cx.arm(Timer::Released(node), Span::exactly(lease.saturating_add(longer)));
+            cx.arm(Timer::Released(node), Span::exactly(lease.saturating_add(extra)));
         }
     }
 
     fn beat(&mut self, cx: &mut Cx<'_, Self>) {
         let Some(every) = self.every().filter(|_| !self.watchers.is_empty()) else { return };
         if self.is_adaptive() && self.count == 0 {
-            self.count = u64::from(cx.boots()) << LIFE;
+            self.count = u64::from(cx.boots()) << INCARNATION_SHIFT;
         }
         if self.lease.is_some() || self.is_adaptive() {
-            self.count += 1; // otherwise all are alike, and there is less to explore
+            self.count += 1; // otherwise all heartbeats are equal, which keeps the state space small
         }
         if self.lease.is_some() {
             self.beats.push_back((self.count, cx.now()));
-            if self.beats.len() > MOST_BEATS {
+            if self.beats.len() > MAX_UNACKED_BEATS {
                 self.beats.pop_front();
             }
         }
@@ -339,7 +348,7 @@ impl Node {
     }
 
     fn on_beat(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, number: u64) {
-        if !self.watched.contains(&from) || self.is_old(from, number) {
+        if !self.watched.contains(&from) || self.is_stale_beat(from, number) {
             return;
         }
         let suspected = self.silent.remove(&from);
@@ -347,26 +356,33 @@ impl Node {
             Detector::Told { .. } => {}
             Detector::Timeout { timeout, .. } => cx.arm(Timer::Silence(from), Span::exactly(timeout)),
             Detector::Phi(phi) => {
-                let patience = phi.patience(self.hear(from, number, cx.now(), suspected, phi.window));
-                cx.arm(Timer::Silence(from), Span::exactly(patience));
+                let timeout = phi.timeout(self.record_beat(from, number, cx.now(), suspected, phi.window));
+                cx.arm(Timer::Silence(from), Span::exactly(timeout));
             }
         }
         if self.lease.is_some() && !self.mute && !self.accused.contains(&from) {
-            self.bind(cx, from, 0);
+            self.start_lease(cx, from, 0);
             cx.send_at_once(from, Msg::Heard { number });
         }
     }
 
-    /// Whether a beat says nothing new: it is a copy of one that was heard, or a later one has overtaken it.
-    fn is_old(&self, from: NodeId, number: u64) -> bool {
+    /// Returns `true` if a heartbeat is a duplicate, or older than one already received.
+    fn is_stale_beat(&self, from: NodeId, number: u64) -> bool {
         number > 0 && self.rhythms.get(&from).is_some_and(|it| it.latest >= number)
     }
 
-    /// How regularly a node was heard, now included.
-    fn hear(&mut self, from: NodeId, number: u64, now: Reading, suspected: bool, window: u32) -> &Arrivals {
+    /// Records a heartbeat from `from`, and returns that node's updated window of intervals.
+    fn record_beat(
+        &mut self,
+        from: NodeId,
+        number: u64,
+        now: Reading,
+        suspected: bool,
+        window: u32,
+    ) -> &Arrivals {
         let is_outage = suspected && !self.counts_pauses;
         let rhythm = self.rhythms.entry(from).or_default();
-        if let Some(interval) = rhythm.hear(number, now, is_outage) {
+        if let Some(interval) = rhythm.record_beat(number, now, is_outage) {
             let older = rhythm.arrivals.len() as u32 / 2;
             rhythm.arrivals.add(interval, if is_outage { window.min(older + 1) } else { window });
             rhythm.counted += 1;
@@ -374,7 +390,7 @@ impl Node {
         &rhythm.arrivals
     }
 
-    /// How many intervals between beats of a node have counted so far.
+    /// Returns the number of heartbeat intervals recorded for a node so far.
     pub fn intervals(&self, of: NodeId) -> u64 {
         self.rhythms.get(&of).map_or(0, |it| it.counted)
     }
@@ -422,6 +438,28 @@ impl Protocol for Node {
         self.end(node, incarnation);
     }
     fn watches(&self) -> bool {
-        self.detector.tells_lives_apart()
+        self.detector.distinguishes_incarnations()
+    }
+}
+
+// Former names of public methods, which forward to the current ones.
+#[doc(hidden)]
+impl Phi {
+    pub fn patience(&self, arrivals: &Arrivals) -> Time {
+        self.timeout(arrivals)
+    }
+}
+
+#[doc(hidden)]
+impl Detector {
+    pub fn tells_lives_apart(&self) -> bool {
+        self.distinguishes_incarnations()
+    }
+}
+
+#[doc(hidden)]
+impl Node {
+    pub fn is_told(&self) -> bool {
+        self.is_perfect()
     }
 }

@@ -1,77 +1,86 @@
-//! Facts that spread by word of mouth: a part of whoever has something that everybody should know.
+//! Gossip (anti-entropy and rumor mongering), as a component that other protocols embed.
 //!
-//! Demers et al., *Epidemic Algorithms for Replicated Database Maintenance* (1987); notes, section 2.12, definition 12.3.
+//! Follows Demers et al., *Epidemic Algorithms for Replicated Database Maintenance* (1987), and the notes,
+//! section 2.12, definition 12.3.
 //!
-//! A fact has a topic, and of two facts about one topic the greater one is the newer: so it does not matter who tells whom, in
-//! which order, and how often. Every so often a node talks to one of its peers, drawn by lot:
+//! Nodes exchange facts, each under a topic. Of two facts with the same topic, the greater one is the newer,
+//! so the result does not depend on the order or number of exchanges. In each round a node contacts one peer
+//! at random. The diagram gives the mean number of rounds until one fact has reached 100 nodes (and 1,000
+//! nodes):
 //!
 //! ```text
-//! Both     Offer (all that it knows) -->                  6.5 rounds until 100 nodes know what one did (9.2: 1,000)
-//!             <-- Answer (all that the other knows), if that is not the same
-//!          Rest (all that it knows now) -->, if the other lacks something
-//! Push     Rest -->                                       12.4 rounds (18.1)
-//! Pull     Ask -->     <-- Rest, if it lacks something     9.9 rounds (13.7)
-//! Rumours  Rumours (what is still hot) -->     <-- Heard, with feedback
+//! Both     Offer (all facts) -->                                    6.5 rounds (9.2)
+//!              <-- Answer (all facts), if they differ
+//!          Rest (all facts) -->, if the peer lacks any
+//! Push     Rest -->                                                 12.4 rounds (18.1)
+//! Pull     Ask -->     <-- Rest, if the sender lacks any            9.9 rounds (13.7)
+//! Rumours  Rumours (hot facts) -->     <-- Heard, with feedback
 //! ```
-//! A rumour is hot from when a node hears it until it loses interest: after so many peers who knew it already, or with some chance
-//! each time. So rumours end by themselves, and a few nodes never hear them.
+//! A rumor is hot from when a node receives it until the node loses interest: either after a fixed number of
+//! contacts with peers that already had it, or with a fixed probability at each such contact. Rumors
+//! therefore die out, and a few nodes never receive them.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, Data, NodeId, Protocol, SortedMap, SortedSet, Span, Time};
 
-/// What is known, by topic.
+/// The facts that a node stores, by topic.
 pub type Facts<K, V> = Arc<SortedMap<K, V>>;
 
-/// How facts spread.
+/// The dissemination strategy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Style {
-    /// Whoever talks, both know everything afterwards.
+    /// Push-pull anti-entropy: after an exchange, both nodes have all facts of either.
     #[default]
     Both,
-    /// Who begins tells.
+    /// Push anti-entropy: the initiator sends its facts.
     Push,
-    /// Who begins asks.
+    /// Pull anti-entropy: the initiator requests the facts of the peer.
     Pull,
-    /// Who begins tells what is still hot.
+    /// Rumor mongering: the initiator sends only its hot facts.
     Rumours {
-        /// Whether the other one says that it knew.
+        /// Whether the peer reports which rumors it already had. Without feedback, every contact counts as
+        /// unnecessary.
         feedback: bool,
-        /// When it loses interest.
-        boredom: Boredom,
+        /// The rule by which a node stops spreading a rumor.
+        boredom: StopRule,
     },
 }
 
-/// When a node loses interest in a rumour.
+/// The rule by which a node loses interest in a rumor, and stops spreading it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Boredom {
-    /// After this many times in a row in which it was in vain.
+#[serde(rename = "Boredom", rename_all = "snake_case")]
+pub enum StopRule {
+    /// After this many consecutive unnecessary contacts.
     Counter(u32),
-    /// Each time in which it was in vain, once in this many.
+    /// With probability 1/k at each unnecessary contact, where k is this value.
     Coin(u32),
 }
 
-/// One node's part in it.
+#[doc(hidden)]
+pub use StopRule as Boredom;
+
+/// The gossip state of one node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "", deny_unknown_fields)]
 pub struct Node<K: Data, V: Data> {
-    /// How often it talks to somebody; `None`: it only answers.
+    /// Interval between gossip rounds. With `None`, the node only responds to its peers.
     pub every: Option<Time>,
-    /// How facts spread.
+    /// The dissemination strategy.
     #[serde(default)]
     pub style: Style,
-    /// To whom it may talk.
+    /// The nodes that this node may contact.
     #[serde(default)]
     pub peers: Vec<NodeId>,
-    /// What it knows.
+    /// The newest fact received for each topic.
     #[serde(default)]
     pub facts: Facts<K, V>,
-    /// Rumours that it still spreads, and how often in a row in vain.
+    /// The rumors that this node still spreads, each with its number of consecutive unnecessary contacts.
     #[serde(default)]
     hot: SortedMap<K, u32>,
-    /// Rumours that it has heard since it last talked to somebody: whoever tells them now brings news, too.
+    /// The rumors received in the current round. Every peer that sends one of them in this round is told that
+    /// it was new.
     #[serde(default)]
     fresh: SortedSet<K>,
 }
@@ -80,21 +89,21 @@ pub struct Node<K: Data, V: Data> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "", rename_all = "snake_case")]
 pub enum Msg<K: Data, V: Data> {
-    /// What the sender knows, and wants to compare.
+    /// Starts a push-pull exchange with all facts of the sender.
     Offer(Facts<K, V>),
-    /// The answer to it.
+    /// The response to an `Offer`, with all facts of the responder.
     Answer(Facts<K, V>),
-    /// What the other one lacks is among these.
+    /// All facts of the sender, for the receiver to merge.
     Rest(Facts<K, V>),
-    /// What the sender knows, and wants to have completed.
+    /// A pull request, with all facts of the sender.
     Ask(Facts<K, V>),
-    /// What is hot.
+    /// The hot rumors of the sender.
     Rumours(Facts<K, V>),
-    /// Which of them were news to the other one.
+    /// Feedback on `Rumours`: for each topic, whether the rumor was new to the receiver.
     Heard(Vec<(K, bool)>),
 }
 
-/// The time to talk to somebody.
+/// The timer that starts a gossip round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Round;
 
@@ -105,12 +114,12 @@ impl<K: Data, V: Data> Default for Node<K, V> {
 }
 
 impl<K: Data, V: Data> Node<K, V> {
-    /// A node that knows nothing yet.
+    /// Creates a node without any facts.
     pub fn new(every: Option<Time>, style: Style, peers: Vec<NodeId>) -> Self {
         Self { every, style, peers, facts: Facts::default(), hot: SortedMap::new(), fresh: SortedSet::new() }
     }
 
-    /// It learns a fact otherwise. Whether that is news.
+    /// Stores a fact. Returns `true` if it is newer than the stored fact of its topic.
     pub fn learn(&mut self, topic: K, fact: V) -> bool {
         if self.facts.get(&topic).is_some_and(|known| *known >= fact) {
             return false;
@@ -123,7 +132,7 @@ impl<K: Data, V: Data> Node<K, V> {
         true
     }
 
-    /// Whether it still spreads something.
+    /// Returns `true` if the node still has a hot rumor.
     pub fn is_busy(&self) -> bool {
         !self.hot.is_empty()
     }
@@ -138,8 +147,8 @@ impl<K: Data, V: Data> Node<K, V> {
         }
     }
 
-    /// Whether it knows something that is not, or older, among these.
-    fn knows_more(&self, facts: &Facts<K, V>) -> bool {
+    /// Returns `true` if this node has a fact that is missing from `facts`, or newer than the one there.
+    fn has_newer_facts(&self, facts: &Facts<K, V>) -> bool {
         !Arc::ptr_eq(&self.facts, facts)
             && self.facts.iter().any(|(topic, fact)| facts.get(topic).is_none_or(|it| it < fact))
     }
@@ -150,8 +159,8 @@ impl<K: Data, V: Data> Node<K, V> {
         }
     }
 
-    /// Talks to somebody.
-    fn talk(&mut self, cx: &mut Cx<'_, Self>) {
+    /// Runs one gossip round with a random peer.
+    fn gossip_round(&mut self, cx: &mut Cx<'_, Self>) {
         self.fresh.clear();
         let idle = matches!(self.style, Style::Rumours { .. }) && self.hot.is_empty();
         if self.peers.is_empty() || idle {
@@ -168,7 +177,7 @@ impl<K: Data, V: Data> Node<K, V> {
                 let rumours = self.hot.keys().filter_map(hot).collect();
                 if !feedback {
                     let all: Vec<K> = self.hot.keys().cloned().collect();
-                    all.iter().for_each(|it| self.in_vain(cx, it));
+                    all.iter().for_each(|it| self.count_unnecessary_contact(cx, it));
                 }
                 Msg::Rumours(Arc::new(rumours))
             }
@@ -176,18 +185,18 @@ impl<K: Data, V: Data> Node<K, V> {
         cx.send(peer, msg);
     }
 
-    /// It told somebody who knew, or does not care whether it did.
-    fn in_vain(&mut self, cx: &mut Cx<'_, Self>, topic: &K) {
+    /// Counts an unnecessary contact for a rumor, and stops spreading it if the node loses interest.
+    fn count_unnecessary_contact(&mut self, cx: &mut Cx<'_, Self>, topic: &K) {
         let Style::Rumours { boredom, .. } = self.style else { return };
         let Some(count) = self.hot.get_mut(topic) else { return };
-        let bored = match boredom {
-            Boredom::Counter(most) => {
+        let loses_interest = match boredom {
+            StopRule::Counter(limit) => {
                 *count += 1;
-                *count >= most
+                *count >= limit
             }
-            Boredom::Coin(sides) => cx.choose(sides) == 0,
+            StopRule::Coin(sides) => cx.choose(sides) == 0,
         };
-        if bored {
+        if loses_interest {
             self.hot.remove(topic);
         }
     }
@@ -207,7 +216,7 @@ impl<K: Data, V: Data> Protocol for Node<K, V> {
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg<K, V>) {
         match msg {
-            // What is learned in a round is passed on in the next one: so an offer teaches nothing yet.
+            // Do not merge the offer yet: a fact received in one round must not be passed on before the next.
             Msg::Offer(facts) => {
                 if facts != self.facts {
                     cx.send(from, Msg::Answer(self.facts.clone()));
@@ -215,13 +224,13 @@ impl<K: Data, V: Data> Protocol for Node<K, V> {
             }
             Msg::Answer(facts) => {
                 self.learn_all(&facts);
-                if self.knows_more(&facts) {
+                if self.has_newer_facts(&facts) {
                     cx.send(from, Msg::Rest(self.facts.clone()));
                 }
             }
             Msg::Rest(facts) => self.learn_all(&facts),
             Msg::Ask(facts) => {
-                if self.knows_more(&facts) {
+                if self.has_newer_facts(&facts) {
                     cx.send(from, Msg::Rest(self.facts.clone()));
                 }
             }
@@ -239,7 +248,7 @@ impl<K: Data, V: Data> Protocol for Node<K, V> {
                 for (topic, was_new) in heard {
                     match was_new {
                         true => drop(self.hot.entry(topic).and_modify(|count| *count = 0)),
-                        false => self.in_vain(cx, &topic),
+                        false => self.count_unnecessary_contact(cx, &topic),
                     }
                 }
             }
@@ -247,7 +256,7 @@ impl<K: Data, V: Data> Protocol for Node<K, V> {
     }
 
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, Round: Round) {
-        self.talk(cx);
+        self.gossip_round(cx);
         self.arm(cx);
     }
 }
@@ -260,10 +269,10 @@ mod tests {
 
     const SECOND: Time = 1_000_000_000;
 
-    type Town = World<Node<u8, u8>>;
+    type Cluster = World<Node<u8, u8>>;
 
-    /// So many nodes, of whom the first has news.
-    fn town(size: u32, style: Style, seed: u64) -> Town {
+    /// Creates a cluster of `size` nodes in which the first node has one fact.
+    fn cluster(size: u32, style: Style, seed: u64) -> Cluster {
         let network = Network { latency: Distribution::Constant(1_000_000), ..Network::default() };
         let mut world = World::new(Config { seed, network, ..Config::default() });
         for id in 0..size {
@@ -274,30 +283,30 @@ mod tests {
             }
             world.spawn(&format!("n{id}"), node).unwrap();
         }
-        world.run_until(0).unwrap(); // all come up
+        world.run_until(0).unwrap(); // start all nodes
         world
     }
 
-    fn knowing(world: &Town) -> usize {
+    fn informed(world: &Cluster) -> usize {
         world.nodes().iter().filter(|it| !it.state().unwrap().facts.is_empty()).count()
     }
 
-    /// In how many rounds all know, on average.
-    fn rounds(size: u32, style: Style, towns: u64) -> f64 {
-        let each = (0..towns).map(|seed| {
-            let mut world = town(size, style, seed);
+    /// Returns the mean number of rounds until all nodes have the fact.
+    fn rounds(size: u32, style: Style, seeds: u64) -> f64 {
+        let each = (0..seeds).map(|seed| {
+            let mut world = cluster(size, style, seed);
             let mut round = 0;
-            while knowing(&world) < size as usize {
+            while informed(&world) < size as usize {
                 round += 1;
                 world.run_until(round * SECOND + SECOND / 2).unwrap();
             }
             round as f64
         });
-        each.sum::<f64>() / towns as f64
+        each.sum::<f64>() / seeds as f64
     }
 
     #[test]
-    fn news_spreads_in_as_many_rounds_as_in_theory() {
+    fn a_fact_spreads_in_the_predicted_number_of_rounds() {
         for (style, hundred, thousand) in
             [(Style::Both, 6.5, 9.2), (Style::Push, 12.4, 18.1), (Style::Pull, 9.9, 13.7)]
         {
@@ -309,41 +318,42 @@ mod tests {
         }
     }
 
-    /// Of 1,000 nodes, which share never hears a rumour, and how many are sent a node.
-    fn rumour(feedback: bool, boredom: Boredom) -> (f64, f64) {
-        let (mut deaf, mut sent) = (0, 0);
+    /// Returns the residue (the fraction of 1,000 nodes that never receive a rumor) and the rumor messages
+    /// sent per node.
+    fn rumour(feedback: bool, boredom: StopRule) -> (f64, f64) {
+        let (mut missed, mut sent) = (0, 0);
         for seed in 0..20 {
-            let mut world = town(1_000, Style::Rumours { feedback, boredom }, seed);
-            world.run_until(SECOND / 2).unwrap(); // between two rounds nothing is under way
+            let mut world = cluster(1_000, Style::Rumours { feedback, boredom }, seed);
+            world.run_until(SECOND / 2).unwrap(); // no message is in flight between rounds
             while world.nodes().iter().any(|it| it.state().unwrap().is_busy()) {
                 let next = world.now() + SECOND;
                 world.run_until(next).unwrap();
             }
-            deaf += 1_000 - knowing(&world);
+            missed += 1_000 - informed(&world);
             sent += world.metrics().sent;
         }
-        let told = if feedback { sent / 2 } else { sent };
-        (deaf as f64 / 20e3, told as f64 / 20e3)
+        let rumour_messages = if feedback { sent / 2 } else { sent };
+        (missed as f64 / 20e3, rumour_messages as f64 / 20e3)
     }
 
-    /// Demers et al., tables 1 and 2: how many miss it and the messages a node, for k = 1 to 3.
+    /// Compares the residue and the messages per node with tables 1 and 2 of Demers et al., for k = 1 to 3.
     #[test]
-    fn rumours_end_as_published() {
+    fn rumour_residue_and_traffic_match_the_paper() {
         let counter = [(0.18, 1.7), (0.037, 3.3), (0.011, 4.5)];
         let coin = [(0.96, 0.04), (0.20, 1.6), (0.060, 2.8)];
         for (k, (residue, messages)) in (1..).zip(counter) {
-            let (deaf, sent) = rumour(true, Boredom::Counter(k));
+            let (missed, sent) = rumour(true, StopRule::Counter(k));
             assert!(
-                (deaf / residue - 1.0).abs() < 0.15 && (sent / messages - 1.0).abs() < 0.05,
-                "{k}: {deaf} {sent}"
+                (missed / residue - 1.0).abs() < 0.15 && (sent / messages - 1.0).abs() < 0.05,
+                "{k}: {missed} {sent}"
             );
         }
         for (k, (residue, messages)) in (1..).zip(coin) {
-            let (deaf, sent) = rumour(false, Boredom::Coin(k));
+            let (missed, sent) = rumour(false, StopRule::Coin(k));
             let close = if k == 1 { sent < 0.2 } else { (sent / messages - 1.0).abs() < 0.1 };
-            assert!((deaf / residue - 1.0).abs() < 0.2 && close, "{k}: {deaf} {sent}");
-            // The law: who misses it are e^-m.
-            assert!(k == 1 || (deaf.ln() + sent).abs() < 0.1, "{k}: {deaf} {sent}");
+            assert!((missed / residue - 1.0).abs() < 0.2 && close, "{k}: {missed} {sent}");
+            // With m messages per node, the residue is e^-m.
+            assert!(k == 1 || (missed.ln() + sent).abs() < 0.1, "{k}: {missed} {sent}");
         }
     }
 }

@@ -1,20 +1,20 @@
-//! What a general is told when it is set up: the others, who of them is a traitor, and how those lie.
+//! Configuration of the generals: the participants, the traitors and their behavior.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Time};
 
-/// What the commander decides. Whoever knows no better retreats.
+/// An order of the commander. The default, which replaces a missing message, is to retreat.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Order {
-    /// To go home.
+    /// Retreat.
     #[default]
     Retreat,
-    /// To fight, all together.
+    /// Attack.
     Attack,
 }
 
 impl Order {
-    /// The other one.
+    /// Returns the opposite order.
     pub const fn opposite(self) -> Self {
         match self {
             Self::Retreat => Self::Attack,
@@ -23,54 +23,54 @@ impl Order {
     }
 }
 
-/// What a traitor says in place of what it should.
+/// The Byzantine behavior of a traitor: the orders that it sends instead of the correct ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Lie {
-    /// Anything: drawn by chance, and each in turn when explored.
+    /// A random order. The model checker tries both.
     #[default]
     Any,
-    /// The opposite.
+    /// The opposite of the correct order.
     Flip,
-    /// To every second general, the commander included, to attack, and to the others to retreat.
+    /// `Attack` to the generals with an even index, and `Retreat` to the others. The commander has index 0.
     Split,
-    /// These, one after the other, and then retreat.
+    /// These orders in sequence, and then `Retreat`.
     Said(Vec<Order>),
 }
 
-/// How a general is set up.
+/// The configuration of a general.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// All generals; the first commands.
+    /// All generals. The first is the commander.
     pub generals: Vec<NodeId>,
-    /// How many traitors are reckoned with: so often orders are passed on.
+    /// The parameter m: the number of traitors to tolerate, which is also the number of relay rounds.
     pub rounds: u32,
-    /// What the commander decides; none: either.
+    /// The order of the commander, or `None` to choose it at random.
     #[serde(default)]
     pub order: Option<Order>,
-    /// Who the traitors are.
+    /// The generals that are traitors.
     #[serde(default)]
     pub traitors: Vec<NodeId>,
-    /// How they lie.
+    /// The behavior of the traitors.
     #[serde(default)]
     pub lie: Lie,
-    /// Whether orders are signed, so that nobody can pass on what was not said.
+    /// Whether messages are signed, so that a relayed order cannot be forged.
     #[serde(default)]
     pub signed: bool,
-    /// How long a general waits for the messages of a round.
+    /// Timeout of one round.
     pub wait: Time,
-    /// The rule this general breaks: for testing the tests.
+    /// A deliberate bug, for mutation testing.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the call of `breaks(..)` next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Does what the commander has said, whatever the others have heard.
+    /// A lieutenant follows the commander's order, and ignores the relayed ones.
     TrustCommander,
-    /// Does what most say, whoever they have it from.
+    /// A lieutenant takes one majority over all received orders, instead of the recursive majority.
     CountAll,
 }

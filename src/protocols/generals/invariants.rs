@@ -1,4 +1,4 @@
-//! What must hold after every step.
+//! The invariants of Byzantine agreement, checked after every step.
 //!
 //! | invariant | Lamport, Shostak and Pease (1982) |
 //! |---|---|
@@ -12,7 +12,7 @@ use super::Node;
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["SameOrder", "LoyalObeyed"];
 
-/// The invariants of agreement among generals: what they have decided stays, so there is nothing to remember.
+/// Checks the invariants. It needs no state, because a decision never changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {}
 

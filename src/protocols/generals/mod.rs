@@ -1,34 +1,34 @@
-//! Generals who must agree whether to attack, though some of them are traitors and messages are all they have.
+//! The Byzantine generals problem: agreement on a commander's order although some generals are traitors.
 //!
-//! Notes, section 2.4 (failures of the worst kind); Lamport, Shostak and Pease, *The Byzantine Generals Problem* (1982):
-//! OM(m), with oral messages, and SM(m), with signed ones.
+//! Implements OM(m), with oral messages, and SM(m), with signed messages, from Lamport, Shostak and Pease,
+//! *The Byzantine Generals Problem* (1982). See also the notes, section 2.4.
 //!
 //! # Invariants
-//! 1. *SameOrder*: all loyal lieutenants decide alike.
-//! 2. *LoyalObeyed*: if the commander is loyal, they do what it has ordered.
+//! 1. *SameOrder*: all loyal lieutenants decide on the same order.
+//! 2. *LoyalObeyed*: if the commander is loyal, all loyal lieutenants decide on its order.
 //!
-//! With oral messages they hold as long as fewer than a third are traitors, and no more than there are rounds; with signed ones
-//! that many rounds are enough. They hold because:
-//! - a lieutenant asks all others what they have heard, and in turn from whom the others have it: among more than twice as many
-//!   loyal ones as traitors most tell the truth                                              (1, 2: `most`)
-//! - who misses a message takes it for an order to retreat, as all who miss it do            (1: `on_timer`)
-//! - everybody knows when messages of a round must be there, whether or not any is            (1, 2: `on_start`)
-//! - nobody can sign for another: who has an order in time makes sure that all have it       (1: `on_signed`)
+//! With oral messages, the invariants hold if there are at most m traitors and more than 3m generals. With
+//! signed messages, at most m traitors is sufficient. These rules maintain them:
+//! - Lieutenants relay each order recursively, and take the majority at each level. The loyal generals
+//!   outnumber the traitors by more than two to one, so they determine each majority (1, 2:
+//!   `recursive_majority`).
+//! - Every lieutenant treats a missing message as an order to retreat (1: `on_timer`).
+//! - Each round has a deadline that all generals know, whether or not a message arrives (1, 2: `on_start`).
+//! - Signatures cannot be forged, and a lieutenant that receives a new order in time relays it to all others
+//!   (1: `on_signed`).
 //!
-//! # A lieutenant
+//! # States of a lieutenant
 //! ```text
-//!            an order by way of others [on_message]: passes it on, naming itself, to whom it has not been with
-//!  listens --------------------------------------------------------------------------------------------.
-//!    |  ^                                                                                                |
-//!    |  '------------------------------------------------------------------------------------------------'
-//!    '--has heard all, or waited long enough [decide]--> decided
+//!  waiting --an order arrives [on_message]: relay it to the generals that are not on its path--> waiting
+//!  waiting --all orders have arrived, or the last round has timed out [decide]--> decided
 //! ```
-//! OM(m) among n takes (n - 1) + (n - 1)(n - 2) + ... messages, m + 1 terms.
+//! OM(m) with n generals sends (n - 1) + (n - 1)(n - 2) + ... messages; the sum has m + 1 terms.
 //!
 //! # Deviations
-//! - An order is passed on as soon as it is there, and not only when its round is over.
-//! - A general that crashes takes no part any more, though it comes up again.
-//! - A traitor with signed messages either passes an order on or keeps it to itself; only a commander says different things.
+//! - An order is relayed as soon as it arrives, not at the end of its round.
+//! - A general that crashes does not rejoin the protocol after a restart.
+//! - With signed messages, a traitorous lieutenant either relays an order or withholds it. Only a commander
+//!   can send conflicting orders.
 mod config;
 mod invariants;
 
@@ -39,22 +39,22 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Work};
 pub use invariants::{INVARIANTS, Monitor};
 
-/// By way of whom an order has come; the first is the commander.
+/// The generals through which an order has passed, starting with the commander.
 type Path = Vec<NodeId>;
 
-/// A general. All but `config` is volatile.
+/// A general. All fields except `config` are volatile.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
-    /// How it is set up.
+    /// The static configuration.
     pub config: Arc<Config>,
-    /// What it has decided.
+    /// The order on which this general has decided, if any.
     #[serde(default)]
     pub decided: Option<Order>,
-    /// What it has heard, by which way.
+    /// The orders received, by their path.
     #[serde(default)]
     heard: SortedMap<Path, Order>,
-    /// How many lies it has told.
+    /// Number of messages that this general has made up as a traitor; the position in [`Lie::Said`].
     #[serde(default)]
     lies: u32,
 }
@@ -63,9 +63,10 @@ pub struct Node {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// What the commander orders, or is said to have ordered.
+    /// An order from the commander, or a relayed order.
     Order {
-        /// By way of whom it comes, the sender last: where orders are signed, those are the signatures.
+        /// The generals through which the order has passed, ending with the sender. For signed messages, this
+        /// is the chain of signatures.
         path: Vec<NodeId>,
         /// The order.
         order: Order,
@@ -76,9 +77,9 @@ pub enum Msg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// The commander must say something.
+    /// The commander sends its order.
     Command,
-    /// The messages of this round should be here.
+    /// The deadline of this round has passed.
     Round(u32),
 }
 
@@ -92,10 +93,11 @@ impl Protocol for Node {
 
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
         if cx.boots() > 1 {
-            return; // the others have begun without it
+            return; // a restarted general does not rejoin
         }
         if self.commander() == Some(cx.id) {
-            // Work, and no timer: where delays are bounded, nobody's patience ends before it is done.
+            // Schedule this as work instead of a timer, so that with bounded delays no timeout fires before
+            // the order is sent.
             cx.work(Timer::Command, Work::disk(0));
         } else {
             cx.arm(Timer::Round(0), Span::exactly(self.config.wait));
@@ -103,7 +105,7 @@ impl Protocol for Node {
     }
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, Msg::Order { path, order }: Msg) {
-        if !self.is_possible(cx.id, from, &path) || self.decided.is_some() {
+        if !self.is_valid_path(cx.id, from, &path) || self.decided.is_some() {
             return cx.note("nonsense, or late", 0);
         }
         match self.config.signed {
@@ -117,7 +119,7 @@ impl Protocol for Node {
             Timer::Command => self.command(cx),
             Timer::Round(round) => {
                 if !self.config.signed {
-                    for path in self.missing(cx.id, round) {
+                    for path in self.missing_paths(cx.id, round) {
                         self.on_oral(cx, path, Order::Retreat);
                     }
                 }
@@ -143,7 +145,7 @@ impl Protocol for Node {
 }
 
 impl Node {
-    /// A general before its first start.
+    /// Creates a general that has not started yet.
     pub fn new(config: Config) -> Self {
         Self { config: config.into(), decided: None, heard: SortedMap::new(), lies: 0 }
     }
@@ -156,8 +158,9 @@ impl Node {
         self.config.generals.first().copied()
     }
 
-    /// Whether a message can have come so: from the commander by way of different generals, the last of which has sent it.
-    fn is_possible(&self, id: NodeId, from: NodeId, path: &[NodeId]) -> bool {
+    /// Returns `true` if a path is valid: it leads from the commander through distinct generals to the
+    /// sender, does not include the receiver, and fits into the number of rounds.
+    fn is_valid_path(&self, id: NodeId, from: NodeId, path: &[NodeId]) -> bool {
         let once = |(at, it): (usize, &NodeId)| !path[..at].contains(it) && self.config.generals.contains(it);
         path.first().copied() == self.commander()
             && path.last() == Some(&from)
@@ -170,34 +173,34 @@ impl Node {
         let either = [Order::Retreat, Order::Attack];
         let order = match self.config.order {
             Some(order) => order,
-            None if self.config.traitors.contains(&cx.id) => Order::Attack, // it says anything anyway
+            None if self.config.traitors.contains(&cx.id) => Order::Attack, // a traitor's messages do not depend on this
             None => either[cx.choose(2) as usize],
         };
         self.decided = Some(order);
         cx.note(if order == Order::Attack { "orders to attack" } else { "orders to retreat" }, 0);
-        self.pass_on(cx, &[], order);
+        self.relay(cx, &[], order);
     }
 
-    /// Says to everybody by way of whom an order has not come what it is, or something else.
-    fn pass_on(&mut self, cx: &mut Cx<'_, Self>, way: &[NodeId], order: Order) {
-        let path: Path = way.iter().copied().chain([cx.id]).collect();
+    /// Relays an order to all generals that are not on its path. A traitor may change or withhold it.
+    fn relay(&mut self, cx: &mut Cx<'_, Self>, prefix: &[NodeId], order: Order) {
+        let path: Path = prefix.iter().copied().chain([cx.id]).collect();
         let config = self.config.clone();
         for (number, to) in config.generals.iter().enumerate().filter(|(_, to)| !path.contains(to)) {
-            let said = if config.traitors.contains(&cx.id) {
-                self.lie(cx, number, order, way.is_empty())
+            let sent = if config.traitors.contains(&cx.id) {
+                self.lie(cx, number, order, prefix.is_empty())
             } else {
                 Some(order)
             };
-            if let Some(order) = said {
+            if let Some(order) = sent {
                 cx.send(*to, Msg::Order { path: path.clone(), order });
             }
         }
     }
 
-    /// What a traitor says to the general with a number; `None`: nothing.
-    fn lie(&mut self, cx: &mut Cx<'_, Self>, to: usize, order: Order, commands: bool) -> Option<Order> {
+    /// Returns the order that a traitor sends to the general with index `to`, or `None` if it sends nothing.
+    fn lie(&mut self, cx: &mut Cx<'_, Self>, to: usize, order: Order, is_commander: bool) -> Option<Order> {
         self.lies += 1;
-        let said = match &self.config.lie {
+        let sent = match &self.config.lie {
             Lie::Flip => order.opposite(),
             Lie::Split if to.is_multiple_of(2) => Order::Attack,
             Lie::Split => Order::Retreat,
@@ -205,65 +208,66 @@ impl Node {
             Lie::Any if cx.choose(2) == 1 => Order::Attack,
             Lie::Any => Order::Retreat,
         };
-        // Nobody can sign for the commander: what others would have to forge is not said.
-        (commands || !self.config.signed || said == order).then_some(said)
+        // A lieutenant cannot forge the commander's signature, so it withholds an order that it would have to
+        // change.
+        (is_commander || !self.config.signed || sent == order).then_some(sent)
     }
 
-    /// An order by word of mouth.
+    /// Handles an oral message: stores and relays the order, and decides once all orders have arrived.
     fn on_oral(&mut self, cx: &mut Cx<'_, Self>, path: Path, order: Order) {
         if self.heard.contains_key(&path) {
             return;
         }
         self.heard.insert(path.clone(), order);
         if path.len() <= self.config.rounds as usize {
-            self.pass_on(cx, &path, order);
+            self.relay(cx, &path, order);
         }
-        if self.heard.len() == self.ways() {
+        if self.heard.len() == self.path_count() {
             self.decide(cx);
         }
     }
 
-    /// An order with the signatures of all by way of whom it has come. Only what is new is passed on.
+    /// Handles a signed message. Only an order that has not been received before is stored and relayed.
     fn on_signed(&mut self, cx: &mut Cx<'_, Self>, path: Path, order: Order) {
         let is_new = !self.heard.values().any(|it| *it == order);
         if is_new && path.len() <= self.config.rounds as usize {
-            self.pass_on(cx, &path, order);
+            self.relay(cx, &path, order);
         }
         if is_new {
             self.heard.insert(path, order);
         }
     }
 
-    /// By how many ways an order comes to a lieutenant.
-    fn ways(&self) -> usize {
+    /// Returns the number of paths along which a lieutenant receives an order.
+    fn path_count(&self) -> usize {
         let others = self.config.generals.len().saturating_sub(2);
-        let (mut ways, mut all) = (1, 1);
+        let (mut paths, mut all) = (1, 1);
         for gone in 0..(self.config.rounds as usize).min(others) {
-            ways *= others - gone;
-            all += ways;
+            paths *= others - gone;
+            all += paths;
         }
         all
     }
 
-    /// The ways of a round by which nothing has come.
-    fn missing(&self, id: NodeId, round: u32) -> Vec<Path> {
-        let mut ways: Vec<Path> = self.commander().map(|it| vec![it]).into_iter().collect();
+    /// Returns the paths of a round along which no order has arrived.
+    fn missing_paths(&self, id: NodeId, round: u32) -> Vec<Path> {
+        let mut paths: Vec<Path> = self.commander().map(|it| vec![it]).into_iter().collect();
         for _ in 0..round {
-            let longer = |way: &Path| {
-                let others = self.config.generals.iter().filter(|it| **it != id && !way.contains(it));
-                others.map(|it| way.iter().copied().chain([*it]).collect()).collect::<Vec<Path>>()
+            let longer = |path: &Path| {
+                let others = self.config.generals.iter().filter(|it| **it != id && !path.contains(it));
+                others.map(|it| path.iter().copied().chain([*it]).collect()).collect::<Vec<Path>>()
             };
-            ways = ways.iter().flat_map(longer).collect();
+            paths = paths.iter().flat_map(longer).collect();
         }
-        ways.retain(|it| !self.heard.contains_key(it));
-        ways
+        paths.retain(|it| !self.heard.contains_key(it));
+        paths
     }
 
     fn decide(&mut self, cx: &mut Cx<'_, Self>) {
         let commander: Path = self.commander().into_iter().collect();
         let order = match () {
             () if self.config.signed => {
-                // Two orders, both signed: the commander is a traitor.
+                // Two different signed orders prove that the commander is a traitor.
                 let all: SortedSet<Order> = self.heard.values().copied().collect();
                 if all.len() == 1 { all.first().copied().unwrap_or_default() } else { Order::Retreat }
             }
@@ -271,27 +275,27 @@ impl Node {
                 self.heard.get(&commander).copied().unwrap_or_default()
             }
             () if self.breaks(Mutant::CountAll) => majority(self.heard.values().copied()),
-            () => self.most(cx.id, &commander),
+            () => self.recursive_majority(cx.id, &commander),
         };
         self.decided = Some(order);
         (0..=self.config.rounds).for_each(|round| cx.disarm(Timer::Round(round)));
         cx.note(if order == Order::Attack { "attacks" } else { "retreats" }, 0);
     }
 
-    /// What an order that came by some way was, as most say whom its sender has told it, too: each of them counts with what
-    /// most say that one has said.
-    fn most(&self, id: NodeId, way: &Path) -> Order {
-        let own = self.heard.get(way).copied().unwrap_or_default();
-        if way.len() > self.config.rounds as usize {
+    /// Returns the value of OM for a path: the majority of the order received along `path` and, recursively,
+    /// the values of all its extensions by one more general.
+    fn recursive_majority(&self, id: NodeId, path: &Path) -> Order {
+        let own = self.heard.get(path).copied().unwrap_or_default();
+        if path.len() > self.config.rounds as usize {
             return own;
         }
-        let others = self.config.generals.iter().filter(|it| **it != id && !way.contains(it));
-        let said = others.map(|it| self.most(id, &way.iter().copied().chain([*it]).collect()));
-        majority([own].into_iter().chain(said))
+        let others = self.config.generals.iter().filter(|it| **it != id && !path.contains(it));
+        let sent = others.map(|it| self.recursive_majority(id, &path.iter().copied().chain([*it]).collect()));
+        majority([own].into_iter().chain(sent))
     }
 }
 
-/// What more than half of them are; otherwise to retreat.
+/// Returns the order that has a strict majority, or `Retreat` if there is a tie.
 fn majority(orders: impl Iterator<Item = Order>) -> Order {
     let (mut attack, mut all) = (0, 0);
     for order in orders {

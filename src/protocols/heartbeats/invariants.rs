@@ -1,4 +1,4 @@
-//! What must hold after every step.
+//! The invariants of failure detectors, checked after every step.
 //!
 //! | invariant | Chandra and Toueg (1996); Hayashibara et al. (2004) |
 //! |---|---|
@@ -13,12 +13,13 @@ use super::Node;
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["StrongAccuracy", "PausesDoNotCount"];
 
-/// The invariants of failure detectors.
+/// Checks the invariants, and stores the history that they need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    /// Who suspected whom after its last step, and how many intervals counted then.
+    /// The current suspicions by `(observer, subject)`, each with the number of heartbeat intervals recorded
+    /// at the observer's last step.
     suspicions: SortedMap<(NodeId, NodeId), u64>,
-    /// How many intervals had counted when the last suspicion ended.
+    /// For each `(observer, subject)`, the number of intervals recorded when the last suspicion ended.
     #[serde(default)]
     ended: SortedMap<(NodeId, NodeId), u64>,
 }
@@ -32,7 +33,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
             self.ended.retain(|(observer, _), _| *observer != step.node);
             return;
         };
-        if node.detector.is_told() {
+        if node.detector.is_perfect() {
             return check_accuracy(view, step.node, node, report);
         }
         let of = |subject: NodeId| (step.node, subject);
@@ -42,7 +43,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
         for (pair, before) in ended {
             self.suspicions.remove(&pair);
             let now = node.detector.intervals(pair.1);
-            // If none has counted in between, the last silence was one that ended a suspicion, too.
+            // If no interval was recorded in between, the previous interval also ended a suspicion.
             let is_second = self.ended.insert(pair, now) == Some(before);
             if now > before && !is_second {
                 let detail =
@@ -55,11 +56,11 @@ impl distlab_sim::Monitor<Node> for Monitor {
     }
 }
 
-/// Nobody who is up is taken for down in this life.
+/// Checks that `node` has not recorded the crash of any incarnation that is still running.
 fn check_accuracy(view: &View<'_, Node>, id: NodeId, node: &Node, report: &mut Vec<Broken>) {
     for subject in node.detector.crashed() {
         let Some(other) = (view.get)(*subject).filter(|it| it.state.is_some()) else { continue };
-        if node.knows_over(*subject, other.incarnation) {
+        if node.has_crashed(*subject, other.incarnation) {
             let detail = format!("node {id:?} considers node {subject:?} down, but it is up");
             report.push(Broken { invariant: "StrongAccuracy".into(), detail });
         }

@@ -1,27 +1,27 @@
-//! Nodes that do nothing but tell each other that they are up: a failure detector alone.
+//! A standalone failure detector: nodes that only exchange heartbeats.
 //!
-//! Notes, section 2.4, figure 2.16 (which failures can be told from which); the detectors are those of
-//! [`detector`], as any protocol can have them.
+//! Follows the notes, section 2.4, figure 2.16 (which kinds of failure can be distinguished). The detectors
+//! are those of [`detector`], which any protocol can embed.
 //!
 //! # Invariants
-//! 1. *StrongAccuracy*: who is told of crashes takes nobody for down who is up.
-//! 2. *PausesDoNotCount*: the silence that ends a suspicion is no interval between heartbeats, unless the one before has ended
-//!    one, too.
+//! 1. *StrongAccuracy*: the perfect detector never reports a running incarnation as crashed.
+//! 2. *PausesDoNotCount*: the interval that ends a suspicion is not recorded as a heartbeat interval, unless
+//!    the previous interval also ended a suspicion.
 //!
-//! They hold because:
-//! - a notice is about one life of a node, and a heartbeat names the life that it comes from   (1: `on_down`, `on_message`)
-//! - what ends a suspicion only resets the clock                                              (2: `detector::Rhythm::hear`)
+//! These rules maintain them:
+//! - A crash notification applies to one incarnation, and a heartbeat names the incarnation that sent it (1:
+//!   `on_down`, `on_message`).
+//! - A heartbeat that ends a suspicion only restarts the timeout (2: `detector::BeatHistory::record_beat`).
 //!
-//! That every crash is suspected in the end, by all, is a matter of time: what is promised after a storm says it.
+//! Completeness (every crash is eventually suspected by all nodes) is a liveness property. It is checked at
+//! the end of a fault run.
 //!
-//! # What a node takes another one for
+//! # Status of a peer
 //! ```text
-//!          silent for long, or told of its crash [review]
-//!   up -----------------------------------------------------> suspected
-//!    ^                                                             |
-//!    '----------------- heard again [review] ----------------------'
+//!  up        --heartbeat timeout, or crash notification [review]--> suspected
+//!  suspected --a new heartbeat arrives [review]--> up
 //! ```
-//! Among n nodes that is n(n - 1) messages an interval.
+//! A cluster of n nodes sends n(n - 1) messages per interval.
 mod invariants;
 
 use std::sync::Arc;
@@ -33,44 +33,44 @@ pub use invariants::{INVARIANTS, Monitor};
 
 use crate::detector::{self, Detector, Standing};
 
-/// How a node is set up.
+/// The configuration of a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// All nodes.
+    /// All nodes, including this one.
     pub peers: Vec<NodeId>,
-    /// How a crash is noticed.
+    /// The kind of failure detector.
     pub detector: Detector,
-    /// How often a node makes itself heard.
+    /// Heartbeat interval.
     pub every: Time,
-    /// The rule this node breaks: for testing the tests.
+    /// A deliberate bug, for mutation testing.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
 
-/// A rule to break. Each names the one line that guards it.
+/// A deliberate bug. Each variant disables one rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// Takes a notice of a crash for one of the node's present life.
+    /// A crash notification is applied to the peer's current incarnation, even if it concerns an earlier one.
     IgnoreLives,
-    /// Lets the silence that ends a suspicion count as an interval.
+    /// The interval that ends a suspicion is recorded as a heartbeat interval.
     CountPauses,
 }
 
-/// A node. All but `config` is volatile.
+/// A node that watches all its peers. All fields except `config` are volatile.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
-    /// How it is set up.
+    /// The static configuration.
     pub config: Arc<Config>,
-    /// What notices crashes.
+    /// The failure detector.
     #[serde(default)]
     detector: detector::Node,
-    /// The latest life of others that it has heard of.
+    /// The highest known incarnation of each peer.
     #[serde(default)]
     lives: SortedMap<NodeId, u32>,
-    /// Whom it takes for down.
+    /// The peers that this node currently suspects.
     #[serde(default)]
     suspected: SortedSet<NodeId>,
 }
@@ -79,11 +79,11 @@ pub struct Node {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// A heartbeat, where crashes are noticed by silence.
+    /// A heartbeat of the timeout or phi detector.
     Heartbeat(detector::Msg),
-    /// A node is up, in this life of it: where crashes are told, so that a return is noticed, too.
+    /// A heartbeat for the perfect detector, which needs it only to notice a restart.
     Up {
-        /// How often it has come up.
+        /// The sender's incarnation: the number of times that it has started.
         life: u32,
     },
 }
@@ -92,9 +92,9 @@ pub enum Msg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// One of the detector.
+    /// A timer of the failure detector.
     Detector(detector::Timer),
-    /// It must say that it is up.
+    /// The next `Up` message is due.
     Up,
 }
 
@@ -116,7 +116,7 @@ impl Protocol for Node {
         self.detector.watched = others.clone().collect();
         self.detector.watchers = others.collect();
         cx.lift(&DETECTOR, |cx| self.detector.on_start(cx));
-        self.say_up(cx);
+        self.announce_up(cx);
     }
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
@@ -132,7 +132,7 @@ impl Protocol for Node {
 
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
         match timer {
-            Timer::Up => self.say_up(cx),
+            Timer::Up => self.announce_up(cx),
             Timer::Detector(timer) => {
                 cx.lift(&DETECTOR, |cx| self.detector.on_timer(cx, timer));
                 if let detector::Timer::Silence(node) = timer {
@@ -150,7 +150,7 @@ impl Protocol for Node {
     }
 
     fn watches(&self) -> bool {
-        self.config.detector.tells_lives_apart()
+        self.config.detector.distinguishes_incarnations()
     }
 
     fn status(&self, (): &()) -> Status {
@@ -159,13 +159,13 @@ impl Protocol for Node {
 }
 
 impl Node {
-    /// A node before its first start.
+    /// Creates a node that has not started yet.
     pub fn new(config: Config) -> Self {
         let (lives, suspected) = (SortedMap::new(), SortedSet::new());
         Self { config: config.into(), detector: detector::Node::default(), lives, suspected }
     }
 
-    /// Whom it takes for down.
+    /// Returns the peers that this node currently suspects.
     pub fn suspected(&self) -> &SortedSet<NodeId> {
         &self.suspected
     }
@@ -174,21 +174,22 @@ impl Node {
         self.config.mutant == Some(rule)
     }
 
-    /// Whether it knows that a life of another node is over.
-    fn knows_over(&self, node: NodeId, incarnation: u32) -> bool {
+    /// Returns `true` if this node has recorded the crash of an incarnation of `node`.
+    fn has_crashed(&self, node: NodeId, incarnation: u32) -> bool {
         self.detector.standing(Member { node, incarnation }) == Standing::Over
     }
 
-    /// Where nobody listens for silence, it says all the same that it is up, again and again: messages get lost.
-    fn say_up(&self, cx: &mut Cx<'_, Self>) {
-        if self.detector.is_told() {
+    /// With the perfect detector, announces this node's incarnation. The announcement is periodic because
+    /// messages can be lost.
+    fn announce_up(&self, cx: &mut Cx<'_, Self>) {
+        if self.detector.is_perfect() {
             let life = cx.boots();
             self.detector.watchers.iter().for_each(|it| cx.send(*it, Msg::Up { life }));
             cx.arm(Timer::Up, Span::exactly(self.config.every));
         }
     }
 
-    /// Notes whether what it takes a node for has changed.
+    /// Updates the set of suspects for one peer, and records any change in the trace.
     fn review(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
         let incarnation = self.lives.get(&node).copied().unwrap_or(1);
         let suspects = self.detector.standing(Member { node, incarnation }) != Standing::Up;

@@ -1,9 +1,9 @@
-//! A client: believes what more replicas say than can lie.
+//! The PBFT client: accepts a result once f + 1 replicas have sent it.
 //!
 //! ```text
-//!  idle --[begin]: to the primary--> asking --more than can lie answer alike [on_reply]--> idle
-//!                                     ^  |
-//!                                     '--'--no answer for long: to all replicas [on_timer]
+//!  idle    --[begin]: send the request to the primary--> waiting
+//!  waiting --timeout [on_timer]: send it to all replicas--> waiting
+//!  waiting --f + 1 matching replies [on_message]--> idle
 //! ```
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,72 +19,74 @@ use super::config::{Config, Mutant};
 use super::disk::Write;
 use super::message::{Msg, Reply, Request, Timer};
 
-/// How many operations a client has under way at once; the others queue.
-const MOST_LANES: usize = 1_024;
+/// Maximum number of concurrent operations of a client. Further ones are queued.
+const MAX_LANES: usize = 1_024;
 
-/// A client. All but `config` is volatile.
+/// A PBFT client. All fields except `config` are volatile.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Client {
-    /// How it is set up.
+    /// The static configuration.
     pub config: Arc<Config>,
-    /// The view that it takes for the present one.
+    /// The latest view that the client has learned from replies.
     #[serde(default)]
     view: u32,
-    /// Its lanes: on each there is one operation after the other.
+    /// The lanes, each of which runs one operation at a time.
     #[serde(default)]
     lanes: Vec<Lane>,
-    /// Operations for which there is no lane.
+    /// The operations that wait for a free lane.
     #[serde(default)]
     queue: VecDeque<(OpId, Op)>,
 }
 
-/// One operation after the other.
+/// A slot for one operation at a time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lane {
-    /// The name of its latest operation.
+    /// Sequence number of the lane's latest operation.
     seq: u64,
-    /// That operation, until it is answered.
-    asking: Option<Asking>,
+    /// That operation, until it completes.
+    asking: Option<PendingOp>,
 }
 
-/// An operation under way.
+/// An operation that waits for replies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Asking {
+#[serde(rename = "Asking")]
+struct PendingOp {
     op: OpId,
     request: Arc<Request>,
-    /// What every replica has answered last, and in which view.
+    /// The latest reply of each replica, with its view.
     answers: Vec<(NodeId, u32, Answer)>,
 }
 
 impl Client {
-    /// A client before its first start.
+    /// Creates a client that has not started yet.
     pub fn new(config: Arc<Config>) -> Self {
         Self { config, view: 0, lanes: Vec::new(), queue: VecDeque::new() }
     }
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
-        // A disk that was wiped has forgotten which names are taken.
+        // Use the boot count as a lower bound, because a wiped disk has lost its counter.
         let lives = cx.boots().max(cx.disk().lives + 1);
         cx.write(Write::Lives(lives));
     }
 
-    /// Puts an operation on a free lane, or in the queue.
-    pub(super) fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, what: Op) {
+    /// Starts an operation on a free lane, or queues it.
+    pub(super) fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, operation: Op) {
         let lane = match self.lanes.iter().position(|it| it.asking.is_none()) {
             Some(lane) => lane,
-            None if self.lanes.len() < MOST_LANES => {
-                // A client that comes up again has forgotten its lanes: its names go on above the old ones.
+            None if self.lanes.len() < MAX_LANES => {
+                // Lanes are lost in a crash. Starting from the incarnation keeps sequence numbers increasing
+                // across restarts.
                 self.lanes.push(Lane { seq: u64::from(cx.disk().lives) << 32, asking: None });
                 self.lanes.len() - 1
             }
-            None => return self.queue.push_back((op, what)),
+            None => return self.queue.push_back((op, operation)),
         };
         let slot = &mut self.lanes[lane];
         slot.seq += 1;
         let session = Session { client: cx.id, lane: lane as u32, seq: slot.seq };
-        let request = Arc::new(Request::signed(session, what));
-        slot.asking = Some(Asking { op, request: request.clone(), answers: Vec::new() });
+        let request = Arc::new(Request::signed(session, operation));
+        slot.asking = Some(PendingOp { op, request: request.clone(), answers: Vec::new() });
         if let Some(primary) = self.config.primary(self.view) {
             cx.send(primary, Msg::Request { request });
         }
@@ -111,18 +113,18 @@ impl Client {
         };
         asking.answers.retain(|it| it.0 != from);
         asking.answers.push((from, view, answer.clone()));
-        let alike = asking.answers.iter().filter(|it| it.2 == answer);
-        if alike.clone().count() < needed {
+        let matching = asking.answers.iter().filter(|it| it.2 == answer);
+        if matching.clone().count() < needed {
             return;
         }
-        // At least one of them does not lie.
-        self.view = alike.map(|it| it.1).min().unwrap_or(0).max(self.view);
+        // At least one of these replicas is correct, so the lowest view is not exaggerated.
+        self.view = matching.map(|it| it.1).min().unwrap_or(0).max(self.view);
         let op = asking.op;
         slot.asking = None;
         cx.disarm(Timer::Retry(lane));
         cx.reply(op, Reply::Executed { answer });
-        if let Some((op, what)) = self.queue.pop_front() {
-            self.begin(cx, op, what);
+        if let Some((op, operation)) = self.queue.pop_front() {
+            self.begin(cx, op, operation);
         }
     }
 

@@ -1,4 +1,4 @@
-//! What replicas and clients are told when they are set up, and the ways to set them up wrong on purpose.
+//! Configuration of a PBFT cluster, and the deliberate bugs for mutation testing.
 use distlab_components::store::MachineKind;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Span, Time};
@@ -6,43 +6,45 @@ use distlab_sim::{NodeId, Span, Time};
 /// Up to this size of the state, in words of 8 bytes, checkpoints are exactly [`Config::checkpoint`] requests apart.
 const SMALL_STATE: u64 = 4_096;
 
-/// The most words of a larger state that a checkpoint hashes for each request since the last one.
+/// For a larger state, the maximum number of words that a checkpoint hashes per request since the previous
+/// checkpoint.
 const WORDS_PER_REQUEST: u64 = 200;
 
-/// How a cluster is set up.
+/// The configuration that all replicas and clients share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// All replicas; each is the primary of every view whose number, taken by how many there are, is its place.
+    /// All replicas. The primary of view v is the one at index v mod n.
     pub replicas: Vec<NodeId>,
-    /// How many of them may lie.
+    /// The parameter f: the number of Byzantine replicas to tolerate.
     pub faulty: u32,
-    /// How many must say the same before it counts.
+    /// Number of matching votes that a certificate needs.
     pub quorum: u32,
     /// The state machine that is replicated.
     #[serde(default)]
     pub machine: MachineKind,
-    /// How long a replica waits for a request to be carried out before it wants another primary.
+    /// Time for which a replica waits for a request to be executed before it starts a view change.
     pub timeout: Time,
-    /// How long a client waits for answers before it asks all replicas.
+    /// Time for which a client waits for replies before it sends its request to all replicas.
     pub retry: Span,
-    /// After how many requests replicas compare their states, and forget what led there: more if the state is large.
+    /// Checkpoint interval in requests. The actual interval is longer if the state is large.
     pub checkpoint: u64,
-    /// Whether the first primary lies to the others, and how.
+    /// If set, the first primary is Byzantine and equivocates in this way.
     #[serde(default)]
     pub two_faced: Option<Faces>,
-    /// The rule that all break: for testing the tests.
+    /// A deliberate bug in all nodes, for mutation testing.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
 
-/// To whom a two-faced primary proposes the second of two requests, while the others get the first.
+/// The backups to which an equivocating primary proposes the second of two requests. The others get the
+/// first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Faces {
-    /// To anybody: drawn by chance, and each way in turn when explored.
+    /// A random subset. The model checker tries every subset.
     Any,
-    /// To these.
+    /// These backups.
     Second(Vec<NodeId>),
 }
 
@@ -51,7 +53,7 @@ impl Config {
         self.mutant == Some(rule)
     }
 
-    /// Who leads a view.
+    /// Returns the primary of a view.
     pub fn primary(&self, view: u32) -> Option<NodeId> {
         let at = view.checked_rem(self.replicas.len() as u32)?;
         self.replicas.get(at as usize).copied()
@@ -71,18 +73,18 @@ impl Config {
     }
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the call of `breaks(..)` next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// A new primary begins without what may have been carried out under the old one.
+    /// A new view ignores the requests that were prepared in earlier views.
     ForgetPrepared,
-    /// Backups take for a client's request whatever the primary says is one.
+    /// Backups do not verify the client's signature in a pre-prepare.
     TrustPrimary,
-    /// A client believes whoever answers first.
+    /// A client accepts the first reply.
     FirstAnswer,
-    /// A request that comes twice is carried out twice.
+    /// A duplicated request is executed twice.
     NoDedup,
-    /// A replica that comes up again has forgotten what it had agreed to.
+    /// A replica discards its persisted votes when it restarts.
     ForgetVotes,
 }

@@ -1,4 +1,5 @@
-//! What survives a crash: what a replica has agreed to, so that it does not agree to something else afterwards.
+//! Persistent state: a replica's view, votes and stable checkpoint, so that it cannot contradict itself after
+//! a crash.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -6,60 +7,60 @@ use distlab_sim::{SortedMap, Storage};
 
 use super::message::{Certificate, Proposal, Stable};
 
-/// A node's disk; a client only counts its lives.
+/// The disk of a node. A client uses only `lives`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Disk {
-    /// How often it has come up.
+    /// The node's incarnation: the number of times that it has started.
     pub lives: u32,
-    /// The latest view that it works in or wants.
+    /// The current view, or the view to which the replica is changing.
     pub view: View,
-    /// What has a number after the last checkpoint.
+    /// The log entries after the stable checkpoint, by sequence number.
     pub slots: SortedMap<u64, Slot>,
-    /// The last checkpoint that enough others share.
+    /// The stable checkpoint: the latest one that a quorum has confirmed.
     pub stable: Arc<Stable>,
 }
 
-/// A view, and whether it has begun.
+/// A view number, and whether the view is active.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct View {
-    /// Its number.
+    /// The view number.
     pub number: u32,
-    /// Whether there is a primary; otherwise the replica waits for it to say so.
+    /// `true` if the view is active, and `false` while the replica waits for its new-view message.
     pub begun: bool,
 }
 
 impl Default for View {
-    /// The first, which begins by itself.
+    /// Returns view 0, which is active without a view change.
     fn default() -> Self {
         Self { number: 0, begun: true }
     }
 }
 
-/// What a replica knows about a number.
+/// A replica's log entry for one sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Slot {
-    /// In which view something was proposed last.
+    /// The view of the latest accepted pre-prepare.
     pub view: u32,
-    /// What.
+    /// The proposal in that pre-prepare.
     #[serde(default)]
     pub proposal: Proposal,
-    /// On what enough others have agreed last, as far as it knows.
+    /// The prepared certificate from the highest view, if any.
     pub prepared: Option<Certificate>,
-    /// What is carried out under this number, once that is certain.
+    /// The commit certificate, once the request is committed.
     pub committed: Option<Certificate>,
 }
 
-/// A change of a disk: something else in the place of what was there.
+/// A write to the disk, which replaces one value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Write {
-    /// How often the node has come up.
+    /// Stores the incarnation.
     Lives(u32),
-    /// The view.
+    /// Stores the view.
     View(View),
-    /// What belongs to a number.
+    /// Stores or removes the log entry for a sequence number.
     Slot(u64, Option<Box<Slot>>),
-    /// The last checkpoint.
+    /// Stores the stable checkpoint.
     Stable(Arc<Stable>),
 }
 
@@ -87,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_write_can_be_taken_back() {
+    fn every_write_can_be_undone() {
         let slot = |view| Some(Box::new(Slot { view, proposal: None, prepared: None, committed: None }));
         let stable = Arc::new(Stable { number: 7, ..Stable::default() });
         let writes = [

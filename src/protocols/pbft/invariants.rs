@@ -1,4 +1,5 @@
-//! What must hold after every step, of replicas that follow the rules; what they send may be changed on the way.
+//! The invariants of PBFT, checked after every step. They apply to every replica's own state; Byzantine
+//! faults change only the messages that a replica sends.
 //!
 //! | invariant | Castro and Liskov (1999) |
 //! |---|---|
@@ -16,10 +17,10 @@ use super::proof::Proof;
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["SameRequests", "OnlyAsked"];
 
-/// The invariants of agreement on an order.
+/// Checks that replicas agree on the order of requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    /// Which request has which number.
+    /// The digest of the request committed at each sequence number.
     agreed: SortedMap<u64, Proof>,
 }
 

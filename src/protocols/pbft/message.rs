@@ -1,4 +1,4 @@
-//! What replicas and clients say, and what they can be asked.
+//! The messages, timers, calls and replies of PBFT.
 use std::sync::Arc;
 
 use distlab_components::answered::Session;
@@ -9,170 +9,172 @@ use distlab_sim::{Label, NodeId};
 use super::proof::{Proof, Proofs};
 use crate::replicas::{Command, Effect, Named, Replica};
 
-/// A client's request, with the proof that it is one. The proof also stands for it.
+/// A signed client request. The signature also serves as the digest of the request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Request {
-    /// What is asked.
+    /// The operation and its session.
     pub command: Command,
-    /// That the client has asked it.
+    /// The client's signature.
     pub proof: Proof,
 }
 
 impl Request {
-    /// A client signs.
+    /// Creates a request, signed by the client of `session`.
     pub fn signed(session: Session, op: Op) -> Self {
         let command = Named { session, effect: Effect::Op(op) }.into();
         Self { proof: Proof::that(session.client, &command), command }
     }
 
-    /// Whether the client has asked that.
+    /// Returns `true` if the signature is valid.
     pub fn is_genuine(&self) -> bool {
         self.proof == Proof::that(self.command.session.client, &self.command)
     }
 }
 
-/// What gets a number: a request, or nothing, where a new primary has found a gap.
+/// The value proposed for a sequence number: a request, or `None` for the null request with which a new
+/// primary fills a gap.
 pub type Proposal = Option<Arc<Request>>;
 
-/// What stands for a proposal.
+/// Returns the digest of a proposal.
 pub fn digest(proposal: &Proposal) -> Proof {
     proposal.as_ref().map(|it| it.proof).unwrap_or_default()
 }
 
-/// Proofs that enough replicas have agreed in a view.
+/// A quorum certificate: the signed votes of a quorum for one proposal in one view.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Certificate {
-    /// In which view.
+    /// The view of the votes.
     pub view: u32,
-    /// On what.
+    /// The proposal.
     #[serde(default)]
     pub proposal: Proposal,
-    /// Who says so.
+    /// The signatures of the voters.
     pub proofs: Proofs,
 }
 
-/// What a replica has when it wants another view.
+/// The content of a view-change message.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ViewChange {
-    /// Which view it wants.
+    /// The requested view.
     pub view: u32,
-    /// The number of its last checkpoint that enough others share.
+    /// Sequence number of the sender's stable checkpoint.
     pub stable: u64,
-    /// The hash of the state there, and who says so.
+    /// The state hash of that checkpoint, and the signatures that prove it.
     pub proofs: (u64, Proofs),
-    /// What it has seen enough others agree to since, by number.
+    /// The sender's prepared certificates after the checkpoint, by sequence number.
     pub prepared: Vec<(u64, Certificate)>,
 }
 
-/// What a new primary has heard.
+/// The content of a new-view message.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NewView {
-    /// Its view.
+    /// The new view.
     pub view: u32,
-    /// What the others have, and that they have said so: what the view begins with follows from it.
+    /// A quorum of signed view-change messages. Each replica derives the initial proposals of the view from
+    /// them.
     pub changes: Vec<(NodeId, Arc<ViewChange>, Proof)>,
 }
 
-/// A state that enough replicas share.
+/// A stable checkpoint: a state that a quorum has confirmed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Stable {
-    /// After how many requests.
+    /// Sequence number of the last request included.
     pub number: u64,
-    /// The state.
+    /// The state of the state machine.
     pub state: Replica,
-    /// Who says so.
+    /// The signatures of the quorum.
     pub proofs: Proofs,
 }
 
-/// What a replica is told that has missed something. All of it is proven.
+/// A state transfer to a lagging replica. Every part carries its own proof.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Missed {
-    /// A later checkpoint than the asker's: without it, that one takes no part in what has later numbers.
+    /// A stable checkpoint newer than the requester's. The requester needs it to advance its water marks.
     pub stable: Option<Arc<Stable>>,
-    /// What was agreed on since, by number.
+    /// The commit certificates after the checkpoint, by sequence number.
     pub committed: Vec<(u64, Certificate)>,
-    /// The present view, if there was another before.
+    /// The new-view message of the current view, if the requester lacks it.
     pub view: Option<Arc<NewView>>,
 }
 
-/// A message. Who sent it stands on the envelope.
+/// A message between PBFT nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// A client wants something carried out; or a backup tells the primary so.
+    /// A client request, sent by the client or forwarded to the primary by a backup.
     Request {
-        /// What.
+        /// The signed request.
         request: Arc<Request>,
     },
-    /// The primary gives a request a number.
+    /// The primary assigns a sequence number to a request.
     PrePrepare {
-        /// Its view.
+        /// The view of the primary.
         view: u32,
-        /// The number.
+        /// The sequence number.
         number: u64,
         /// The request.
         #[serde(default)]
         proposal: Proposal,
     },
-    /// A backup has heard of that, and of nothing else with this number.
+    /// A backup has accepted the pre-prepare, and no conflicting one.
     Prepare {
         /// The view.
         view: u32,
-        /// The number.
+        /// The sequence number.
         number: u64,
-        /// What stands for the request.
+        /// The digest of the request.
         digest: Proof,
     },
-    /// A replica knows that enough others have.
+    /// A replica has a prepared certificate for the request.
     Commit {
         /// The view.
         view: u32,
-        /// The number.
+        /// The sequence number.
         number: u64,
-        /// What stands for the request.
+        /// The digest of the request.
         digest: Proof,
     },
-    /// The answer to a client.
+    /// A replica's reply to a client.
     Reply {
         /// The replica's view.
         view: u32,
-        /// On which of the client's lanes.
+        /// The client's lane.
         lane: u32,
-        /// Which of the lane's operations.
+        /// Sequence number of the operation on that lane.
         seq: u64,
-        /// What it gave.
+        /// The result of the operation.
         answer: Answer,
     },
-    /// How a replica's state is after some requests.
+    /// A replica announces the hash of its state at a checkpoint.
     Checkpoint {
-        /// After how many.
+        /// Sequence number of the last request included.
         number: u64,
         /// The hash of the state.
         state: u64,
     },
-    /// A replica wants another primary.
+    /// A replica requests a view change.
     ViewChange {
-        /// What it has.
+        /// The replica's checkpoint and prepared certificates.
         change: Arc<ViewChange>,
     },
-    /// There is another primary.
+    /// The new primary starts its view.
     NewView {
-        /// What it has heard.
+        /// The view-change messages that justify it.
         view: Arc<NewView>,
     },
-    /// A replica may have missed something.
+    /// A replica that may be lagging requests a state transfer.
     Fetch {
-        /// How many requests it has carried out.
+        /// Sequence number of the last request that it has executed.
         executed: u64,
-        /// The number of its last checkpoint that enough others share.
+        /// Sequence number of its stable checkpoint.
         #[serde(default)]
         stable: u64,
-        /// The first view that it has not begun.
+        /// The first view that it has not entered.
         view: u32,
     },
-    /// It has.
+    /// The response to `Fetch`.
     Missed {
-        /// What.
+        /// The state that the requester lacks.
         missed: Arc<Missed>,
     },
 }
@@ -181,35 +183,35 @@ pub enum Msg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// A client has waited long for answers on this lane.
+    /// Client: the request on this lane has timed out.
     Retry(u32),
-    /// A replica has waited long for a request to be carried out, or for a new primary.
+    /// Replica: the wait for the execution of a request, or for a new view, has timed out.
     Progress,
 }
 
-/// What a node can be asked.
+/// A request to a node from outside the system.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
-    /// Of a client: to have an operation carried out, once.
+    /// Client: executes an operation exactly once.
     Execute {
         /// The operation.
         op: Op,
     },
 }
 
-/// What the asker is told.
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// It was carried out.
+    /// The operation was executed.
     Executed {
-        /// What it gave.
+        /// The result of the operation.
         answer: Answer,
     },
-    /// The question makes no sense here.
+    /// The call was made on a node that cannot handle it.
     Refused {
-        /// Why.
+        /// The explanation.
         reason: Label,
     },
 }
@@ -224,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_can_change_what_a_client_asks() {
+    fn a_tampered_request_fails_verification() {
         let session = Session { client: NodeId(9), lane: 0, seq: 1 };
         let request = Request::signed(session, Op::Add { by: 1 });
         let lies = distlab_sim::lie::slight(&request);

@@ -1,38 +1,42 @@
-//! A replicated state machine some of whose replicas may lie.
+//! Practical Byzantine Fault Tolerance (PBFT): state machine replication that tolerates f Byzantine replicas
+//! out of 3f + 1.
 //!
-//! Notes, section 2.4 (failures of the worst kind); Castro and Liskov, *Practical Byzantine Fault Tolerance* (1999).
+//! Follows Castro and Liskov, *Practical Byzantine Fault Tolerance* (1999). See also the notes, section 2.4.
 //!
 //! # Invariants
-//! 1. *SameRequests*: no two replicas carry out different requests under one number.
-//! 2. *OnlyAsked*: what they carry out was asked by a client.
+//! 1. *SameRequests*: no two replicas commit different requests with the same sequence number.
+//! 2. *OnlyAsked*: every committed request was sent by a client.
 //!
-//! They hold as long as fewer than a third of the replicas lie, because:
-//! - any two quorums share a replica that does not lie, and that agrees to one thing in a view     (1: `Replica::accept`)
-//! - a new primary proves what may have been carried out, and begins with that                     (1: `what_is_left`)
-//! - a replica that comes up again still knows what it has agreed to                               (1: `disk.rs`)
-//! - clients sign                                                                                  (2: `Request::is_genuine`)
+//! They hold as long as fewer than a third of the replicas are Byzantine, because of these rules:
+//! - Any two quorums share a correct replica, which accepts only one request per view and sequence number (1:
+//!   `Replica::accept`).
+//! - A new primary proves which requests may have been committed, and proposes them again (1:
+//!   `carried_over`).
+//! - A replica persists its votes, so it cannot contradict them after a restart (1: `disk.rs`).
+//! - Clients sign their requests (2: `Request::is_genuine`).
 //!
-//! # A request among n replicas
+//! # Normal operation with n replicas
 //! ```text
 //!  client --Request--> primary --PrePrepare--> backups --Prepare--> all --Commit--> all --Reply--> client
 //!             1                    n - 1               (n - 1)^2        n(n - 1)          n
 //! ```
-//! That is 2n^2 - n + 1 messages and 5 delays. A quorum is more than half of all replicas and those that may lie together: with
-//! n = 3f + 1 that is 2f + 1, for other n it is more.
+//! A request takes 2n^2 - n + 1 messages and 5 message delays. A quorum is more than (n + f) / 2 replicas.
+//! That is 2f + 1 for n = 3f + 1, and can be more for a larger n.
 //!
 //! # Deviations
-//! - Signatures are modelled: see `proof.rs`.
-//! - Before a replica asks for another primary, it says once more what it has said, for messages that got lost.
-//! - A replica keeps what it has agreed to on its disk, so a crash is no lie. The paper has no disks.
+//! - Signatures are simulated; see `proof.rs`.
+//! - Before a replica starts a view change, it retransmits its messages once, in case they were lost.
+//! - A replica persists its votes, so a crash does not count as a Byzantine fault. The paper does not use
+//!   disks.
 //! - A checkpoint copies and hashes the whole state, where the paper has copy-on-write and incremental digests. To bound the
 //!   cost per request, the interval between checkpoints grows with a large state: see `Config::interval`.
-//! - Reads are requests like others.
+//! - Reads are ordered like any other request; there is no read-only optimization.
+mod checkpoints;
 mod client;
 mod config;
 mod disk;
 mod invariants;
 mod message;
-mod missed;
 mod proof;
 mod replica;
 mod views;
@@ -42,22 +46,26 @@ pub use config::{Config, Faces, Mutant};
 pub use disk::{Disk, Slot, View, Write};
 use distlab_components::store::{MachineKind, Op};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, OpId, Operation, Outcome, Protocol, Request as Wanted, Status, by_role};
+use distlab_sim::{Cx, OpId, Operation, Outcome, Protocol, Request as WorkloadRequest, Status, by_role};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{
     Call, Certificate, Missed, Msg, NewView, Proposal, Reply, Request, Stable, Timer, ViewChange, digest,
 };
-pub use proof::{Proof, Proofs, Said};
+pub use proof::{Proof, Proofs, Statement};
 pub use replica::{Replica, Votes};
 
-/// A node.
+// Former names, which keep working.
+#[doc(hidden)]
+pub use self::Statement as Said;
+
+/// A node of a PBFT cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant)] // there are few nodes
 pub enum Node {
-    /// One that keeps a copy of the state.
+    /// A replica of the state machine.
     Server(Replica),
-    /// One that asks them.
+    /// A client.
     Client(Client),
 }
 
@@ -70,9 +78,9 @@ impl Protocol for Node {
     type Monitor = Monitor;
 
     by_role!([on_start, on_message, on_timer](Server, Client));
-    fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, Call::Execute { op: what }: Call) {
+    fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, Call::Execute { op: operation }: Call) {
         match self {
-            Self::Client(client) => client.begin(cx, op, what),
+            Self::Client(client) => client.begin(cx, op, operation),
             Self::Server(_) => cx.reply_at_once(op, Reply::Refused { reason: "not a client".into() }),
         }
     }
@@ -86,7 +94,7 @@ impl Protocol for Node {
     fn calls_out(&self) -> bool {
         matches!(self, Self::Server(replica) if matches!(replica.config.machine, MachineKind::Custom(_)))
     }
-    fn compose(&self, request: &Wanted) -> Option<Call> {
+    fn compose(&self, request: &WorkloadRequest) -> Option<Call> {
         match self {
             Self::Client(_) => Some(Call::Execute { op: Op::compose(request)? }),
             Self::Server(_) => None,

@@ -1,8 +1,9 @@
-//! Signatures, as far as a simulation needs them: what somebody has said can be proven to others, and nothing else can.
+//! Simulated digital signatures.
 //!
-//! Who hears something from a node, from that node itself, can make the proof that it has said so. So a node that lies has signed
-//! its lie; but who changes a proof, or what it is about, has nothing in hand. (A hash of 64 bits does that, since nobody here
-//! computes one in order to deceive.)
+//! A signature is a 64-bit hash of the signer and the statement. A replica computes one only for a message
+//! that it has received directly from the signer. So a Byzantine node's false messages carry valid
+//! signatures, but tampering with a relayed signature or statement invalidates it. A non-cryptographic hash
+//! is enough, because no simulated node computes a hash in order to forge one.
 use std::hash::Hash;
 
 use distlab_data::{Deserialize, Serialize};
@@ -11,44 +12,45 @@ use distlab_sim::{Fingerprint, NodeId};
 use super::config::Config;
 use super::message::ViewChange;
 
-/// That somebody has said something.
+/// A simulated signature of one node on one statement.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Proof(u64);
 
 impl Proof {
-    /// That `by` has said `what`: to be made only by who has heard it.
+    /// Returns the signature of `by` on `what`. Only `by`, or a node that has received `what` directly from
+    /// `by`, may call this.
     pub fn that(by: NodeId, what: &impl Hash) -> Self {
         Self(Fingerprint::of(&(by, what)))
     }
 }
 
-/// What replicas prove to each other.
+/// A statement that a replica signs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Said<'a> {
-    /// In a view, the request with this proof has this number.
+pub enum Statement<'a> {
+    /// A prepare vote, as view, sequence number and request digest.
     Prepare(u32, u64, Proof),
-    /// And enough others have said so.
+    /// A commit vote, as view, sequence number and request digest.
     Commit(u32, u64, Proof),
-    /// After so many requests the state has this hash.
+    /// A checkpoint, as sequence number and state hash.
     Checkpoint(u64, u64),
-    /// It wants another view, and has this.
+    /// A view-change message.
     Change(&'a ViewChange),
 }
 
-/// Proofs of several replicas for one thing.
+/// The signatures of several replicas on one statement.
 pub type Proofs = Vec<(NodeId, Proof)>;
 
-/// The proofs that these have said something, for who has heard them all.
-pub fn prove(said: Said<'_>, by: impl IntoIterator<Item = NodeId>) -> Proofs {
-    by.into_iter().map(|node| (node, Proof::that(node, &said))).collect()
+/// Returns the signatures of the replicas `by` on a statement that the caller has received from each of them.
+pub fn prove(statement: Statement<'_>, by: impl IntoIterator<Item = NodeId>) -> Proofs {
+    by.into_iter().map(|node| (node, Proof::that(node, &statement))).collect()
 }
 
 impl Config {
-    /// Whether enough different replicas have said something.
-    pub(super) fn is_proven(&self, said: Said<'_>, proofs: &Proofs) -> bool {
+    /// Returns `true` if `proofs` has valid signatures on a statement from a quorum of distinct replicas.
+    pub(super) fn is_proven(&self, statement: Statement<'_>, proofs: &Proofs) -> bool {
         let mut voters: Vec<NodeId> = proofs
             .iter()
-            .filter(|(node, proof)| self.replicas.contains(node) && *proof == Proof::that(*node, &said))
+            .filter(|(node, proof)| self.replicas.contains(node) && *proof == Proof::that(*node, &statement))
             .map(|(node, _)| *node)
             .collect();
         voters.sort_unstable();

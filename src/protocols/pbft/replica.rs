@@ -1,7 +1,7 @@
-//! A replica: agrees with the others on the order of requests, and carries them out.
+//! The PBFT replica: agrees with the other replicas on the order of requests, and executes them.
 //!
-//! This file has what happens while the primary does its work; `views.rs` has what comes when it does not, and `missed.rs` how
-//! a replica learns of what it has missed.
+//! This file contains the normal-case protocol. View changes are in `views.rs`; checkpoints and state
+//! transfer are in `checkpoints.rs`.
 use std::sync::Arc;
 
 use distlab_components::answered::Memory;
@@ -12,70 +12,72 @@ use super::Node;
 use super::config::{Config, Faces, Mutant};
 use super::disk::{Slot, View, Write};
 use super::message::{Certificate, Msg, NewView, Proposal, Request, Timer, ViewChange, digest};
-use super::proof::{Proof, Said, prove};
+use super::proof::{Proof, Statement, prove};
 use crate::replicas;
 
-/// How many proposals for later views are kept until those begin.
-const MOST_EARLY: usize = 1_024;
+/// Maximum number of buffered pre-prepares for views that have not started yet.
+const MAX_BUFFERED_PROPOSALS: usize = 1_024;
 
-/// How many times longer than usual a replica waits at most for another primary, as a power of 2.
-const MOST_DOUBLINGS: u32 = 4;
+/// Maximum number of times that the view-change timeout is doubled.
+const MAX_DOUBLINGS: u32 = 4;
 
-/// How often a replica asks in vain for what it may have missed, as long as nothing else happens.
-const MOST_QUESTIONS: u32 = 3;
+/// Maximum number of state transfer requests that an idle replica sends without making progress.
+const MAX_FETCHES: u32 = 3;
 
-/// A replica. What it has agreed to is on its disk; what others have said is not.
+/// A PBFT replica. Its own votes and certificates are on disk; individual votes of other replicas are
+/// volatile.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Replica {
-    /// How it is set up.
+    /// The static configuration.
     pub config: Arc<Config>,
-    /// The view that it works in, or waits for.
+    /// The current view, or the view to which the replica is changing.
     #[serde(default)]
     pub view: View,
-    /// How many requests it has carried out.
+    /// Sequence number of the last executed request.
     #[serde(default)]
     pub executed: u64,
-    /// What came of them.
+    /// The state machine after that request.
     #[serde(default)]
     pub state: replicas::Replica,
-    /// The number of the last proposal, as far as it is the primary.
+    /// On the primary, the last sequence number assigned.
     #[serde(default)]
     pub(super) last: u64,
-    /// What others have said about numbers.
+    /// The prepare and commit votes received, by sequence number.
     #[serde(default)]
     pub(super) votes: SortedMap<u64, Votes>,
-    /// Requests that are not carried out yet, one for each lane of a client.
+    /// The requests that have not been executed yet, at most one per client and lane.
     #[serde(default)]
     pub(super) pending: SortedMap<(NodeId, u32), Arc<Request>>,
-    /// Proposals for views that have not begun here.
+    /// Buffered pre-prepares for views that this replica has not entered, as view, sequence number and
+    /// proposal.
     #[serde(default)]
     pub(super) early: Vec<(u32, u64, Proposal)>,
-    /// The latest view that every replica wants, and what it has.
+    /// The latest view-change message of each replica.
     #[serde(default)]
     pub(super) changes: SortedMap<NodeId, Arc<ViewChange>>,
-    /// What the present view began with.
+    /// The new-view message that started the current view.
     #[serde(default)]
     pub(super) begun: Option<Arc<NewView>>,
-    /// The latest state of every replica, as it says.
+    /// The latest checkpoint that each replica has announced, as sequence number and state hash.
     #[serde(default)]
     pub(super) checkpoints: SortedMap<NodeId, (u64, u64)>,
-    /// Its own states that are not known yet to be those of others.
+    /// This replica's checkpoints that are not stable yet.
     #[serde(default)]
     pub(super) states: SortedMap<u64, replicas::Replica>,
-    /// How many views have gone without a request being carried out.
+    /// Number of view changes since a request was last executed. Each doubles the timeout.
     #[serde(default)]
     pub(super) failures: u32,
-    /// How often it has asked again since something happened.
+    /// Number of retransmissions since the last progress.
     #[serde(default)]
     pub(super) nudges: u32,
-    /// Whether its timer is set.
+    /// Whether the progress timer is running.
     #[serde(default)]
     pub(super) waits: bool,
-    /// The greatest number that every other replica has spoken of.
+    /// The highest sequence number that each other replica has mentioned.
     #[serde(default)]
     pub(super) heard_of: SortedMap<NodeId, u64>,
-    /// Its own name.
+    /// The ID of this replica.
     #[serde(default)]
     id: NodeId,
     /// The number of requests by which the current checkpoint interval exceeds the configured one, for a large state.
@@ -86,7 +88,7 @@ pub struct Replica {
     pub(super) stable_extended: u64,
 }
 
-/// What replicas have said about a number: the latest of each.
+/// The latest prepare and commit vote of each replica for one sequence number, as view and digest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Votes {
     prepares: SortedMap<NodeId, (u32, Proof)>,
@@ -94,21 +96,21 @@ pub struct Votes {
 }
 
 impl Votes {
-    /// Who has said something, of those that count.
-    fn of(votes: &SortedMap<NodeId, (u32, Proof)>, said: (u32, Proof)) -> Vec<NodeId> {
-        votes.iter().filter(|(_, it)| **it == said).map(|(node, _)| *node).collect()
+    /// Returns the replicas that have cast this vote.
+    fn of(votes: &SortedMap<NodeId, (u32, Proof)>, vote: (u32, Proof)) -> Vec<NodeId> {
+        votes.iter().filter(|(_, it)| **it == vote).map(|(node, _)| *node).collect()
     }
 
-    /// Somebody says something; in one view the first word counts.
-    fn note(votes: &mut SortedMap<NodeId, (u32, Proof)>, from: NodeId, said: (u32, Proof)) {
-        if votes.get(&from).is_none_or(|it| it.0 < said.0) {
-            votes.insert(from, said);
+    /// Records a vote. Only a replica's first vote in a view counts.
+    fn note(votes: &mut SortedMap<NodeId, (u32, Proof)>, from: NodeId, vote: (u32, Proof)) {
+        if votes.get(&from).is_none_or(|it| it.0 < vote.0) {
+            votes.insert(from, vote);
         }
     }
 }
 
 impl Replica {
-    /// A replica before its first start.
+    /// Creates a replica that has not started yet.
     pub fn new(config: Arc<Config>) -> Self {
         Self {
             config,
@@ -154,10 +156,10 @@ impl Replica {
         self.last = disk.slots.keys().last().copied().unwrap_or(self.executed);
         self.execute(cx, false);
         if !self.view.begun {
-            self.want_view(cx, self.view.number);
+            self.start_view_change(cx, self.view.number);
         } else if lives > 1 {
-            self.ask_what_it_missed(cx);
-            self.wait(cx);
+            self.request_state_transfer(cx);
+            self.update_timer(cx);
         }
     }
 
@@ -173,15 +175,15 @@ impl Replica {
                 self.on_pre_prepare(cx, from, view, number, proposal);
             }
             Msg::Prepare { view, number, digest } => {
-                self.hear_of(from, number);
-                if self.concerns(cx, view, number) {
+                self.observe_number(from, number);
+                if self.is_in_window(cx, view, number) {
                     Votes::note(&mut self.votes.entry(number).or_default().prepares, from, (view, digest));
                     self.advance(cx, number);
                 }
             }
             Msg::Commit { view, number, digest } => {
-                self.hear_of(from, number);
-                if self.concerns(cx, view, number) {
+                self.observe_number(from, number);
+                if self.is_in_window(cx, view, number) {
                     Votes::note(&mut self.votes.entry(number).or_default().commits, from, (view, digest));
                     self.advance(cx, number);
                 }
@@ -193,29 +195,29 @@ impl Replica {
             Msg::Missed { missed } => self.on_missed(cx, &missed),
             Msg::Request { .. } | Msg::Reply { .. } => {}
         }
-        self.wait(cx);
+        self.update_timer(cx);
     }
 
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         let Timer::Progress = timer else { return };
         self.waits = false;
         if !self.view.begun {
-            self.on_no_new_view(cx);
+            self.on_view_change_timeout(cx);
         } else if self.nudges == 0 || self.pending.is_empty() {
-            // Perhaps something got lost: there is no need to blame the primary at once.
+            // A message may have been lost, so retransmit before suspecting the primary.
             self.nudges += 1;
-            self.say_again(cx);
-            self.ask_what_it_missed(cx);
+            self.retransmit(cx);
+            self.request_state_transfer(cx);
         } else {
-            self.want_view(cx, self.view.number.saturating_add(1));
+            self.start_view_change(cx, self.view.number.saturating_add(1));
         }
-        self.wait(cx);
+        self.update_timer(cx);
     }
 
     pub(super) fn status(&self) -> Status {
         let role = match () {
             () if !self.view.begun => "waiting for a primary",
-            () if self.leads(self.id) => "primary",
+            () if self.is_primary(self.id) => "primary",
             () => "backup",
         };
         vec![
@@ -226,7 +228,7 @@ impl Replica {
         ]
     }
 
-    pub(super) fn leads(&self, id: NodeId) -> bool {
+    pub(super) fn is_primary(&self, id: NodeId) -> bool {
         self.view.begun && self.config.primary(self.view.number) == Some(id)
     }
 
@@ -235,17 +237,17 @@ impl Replica {
         self.config.replicas.iter().filter(|it| **it != own).for_each(|it| cx.send(*it, msg.clone()));
     }
 
-    /// Sets the timer, if there is something to wait for and it is not set.
-    pub(super) fn wait(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Starts the progress timer if the replica is waiting for something, and stops it otherwise.
+    pub(super) fn update_timer(&mut self, cx: &mut Cx<'_, Node>) {
         let behind =
             self.votes.keys().next_back().is_some_and(|it| *it > self.executed) || self.is_outdated();
-        let asks = behind && self.nudges < MOST_QUESTIONS;
-        if !self.pending.is_empty() || !self.view.begun || asks {
+        let should_fetch = behind && self.nudges < MAX_FETCHES;
+        if !self.pending.is_empty() || !self.view.begun || should_fetch {
             if !self.waits {
                 self.waits = true;
-                let usual = self.config.timeout << self.failures.min(MOST_DOUBLINGS);
-                // Half of the time to ask again, half of it until there must be another primary.
-                cx.arm(Timer::Progress, Span::exactly((usual / 2).max(1)));
+                let timeout = self.config.timeout << self.failures.min(MAX_DOUBLINGS);
+                // Retransmit after half of the timeout, and start a view change after the second half.
+                cx.arm(Timer::Progress, Span::exactly((timeout / 2).max(1)));
             }
         } else if self.waits {
             self.waits = false;
@@ -253,8 +255,9 @@ impl Replica {
         }
     }
 
-    /// Another replica speaks of a number: there may be something new to miss.
-    pub(super) fn hear_of(&mut self, from: NodeId, number: u64) {
+    /// Records that a replica has mentioned a sequence number. A new maximum re-enables state transfer
+    /// requests.
+    pub(super) fn observe_number(&mut self, from: NodeId, number: u64) {
         let known = self.heard_of.entry(from).or_default();
         if number > *known {
             *known = number;
@@ -264,11 +267,11 @@ impl Replica {
         }
     }
 
-    /// Something has happened: the time begins anew.
-    pub(super) fn wait_anew(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Restarts the progress timer after progress has been made.
+    pub(super) fn restart_timer(&mut self, cx: &mut Cx<'_, Node>) {
         (self.nudges, self.waits) = (0, false);
         cx.disarm(Timer::Progress);
-        self.wait(cx);
+        self.update_timer(cx);
     }
 
     // --- requests ------------------------------------------------------------------------------------------------
@@ -279,7 +282,7 @@ impl Replica {
         }
         let session = request.command.session;
         if self.is_two_faced(cx.id) {
-            return self.deceive(cx, request);
+            return self.equivocate(cx, request);
         }
         if let Some(answer) = self.state.recall(&session, self.memory()) {
             let view = self.view.number;
@@ -292,7 +295,7 @@ impl Replica {
             return;
         }
         self.pending.insert(lane, request.clone());
-        if self.leads(cx.id) {
+        if self.is_primary(cx.id) {
             if known != Some(session.seq) {
                 self.propose(cx, request);
             }
@@ -301,26 +304,28 @@ impl Replica {
         {
             cx.send(primary, Msg::Request { request });
         }
-        self.wait(cx);
+        self.update_timer(cx);
     }
 
     pub(super) fn memory(&self) -> Memory {
         if self.config.breaks(Mutant::NoDedup) { Memory::Off } else { Memory::All }
     }
 
-    /// The primary gives a request the next number, unless too much is open: then it waits for the next checkpoint.
+    /// Assigns the next sequence number to a request. At the high water mark, the request waits for the next
+    /// stable checkpoint.
     pub(super) fn propose(&mut self, cx: &mut Cx<'_, Node>, request: Arc<Request>) {
         if self.last >= self.high_water_mark(cx) {
             return;
         }
         self.last += 1;
         let (view, number, proposal) = (self.view.number, self.last, Some(request));
-        // The message waits for the disk: a primary that forgot a proposal in a crash would give its number out again.
+        // Write before sending: a primary that lost a proposal in a crash would assign its sequence number
+        // again.
         self.accept(cx, number, proposal.clone());
         self.send_all(cx, &Msg::PrePrepare { view, number, proposal });
     }
 
-    /// The primary proposes what has no number in this view.
+    /// Proposes all pending requests that have no sequence number in this view.
     pub(super) fn propose_pending(&mut self, cx: &mut Cx<'_, Node>) {
         let of_view = cx.disk().slots.values().filter(|it| it.view == self.view.number);
         let proposed: SortedSet<Proof> = of_view.map(|it| digest(&it.proposal)).collect();
@@ -331,8 +336,8 @@ impl Replica {
 
     // --- the three phases ----------------------------------------------------------------------------------------
 
-    /// Whether something about a number is of use: not what is settled, nor what is too far ahead.
-    fn concerns(&self, cx: &Cx<'_, Node>, view: u32, number: u64) -> bool {
+    /// Returns `true` if the view is not outdated and the sequence number is between the water marks.
+    fn is_in_window(&self, cx: &Cx<'_, Node>, view: u32, number: u64) -> bool {
         let stable = cx.disk().stable.number;
         view >= self.view.number && number > stable && number <= self.high_water_mark(cx)
     }
@@ -345,11 +350,11 @@ impl Replica {
         number: u64,
         proposal: Proposal,
     ) {
-        if !self.concerns(cx, view, number) || self.config.primary(view) != Some(from) {
+        if !self.is_in_window(cx, view, number) || self.config.primary(view) != Some(from) {
             return;
         }
         if view > self.view.number || !self.view.begun {
-            self.early.truncate(MOST_EARLY - 1);
+            self.early.truncate(MAX_BUFFERED_PROPOSALS - 1);
             return self.early.push((view, number, proposal));
         }
         let genuine = proposal.as_ref().is_none_or(|it| it.is_genuine());
@@ -362,13 +367,14 @@ impl Replica {
         if checkpointed && committed.is_some_and(|it| it.proposal != proposal) {
             return;
         }
-        // What was proposed first in a view stays, whatever else the primary says.
+        // The first proposal accepted for a sequence number in a view is final.
         if cx.disk().slots.get(&number).is_none_or(|it| it.view != view) {
             self.accept(cx, number, proposal);
         }
     }
 
-    /// A proposal of the primary, which counts as its word that it has prepared it.
+    /// Accepts a pre-prepare, which also counts as the primary's prepare vote. A backup then broadcasts its
+    /// own prepare.
     pub(super) fn accept(&mut self, cx: &mut Cx<'_, Node>, number: u64, proposal: Proposal) {
         let (view, digest) = (self.view.number, digest(&proposal));
         if let Some(request) = proposal.as_ref().filter(|_| number > self.executed) {
@@ -392,7 +398,7 @@ impl Replica {
         self.advance(cx, number);
     }
 
-    /// Looks whether enough others agree on a number by now.
+    /// Moves a log entry to prepared, and then to committed, as soon as it has a quorum of votes.
     fn advance(&mut self, cx: &mut Cx<'_, Node>, number: u64) {
         if !self.view.begun {
             return;
@@ -407,7 +413,7 @@ impl Replica {
                 return;
             }
             Votes::note(&mut votes.commits, cx.id, (view, digest));
-            let proofs = prove(Said::Prepare(view, number, digest), by);
+            let proofs = prove(Statement::Prepare(view, number, digest), by);
             slot.prepared = Some(Certificate { view, proposal: slot.proposal.clone(), proofs });
             cx.write(Write::Slot(number, Some(Box::new(slot.clone()))));
             self.send_all(cx, &Msg::Commit { view, number, digest });
@@ -418,15 +424,16 @@ impl Replica {
             if by.len() < quorum {
                 return;
             }
-            let proofs = prove(Said::Commit(view, number, digest), by);
+            let proofs = prove(Statement::Commit(view, number, digest), by);
             slot.committed = Some(Certificate { view, proposal: slot.proposal.clone(), proofs });
             cx.write(Write::Slot(number, Some(Box::new(slot))));
             self.execute(cx, true);
         }
     }
 
-    /// Carries out what has its turn, and answers, unless that was before the last crash.
-    pub(super) fn execute(&mut self, cx: &mut Cx<'_, Node>, answers: bool) {
+    /// Executes the committed requests in order. `send_replies` is `false` when the log is replayed after a
+    /// restart.
+    pub(super) fn execute(&mut self, cx: &mut Cx<'_, Node>, send_replies: bool) {
         let before = self.executed;
         while let Some(agreed) = cx.disk().slots.get(&(self.executed + 1)).and_then(|it| it.committed.clone())
         {
@@ -438,26 +445,26 @@ impl Replica {
                 if self.pending.get(&lane).is_some_and(|it| it.command.session.seq <= session.seq) {
                     self.pending.remove(&lane);
                 }
-                if answers {
+                if send_replies {
                     let (view, lane, seq) = (self.view.number, session.lane, session.seq);
                     cx.send(session.client, Msg::Reply { view, lane, seq, answer });
                 }
             }
             if self.executed.is_multiple_of(self.interval()) {
-                self.compare(cx);
+                self.take_checkpoint(cx);
             }
         }
-        if self.executed > before && answers {
+        if self.executed > before && send_replies {
             self.failures = 0;
-            self.wait_anew(cx);
+            self.restart_timer(cx);
         }
     }
 
-    /// Says again what it has said about open numbers.
-    fn say_again(&self, cx: &mut Cx<'_, Node>) {
+    /// Retransmits this replica's messages for all requests that have not been executed.
+    fn retransmit(&self, cx: &mut Cx<'_, Node>) {
         let view = self.view.number;
-        // Beyond its last proposal a primary may have slots of a start of this view that a crash has cut short.
-        let last = if self.leads(cx.id) { self.last } else { u64::MAX };
+        // A primary may have entries beyond `last`, from a start of this view that a crash interrupted.
+        let last = if self.is_primary(cx.id) { self.last } else { u64::MAX };
         let open =
             cx.disk().slots.range(self.executed + 1..).filter(|(at, it)| it.view == view && **at <= last);
         let open: Vec<(u64, Proposal, bool)> = open
@@ -468,7 +475,7 @@ impl Replica {
             .collect();
         for (number, proposal, prepared) in open {
             let digest = digest(&proposal);
-            match self.leads(cx.id) {
+            match self.is_primary(cx.id) {
                 true => self.send_all(cx, &Msg::PrePrepare { view, number, proposal }),
                 false => self.send_all(cx, &Msg::Prepare { view, number, digest }),
             }
@@ -476,7 +483,7 @@ impl Replica {
                 self.send_all(cx, &Msg::Commit { view, number, digest });
             }
         }
-        // Without a common checkpoint there would soon be no numbers left.
+        // Without a stable checkpoint, the sequence numbers below the high water mark would run out.
         if let Some((number, state)) = self.checkpoints.get(&cx.id).copied()
             && number > cx.disk().stable.number
         {
@@ -487,16 +494,17 @@ impl Replica {
         }
     }
 
-    // --- a primary that lies -------------------------------------------------------------------------------------
+    // --- an equivocating primary
+    // ---------------------------------------------------------------------------------
 
-    /// Whether it is the primary that was set up to lie.
+    /// Returns `true` if `id` is the primary that is configured to equivocate.
     pub(super) fn is_two_faced(&self, id: NodeId) -> bool {
         self.config.two_faced.is_some() && self.config.primary(0) == Some(id)
     }
 
-    /// As soon as there are two requests, some get one as the first, and the others the other; and to each of them it swears that
-    /// all agree. Afterwards nothing is heard of it.
-    fn deceive(&mut self, cx: &mut Cx<'_, Node>, request: Arc<Request>) {
+    /// Equivocates once two requests are pending: proposes one to some backups and the other to the rest,
+    /// both with sequence number 1 and each with a matching commit vote. The primary is silent afterwards.
+    fn equivocate(&mut self, cx: &mut Cx<'_, Node>, request: Arc<Request>) {
         let session = request.command.session;
         self.pending.entry((session.client, session.lane)).or_insert(request);
         let [one, other] = &self.pending.values().cloned().collect::<Vec<_>>()[..] else { return };

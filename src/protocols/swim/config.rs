@@ -1,43 +1,43 @@
-//! What a member is told when it is set up, and the ways to set it up wrong on purpose.
+//! Configuration of a SWIM member, and the deliberate bugs for mutation testing.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Time};
 
-/// Whom a member asks next.
+/// The method of choosing the next member to probe.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Targets {
-    /// All others in turn, in another order each round: so nobody is left out for long.
+    /// Round robin, in a new random order each round. This bounds the time until each member is probed.
     #[default]
     RoundRobin,
-    /// Anybody.
+    /// A uniformly random member.
     Random,
 }
 
-/// How a member is set up.
+/// The configuration of a member.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// Who belongs from the beginning. One who is not among them joins.
+    /// The initial members. A node that is not in this list announces itself and joins.
     pub members: Vec<NodeId>,
-    /// How often a member asks another one, in nanoseconds.
+    /// The protocol period: the interval between probes, in nanoseconds.
     pub period: Time,
-    /// How long it waits for the answer before it asks others for help.
+    /// Timeout of a direct probe, after which indirect probes are sent.
     pub timeout: Time,
-    /// How many others it asks for help.
+    /// Number of members that are asked to probe indirectly (k in the paper).
     pub helpers: u32,
-    /// Whom it asks next.
+    /// The method of choosing probe targets.
     #[serde(default)]
     pub targets: Targets,
-    /// How long a member is suspected before it counts as dead, by how many others have confirmed that they suspect it,
-    /// too: the first is the longest.
+    /// The suspicion timeout, indexed by the number of confirmations from other members. The first entry is
+    /// the longest.
     pub suspicion: Vec<Time>,
-    /// How often a member passes a piece of news on.
+    /// Number of times that a member piggybacks each update.
     pub repeats: u32,
-    /// How many times longer its own periods and timeouts get at most while it misses answers, less one.
+    /// Maximum of Lifeguard's local health multiplier. 0 disables it.
     pub patience: u32,
-    /// After how many periods it asks one of the dead.
+    /// Number of periods between two probes of a dead member.
     pub revive: u32,
-    /// The rule this member breaks: for testing the tests.
+    /// A deliberate bug, for mutation testing.
     #[serde(default)]
     pub mutant: Option<Mutant>,
 }
@@ -47,22 +47,22 @@ impl Config {
         self.mutant == Some(rule)
     }
 
-    /// How many confirmations make a suspicion as short as it gets.
-    pub(super) fn wanted(&self) -> usize {
+    /// Returns the number of confirmations at which the suspicion timeout is shortest.
+    pub(super) fn max_confirmations(&self) -> usize {
         self.suspicion.len().saturating_sub(1)
     }
 }
 
-/// A rule to break. Each names the one line that guards it, by `breaks(..)` next to the rule.
+/// A deliberate bug. Each variant disables one rule, at the call of `breaks(..)` next to that rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {
-    /// A member that comes up again begins as it did the first time.
+    /// A restarted member reuses its first incarnation.
     ForgetLives,
-    /// Takes whatever it hears last for the truth.
+    /// The last update received always wins, whatever its precedence.
     BelieveTheLast,
-    /// Does not contradict who takes it for dead.
+    /// A member never refutes a suspicion about itself.
     NeverRefute,
-    /// Does not ask the dead whether they are.
+    /// Dead members are never probed.
     LeaveTheDead,
 }

@@ -1,4 +1,4 @@
-//! What must hold after every step.
+//! The invariants of SWIM, checked after every step.
 //!
 //! | invariant | Das, Gupta and Motivala (2002), section 4.2 |
 //! |---|---|
@@ -14,10 +14,10 @@ use super::{Known, Node};
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["NobodyAhead", "KnowledgeGrows"];
 
-/// The invariants of membership.
+/// Checks the invariants, and stores the history that they need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    /// What every member knew after its last step, in this life of it.
+    /// Each member's list after its last step, since it last started.
     knew: SortedMap<NodeId, SortedMap<NodeId, (Incarnation, Standing)>>,
 }
 
@@ -44,11 +44,12 @@ impl distlab_sim::Monitor<Node> for Monitor {
             check_ahead(view, step.node, *about, *incarnation, report);
         };
         if let Some(changed) = node.changed.as_ref().filter(|_| is_known) {
-            // After its start, a node's own incarnation only grows: others cannot have got ahead of it in this step.
+            // A node's own incarnation only grows after its start, so no other member's entry can have
+            // overtaken it in this step.
             return changed.iter().filter_map(|it| node.members.get_key_value(it)).for_each(check);
         }
         node.members.iter().for_each(&mut check);
-        // Who begins anew must be ahead of what others know.
+        // A restarted member's incarnation must not be below the entries that others have for it.
         for (other, knew) in &self.knew {
             if let Some((known, _)) = knew.get(&step.node) {
                 check_ahead(view, *other, step.node, *known, report);
@@ -57,7 +58,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
     }
 }
 
-/// Nobody knows of a later incarnation than the member itself, if that is up.
+/// Checks that the incarnation `known` is not higher than the member's own, if that member is up.
 fn check_ahead(
     view: &View<'_, Node>,
     id: NodeId,
@@ -65,7 +66,7 @@ fn check_ahead(
     known: Incarnation,
     report: &mut Vec<Broken>,
 ) {
-    let is_real = about.index() < view.len as usize; // a liar may have made it up
+    let is_real = about.index() < view.len as usize; // a Byzantine node may have invented the ID
     let own = is_real.then(|| (view.get)(about)).flatten().and_then(|it| it.state).map(|it| it.incarnation);
     let Some(own) = own else { return };
     if known > own {

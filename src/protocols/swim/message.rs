@@ -1,92 +1,92 @@
-//! What members say, and what they know of each other.
+//! The messages, membership updates and timers of SWIM.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::NodeId;
 
-/// Which claim about a member is newer: how often it has come up, and how often it has contradicted since. So who comes up
-/// again outranks all that was said before.
+/// The incarnation number of a member: its number of starts, and its number of refutations since the last
+/// start. The order is lexicographic, so a restart overrides all earlier updates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Incarnation(pub u32, pub u32);
 
 impl Incarnation {
-    /// That of a member which has come up once, and was never suspected.
+    /// The incarnation of a member that has started once, and has never refuted a suspicion.
     pub const FIRST: Self = Self(1, 0);
 }
 
-/// What a member is taken for; of one incarnation the worse outranks the better.
+/// The status of a member. Within one incarnation, `Dead` overrides `Suspect`, which overrides `Alive`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Standing {
-    /// It is up.
+    /// The member is considered to be up.
     #[default]
     Alive,
-    /// Somebody has not been answered.
+    /// A probe of the member was not acknowledged.
     Suspect,
-    /// It did not contradict in time.
+    /// The member did not refute a suspicion in time.
     Dead,
 }
 
-/// A piece of news.
+/// A membership update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Rumour {
-    /// Whom it is about.
+    /// The member that the update describes.
     pub about: NodeId,
-    /// In which of its incarnations.
+    /// The incarnation of that member.
     pub incarnation: Incarnation,
-    /// What it is taken for.
+    /// Its status.
     pub standing: Standing,
-    /// Who says so, of those who do the last.
+    /// For a suspicion, the member that confirmed it last. Otherwise the sender.
     pub by: NodeId,
 }
 
-/// A message. News travel on the back of all.
+/// A message between members. Every message carries piggybacked updates.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// Are you there?
+    /// A direct probe.
     Ping {
-        /// Which of the sender's questions.
+        /// The sender's probe number.
         number: u32,
-        /// What the sender has to tell.
+        /// Piggybacked updates.
         news: Vec<Rumour>,
     },
-    /// Yes; or: somebody whom you asked about is.
+    /// The acknowledgment of a probe, from its target or relayed by a helper.
     Ack {
-        /// Which of the receiver's questions.
+        /// The receiver's probe number.
         number: u32,
-        /// What the sender has to tell.
+        /// Piggybacked updates.
         news: Vec<Rumour>,
     },
-    /// Is somebody else there? I get no answer.
+    /// Prober to helper: a request for an indirect probe.
     PingReq {
-        /// Which of the sender's questions.
+        /// The sender's probe number.
         number: u32,
-        /// Who.
+        /// The member to probe.
         target: NodeId,
-        /// What the sender has to tell.
+        /// Piggybacked updates.
         news: Vec<Rumour>,
     },
-    /// Are you there, asks somebody else?
+    /// Helper to target: an indirect probe.
     PingFor {
-        /// Who asks.
+        /// The original prober.
         asker: NodeId,
-        /// Which of its questions.
+        /// The original prober's probe number.
         number: u32,
-        /// What the sender has to tell.
+        /// Piggybacked updates.
         news: Vec<Rumour>,
     },
-    /// Yes, tell it.
+    /// Target to helper: the acknowledgment of an indirect probe.
     AckFor {
-        /// Who had asked.
+        /// The original prober.
         asker: NodeId,
-        /// Which of its questions.
+        /// The original prober's probe number.
         number: u32,
-        /// What the sender has to tell.
+        /// Piggybacked updates.
         news: Vec<Rumour>,
     },
 }
 
 impl Msg {
-    /// What the sender has to tell.
+    /// Returns the piggybacked updates.
     pub(super) fn news(&self) -> &[Rumour] {
         match self {
             Self::Ping { news, .. }
@@ -102,10 +102,10 @@ impl Msg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// It is time to ask the next one.
+    /// The protocol period has ended.
     Period,
-    /// No answer yet: others are to help.
+    /// The direct probe has timed out, and indirect probes are due.
     Help,
-    /// A member has been suspected for some time.
+    /// A suspicion timeout of this member has expired.
     Suspicion(NodeId),
 }

@@ -1,42 +1,48 @@
-//! Who belongs to a group, and who of them is up: each asks one other at a time, and news travel on the back of that.
+//! SWIM group membership and failure detection: each member probes one other member per period, and
+//! membership updates are piggybacked on the probes.
 //!
-//! Notes, section 2.4; Das, Gupta and Motivala, *SWIM: Scalable Weakly-consistent Infection-style Process Group Membership
-//! Protocol* (2002); Dadgar, Phillips and Currey, *Lifeguard: Local Health Awareness for More Accurate Failure Detection*
-//! (2017).
+//! Follows Das, Gupta and Motivala, *SWIM: Scalable Weakly-consistent Infection-style Process Group
+//! Membership Protocol* (2002); Dadgar, Phillips and Currey, *Lifeguard: Local Health Awareness for More
+//! Accurate Failure Detection* (2017); and the notes, section 2.4.
 //!
 //! # Invariants
-//! 1. *NobodyAhead*: nobody knows of a later incarnation of a member than that itself.
-//! 2. *KnowledgeGrows*: what a member knows of another one is replaced by what outranks it, and by nothing else.
+//! 1. *NobodyAhead*: no member stores a higher incarnation for another member than that member's own.
+//! 2. *KnowledgeGrows*: an entry of the member list is replaced only by an update with higher precedence.
 //!
-//! They hold because:
-//! - only a member itself begins a new incarnation, and none is used twice, since its disk counts its lives
-//!   (1: `on_start`, `defend`)
-//! - knowledge is the greatest of (incarnation, standing) that was heard: any order of news gives the same  (2: `hear`)
+//! These rules maintain them:
+//! - Only a member itself increments its incarnation. No incarnation is reused, because the number of starts
+//!   is on disk (1: `on_start`, `refute`).
+//! - An entry is the maximum `(incarnation, standing)` received, so the order of updates does not matter (2:
+//!   `apply_update`).
 //!
-//! That crashes are noticed by all, and wrong suspicions taken back, is a matter of time.
+//! That all members eventually detect each crash, and retract each false suspicion, are liveness properties
+//! and not invariants.
 //!
-//! # What a member takes another one for
+//! # Status of a member
 //! ```text
-//!            no answer, directly or by helpers [end_probe]        nobody contradicts in time [on_suspicion]
-//!   alive ----------------------------------------------> suspect --------------------------------> dead
-//!    ^                                                       |                                       |
-//!    '--------- it hears of that, and contradicts [defend] --'---------------------------------------'
+//!  alive           --no ack, direct or indirect [end_probe]--> suspect
+//!  suspect         --no refutation in time [on_suspicion]--> dead
+//!  suspect or dead --the member refutes with a higher incarnation [refute]--> alive
 //! ```
-//! A period takes 2n messages among n members that are up; the question to one that is down, with k helpers, 1 + 2k.
+//! With n members up, a period takes 2n messages. Probing a crashed member with k helpers takes 1 + 2k.
 //!
 //! # Lifeguard
-//! - A member that misses answers may be at fault itself: its periods and timeouts get longer, until answers come again.
-//! - A suspicion is the shorter, the more others confirm it.
-//! - Who is suspected hears of it from whoever asks it next.
+//! - Local health: a member that misses acks may itself be at fault, so it lengthens its periods and timeouts
+//!   until acks arrive again.
+//! - Dynamic suspicion timeout: the timeout shrinks as more members confirm the suspicion.
+//! - Buddy system: every message to a suspected member tells it of the suspicion.
 //!
 //! # Deviations
-//! - Helpers do not say that they got no answer, either: so the death of another makes a member a little more patient.
-//! - The dead are asked now and then. Otherwise the halves of a cut network would take each other for dead for ever.
-//! - The first round of a member begins somewhere in the middle, so that rounds of different members do not go together.
+//! - Helpers send no negative acknowledgments. So the crash of another member also lengthens the prober's
+//!   timeouts a little.
+//! - Dead members are probed occasionally. Otherwise the two sides of a healed partition would consider each
+//!   other dead forever.
+//! - A member's first round starts at a random position, so that the rounds of different members are not
+//!   synchronized.
 mod config;
 mod invariants;
 mod message;
-mod news;
+mod updates;
 
 use std::sync::Arc;
 
@@ -47,34 +53,35 @@ pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Incarnation, Msg, Rumour, Standing, Timer};
 use smallvec::SmallVec;
 
-/// A member. All but `config` is volatile; the disk says how often it has come up.
+/// A member. All fields except `config` are volatile; the disk stores the number of starts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
-    /// How it is set up.
+    /// The static configuration.
     pub config: Arc<Config>,
-    /// Its own incarnation.
+    /// This member's own incarnation.
     #[serde(default)]
     pub incarnation: Incarnation,
-    /// What it knows of the others.
+    /// The member list: an entry for each other member.
     #[serde(default)]
     pub members: SortedMap<NodeId, Known>,
-    /// Of these, who is not alive.
+    /// The members that are suspect or dead.
     #[serde(default)]
     unwell: SortedSet<NodeId>,
-    /// Whom it has news about, and how often it has told them.
+    /// The updates to disseminate: for each member, the number of times that its entry has been piggybacked.
     #[serde(default)]
     news: SortedMap<NodeId, u32>,
-    /// Whom it has still to ask in this round; the next one is the last.
+    /// The members that remain to be probed in this round. The next one is at the end.
     #[serde(default)]
     round: Vec<NodeId>,
-    /// What it has asked last.
+    /// The latest probe.
     #[serde(default)]
     probe: Probe,
-    /// How many times longer than usual it waits, less one.
+    /// Lifeguard's local health multiplier. Periods and timeouts are multiplied by this value plus 1.
     #[serde(default)]
     misses: u32,
-    /// How many periods have gone since it has asked one of the dead.
+    /// Number of periods since a dead member was last probed, counting only periods in which some member was
+    /// not alive.
     #[serde(default)]
     left_alone: u32,
     /// Ghost state for the invariants: the entries of `members` that the last handler changed; `None` if that is not known.
@@ -82,27 +89,27 @@ pub struct Node {
     changed: Aside<Option<SmallVec<[NodeId; 4]>>>,
 }
 
-/// What a member knows of another one.
+/// An entry of the member list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Known {
-    /// The latest incarnation that it has heard of.
+    /// The highest incarnation received for the member.
     pub incarnation: Incarnation,
-    /// What it takes it for.
+    /// The member's status in that incarnation.
     pub standing: Standing,
-    /// Who suspects it, as far as it matters.
+    /// The members that suspect it, up to the number at which the suspicion timeout is shortest.
     #[serde(default)]
     pub accusers: Vec<NodeId>,
-    /// How many confirmations are enough when its timer goes off.
+    /// Number of confirmations needed to declare the member dead when the suspicion timer next fires.
     #[serde(default)]
     enough: u32,
 }
 
-/// A question to a member.
+/// A probe of one member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Probe {
-    /// Its number.
+    /// Sequence number of the probe.
     number: u32,
-    /// Whom it went to, until there is an answer.
+    /// The target, until it has been acknowledged.
     unanswered: Option<NodeId>,
 }
 
@@ -134,23 +141,23 @@ impl Protocol for Node {
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         *self.changed = Some(SmallVec::new());
         for rumour in msg.news() {
-            self.hear(cx, *rumour);
+            self.apply_update(cx, *rumour);
         }
         match msg {
             Msg::Ping { number, .. } => {
-                let news = self.tell(cx.id, from);
+                let news = self.piggyback(cx.id, from);
                 cx.send(from, Msg::Ack { number, news });
             }
             Msg::PingReq { number, target, .. } => {
-                let news = self.tell(cx.id, target);
+                let news = self.piggyback(cx.id, target);
                 cx.send(target, Msg::PingFor { asker: from, number, news });
             }
             Msg::PingFor { asker, number, .. } => {
-                let news = self.tell(cx.id, from);
+                let news = self.piggyback(cx.id, from);
                 cx.send(from, Msg::AckFor { asker, number, news });
             }
             Msg::AckFor { asker, number, .. } => {
-                let news = self.tell(cx.id, asker);
+                let news = self.piggyback(cx.id, asker);
                 cx.send(asker, Msg::Ack { number, news });
             }
             Msg::Ack { number, .. } => {
@@ -169,7 +176,7 @@ impl Protocol for Node {
                 self.end_probe(cx);
                 self.begin_period(cx);
             }
-            Timer::Help => self.ask_for_help(cx),
+            Timer::Help => self.probe_indirectly(cx),
             Timer::Suspicion(node) => self.on_suspicion(cx, node),
         }
     }
@@ -187,7 +194,7 @@ impl Protocol for Node {
 }
 
 impl Node {
-    /// A member before its first start.
+    /// Creates a member that has not started yet.
     pub fn new(config: Config) -> Self {
         Self {
             config: config.into(),
@@ -211,25 +218,25 @@ impl Node {
         self.members.get(&node).is_some_and(|it| it.standing == standing)
     }
 
-    /// All whom it does not take for dead.
+    /// Iterates over the other members that are not considered dead.
     fn others(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.members.iter().filter(|(_, it)| it.standing != Standing::Dead).map(|(node, _)| *node)
     }
 
-    /// As long as usual, or longer while it misses answers.
-    fn patiently(&self, time: u64) -> Span {
+    /// Scales a duration by the local health multiplier.
+    fn scaled(&self, time: u64) -> Span {
         Span::exactly(time.saturating_mul(u64::from(self.misses) + 1))
     }
 
-    /// Asks the next one, and now and then one of the dead.
+    /// Starts a protocol period: probes the next member, and occasionally a dead one.
     fn begin_period(&mut self, cx: &mut Cx<'_, Self>) {
-        cx.arm(Timer::Period, self.patiently(self.config.period));
-        self.ask_the_dead(cx);
+        cx.arm(Timer::Period, self.scaled(self.config.period));
+        self.probe_dead_member(cx);
         let Some(target) = self.next_target(cx) else { return };
         self.probe = Probe { number: self.probe.number.wrapping_add(1), unanswered: Some(target) };
-        let news = self.tell(cx.id, target);
+        let news = self.piggyback(cx.id, target);
         cx.send(target, Msg::Ping { number: self.probe.number, news });
-        cx.arm(Timer::Help, self.patiently(self.config.timeout));
+        cx.arm(Timer::Help, self.scaled(self.config.timeout));
     }
 
     fn next_target(&mut self, cx: &mut Cx<'_, Self>) -> Option<NodeId> {
@@ -248,24 +255,24 @@ impl Node {
         None
     }
 
-    /// Puts all others in a new order.
+    /// Starts a round with all members that are not dead, in a new random order.
     fn begin_round(&mut self, cx: &mut Cx<'_, Self>) {
         self.round = self.others().collect();
         shuffle(cx, &mut self.round, usize::MAX);
     }
 
-    fn ask_for_help(&mut self, cx: &mut Cx<'_, Self>) {
+    fn probe_indirectly(&mut self, cx: &mut Cx<'_, Self>) {
         let Some(target) = self.probe.unanswered else { return };
         let mut helpers: Vec<NodeId> = self.others().filter(|it| *it != target).collect();
         shuffle(cx, &mut helpers, self.config.helpers as usize);
         helpers.truncate(self.config.helpers as usize);
         for helper in helpers {
-            let news = self.tell(cx.id, helper);
+            let news = self.piggyback(cx.id, helper);
             cx.send(helper, Msg::PingReq { number: self.probe.number, target, news });
         }
     }
 
-    /// Who has not answered by now is suspected.
+    /// Ends the probe of this period, and suspects its target if no ack has arrived.
     fn end_probe(&mut self, cx: &mut Cx<'_, Self>) {
         let Some(target) = self.probe.unanswered.take() else { return };
         cx.note("no answer", target.0.into());
@@ -274,10 +281,10 @@ impl Node {
             return;
         };
         let (incarnation, standing) = (known.incarnation, Standing::Suspect);
-        self.hear(cx, Rumour { about: target, incarnation, standing, by: cx.id });
+        self.apply_update(cx, Rumour { about: target, incarnation, standing, by: cx.id });
     }
 
-    fn ask_the_dead(&mut self, cx: &mut Cx<'_, Self>) {
+    fn probe_dead_member(&mut self, cx: &mut Cx<'_, Self>) {
         if self.unwell.is_empty() || self.config.breaks(Mutant::LeaveTheDead) {
             return;
         }
@@ -290,16 +297,16 @@ impl Node {
         if !dead.is_empty() {
             self.left_alone = 0;
             let one = dead[cx.choose(dead.len() as u32) as usize];
-            let news = self.tell(cx.id, one);
-            // No number is 0 as long as somebody waits for it: the answer is the news that come with it.
+            let news = self.piggyback(cx.id, one);
+            // Real probes are numbered from 1, so this ack is ignored. Only its piggybacked updates matter.
             cx.send(one, Msg::Ping { number: 0, news });
         }
     }
 }
 
-/// Puts so many of the items first, each in turn any of those that are left.
-fn shuffle(cx: &mut Cx<'_, Node>, items: &mut [NodeId], most: usize) {
-    for at in 0..items.len().saturating_sub(1).min(most) {
+/// Partial Fisher-Yates shuffle: moves a random sample of `count` items to the front.
+fn shuffle(cx: &mut Cx<'_, Node>, items: &mut [NodeId], count: usize) {
+    for at in 0..items.len().saturating_sub(1).min(count) {
         let other = at + cx.choose((items.len() - at) as u32) as usize;
         items.swap(at, other);
     }

@@ -1,28 +1,28 @@
-//! What a member makes of news, and which it passes on.
+//! The dissemination component of SWIM: applies membership updates, and chooses the updates to piggyback.
 use distlab_sim::{Cx, NodeId, Span};
 
 use super::config::Mutant;
 use super::message::{Incarnation, Rumour, Standing, Timer};
 use super::{Known, Node};
 
-/// How many pieces of news a message carries at most, besides what its receiver must hear of itself.
-const MOST: usize = 6;
+/// Maximum number of updates in a message, not counting an update about its receiver.
+const MAX_PIGGYBACKED: usize = 6;
 
 impl Node {
-    /// Somebody says something about somebody.
-    pub(super) fn hear(&mut self, cx: &mut Cx<'_, Self>, rumour: Rumour) {
+    /// Applies a membership update, if it has higher precedence than the current entry.
+    pub(super) fn apply_update(&mut self, cx: &mut Cx<'_, Self>, rumour: Rumour) {
         let Rumour { about, incarnation, standing, by } = rumour;
         if about == cx.id {
-            return self.defend(cx, incarnation, standing);
+            return self.refute(cx, incarnation, standing);
         }
         self.changed.iter_mut().for_each(|it| it.push(about));
         let is_new = !self.members.contains_key(&about);
         let known = self.members.entry(about).or_default();
-        let (heard, before) = ((incarnation, standing), (known.incarnation, known.standing));
-        if heard == before && !is_new {
+        let (received, before) = ((incarnation, standing), (known.incarnation, known.standing));
+        if received == before && !is_new {
             return self.confirm(cx, about, by);
         }
-        if heard < before && !self.config.breaks(Mutant::BelieveTheLast) {
+        if received < before && !self.config.breaks(Mutant::BelieveTheLast) {
             return;
         }
         *known = Known { incarnation, standing, accusers: Vec::new(), enough: 0 };
@@ -36,25 +36,26 @@ impl Node {
             }
             Standing::Suspect => {
                 known.accusers.push(by);
-                known.enough = self.config.wanted() as u32;
+                known.enough = self.config.max_confirmations() as u32;
                 self.unwell.insert(about);
                 cx.note("suspects", about.0.into());
                 let soonest = self.config.suspicion.last().copied().unwrap_or(0);
                 cx.arm(Timer::Suspicion(about), Span::exactly(soonest));
             }
-            Standing::Dead => self.bury(cx, about),
+            Standing::Dead => self.mark_dead(cx, about),
         }
     }
 
-    fn bury(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
+    fn mark_dead(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
         self.unwell.insert(node);
         cx.note("declares dead", node.0.into());
         cx.disarm(Timer::Suspicion(node));
     }
 
-    /// Somebody suspects whom it suspects, too. As soon as that makes the suspicion shorter than it has lasted, it is over.
+    /// Records another member's confirmation of a suspicion. Declares the suspect dead if the shortened
+    /// timeout has already passed.
     fn confirm(&mut self, cx: &mut Cx<'_, Self>, node: NodeId, by: NodeId) {
-        let wanted = self.config.wanted();
+        let wanted = self.config.max_confirmations();
         let Some(known) = self.members.get_mut(&node) else { return };
         let counts = known.standing == Standing::Suspect && known.accusers.len() <= wanted;
         if !counts || known.accusers.contains(&by) {
@@ -63,78 +64,82 @@ impl Node {
         known.accusers.push(by);
         self.news.insert(node, 0);
         if known.accusers.len() as u32 > known.enough + 1 {
-            self.give_up(cx, node);
+            self.declare_dead(cx, node);
         }
     }
 
-    /// A suspicion has lasted as long as so many confirmations make it: either there are as many, or it goes on.
+    /// Handles the expiry of the timeout for `enough` confirmations. Declares the suspect dead if it has that
+    /// many, and otherwise waits for the next longer timeout.
     pub(super) fn on_suspicion(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
         let Some(known) = self.members.get_mut(&node).filter(|it| it.standing == Standing::Suspect) else {
             return;
         };
         if known.accusers.len() as u32 > known.enough {
-            return self.give_up(cx, node);
+            return self.declare_dead(cx, node);
         }
         known.enough -= 1;
-        let lasts = |confirmed: u32| self.config.suspicion.get(confirmed as usize).copied().unwrap_or(0);
-        let more = lasts(known.enough).saturating_sub(lasts(known.enough + 1));
+        let timeout = |confirmed: u32| self.config.suspicion.get(confirmed as usize).copied().unwrap_or(0);
+        let more = timeout(known.enough).saturating_sub(timeout(known.enough + 1));
         cx.arm(Timer::Suspicion(node), Span::exactly(more));
     }
 
-    fn give_up(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
+    fn declare_dead(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
         let Some(known) = self.members.get(&node) else { return };
         let (incarnation, standing) = (known.incarnation, Standing::Dead);
-        self.hear(cx, Rumour { about: node, incarnation, standing, by: cx.id });
+        self.apply_update(cx, Rumour { about: node, incarnation, standing, by: cx.id });
     }
 
-    /// Somebody takes this member for something worse than alive: it begins a new incarnation, which outranks that.
-    fn defend(&mut self, cx: &mut Cx<'_, Self>, said: Incarnation, standing: Standing) {
+    /// Handles an update about this member itself. A suspicion or a declaration of death is refuted with a
+    /// higher incarnation.
+    fn refute(&mut self, cx: &mut Cx<'_, Self>, claimed: Incarnation, standing: Standing) {
         let own = self.incarnation;
-        if standing == Standing::Alive || said.0 > own.0 {
+        if standing == Standing::Alive || claimed.0 > own.0 {
             return;
         }
-        if said < own {
-            // It has answered that already, or it was about an earlier life: somebody has missed the news.
+        if claimed < own {
+            // The update concerns an earlier incarnation, so some member has missed the current one.
+            // Disseminate it again.
             self.news.insert(cx.id, 0);
             return;
         }
         if self.config.breaks(Mutant::NeverRefute) {
             return;
         }
-        self.incarnation.1 = said.1.saturating_add(1);
+        self.incarnation.1 = claimed.1.saturating_add(1);
         self.misses = (self.misses + 1).min(self.config.patience);
         self.news.insert(cx.id, 0);
         cx.note("refutes", self.incarnation.1.into());
     }
 
-    /// What it tells somebody: first what that one must hear of itself, then what was told least often.
-    pub(super) fn tell(&mut self, id: NodeId, to: NodeId) -> Vec<Rumour> {
-        let mut told = Vec::new();
+    /// Returns the updates to piggyback on a message: first any suspicion of the receiver itself, then the
+    /// updates sent least often.
+    pub(super) fn piggyback(&mut self, id: NodeId, to: NodeId) -> Vec<Rumour> {
+        let mut updates = Vec::new();
         if self.unwell.contains(&to) {
-            told.extend(self.rumour(id, to));
+            updates.extend(self.rumour(id, to));
         }
         if self.news.is_empty() {
-            return told;
+            return updates;
         }
         let others = self.news.iter().filter(|it| *it.0 != to);
         let mut fresh: Vec<(u32, NodeId)> = others.map(|(about, times)| (*times, *about)).collect();
-        if fresh.len() > MOST {
-            fresh.select_nth_unstable(MOST);
-            fresh.truncate(MOST);
+        if fresh.len() > MAX_PIGGYBACKED {
+            fresh.select_nth_unstable(MAX_PIGGYBACKED);
+            fresh.truncate(MAX_PIGGYBACKED);
         }
         fresh.sort_unstable();
         for (times, about) in fresh {
-            told.extend(self.rumour(id, about));
+            updates.extend(self.rumour(id, about));
             if times + 1 < self.config.repeats {
                 self.news.insert(about, times + 1);
             } else {
                 self.news.remove(&about);
             }
         }
-        told
+        updates
     }
 
-    /// What it knows of somebody, or says of itself.
+    /// Returns the update that describes a member's current entry, or this member as alive.
     fn rumour(&self, id: NodeId, about: NodeId) -> Option<Rumour> {
         if about == id {
             return Some(Rumour { about, incarnation: self.incarnation, standing: Standing::Alive, by: id });

@@ -1,4 +1,5 @@
-//! Checkpoints, and how a replica learns of what it has missed: from anybody, since all of it is proven.
+//! Checkpoints and state transfer. A lagging replica can catch up from any other replica, because all
+//! transferred state is certified.
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -7,16 +8,16 @@ use distlab_sim::{Cx, Fingerprint, NodeId};
 use super::Node;
 use super::disk::{Slot, Write};
 use super::message::{Certificate, Missed, Msg, Request, Stable, digest};
-use super::proof::{Said, prove};
+use super::proof::{Statement, prove};
 use super::replica::Replica;
 use crate::replicas;
 
-/// What stands for a state.
+/// Returns the digest of a state.
 pub(super) fn hash(state: &replicas::Replica) -> u64 {
     Fingerprint::of(state)
 }
 
-/// Counts the words of 8 bytes that hashing a value takes.
+/// A hasher that only counts the 8-byte words that it is given.
 struct Words(u64);
 
 impl Hasher for Words {
@@ -29,7 +30,8 @@ impl Hasher for Words {
 }
 
 impl Replica {
-    /// Returns how much longer than configured the interval is that follows a checkpoint with this state, in requests.
+    /// Returns the number of requests by which the interval after a checkpoint with this state exceeds the
+    /// configured one.
     pub(super) fn extension(&self, state: &replicas::Replica) -> u64 {
         let mut words = Words(0);
         state.hash(&mut words);
@@ -47,8 +49,8 @@ impl Replica {
         cx.disk().stable.number.saturating_add(interval.saturating_mul(2))
     }
 
-    /// Tells the others how its state is.
-    pub(super) fn compare(&mut self, cx: &mut Cx<'_, Node>) {
+    /// Takes a checkpoint, and announces its hash to the other replicas.
+    pub(super) fn take_checkpoint(&mut self, cx: &mut Cx<'_, Node>) {
         self.extended = self.extension(&self.state);
         if self.executed <= cx.disk().stable.number {
             return;
@@ -57,30 +59,31 @@ impl Replica {
         self.states.insert(number, self.state.clone());
         self.checkpoints.insert(cx.id, (number, state));
         self.send_all(cx, &Msg::Checkpoint { number, state });
-        self.settle(cx, number, state);
+        self.try_stabilize(cx, number, state);
     }
 
     pub(super) fn on_checkpoint(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, number: u64, state: u64) {
         if self.checkpoints.get(&from).is_none_or(|it| it.0 < number) {
-            self.hear_of(from, number);
+            self.observe_number(from, number);
             self.checkpoints.insert(from, (number, state));
-            self.settle(cx, number, state);
+            self.try_stabilize(cx, number, state);
         }
     }
 
-    /// Forgets what led to a state that enough others share.
-    fn settle(&mut self, cx: &mut Cx<'_, Node>, number: u64, state: u64) {
-        let alike = self.checkpoints.iter().filter(|(_, it)| **it == (number, state));
-        let by: Vec<NodeId> = alike.map(|(node, _)| *node).collect();
+    /// Makes a checkpoint stable if a quorum has announced the same hash as this replica.
+    fn try_stabilize(&mut self, cx: &mut Cx<'_, Node>, number: u64, state: u64) {
+        let matching = self.checkpoints.iter().filter(|(_, it)| **it == (number, state));
+        let by: Vec<NodeId> = matching.map(|(node, _)| *node).collect();
         if by.len() < self.config.quorum as usize || number <= cx.disk().stable.number {
             return;
         }
         let Some(own) = self.states.get(&number).filter(|it| hash(it) == state).cloned() else { return };
-        let proofs = prove(Said::Checkpoint(number, state), by);
-        self.keep(cx, Arc::new(Stable { number, state: own, proofs }));
+        let proofs = prove(Statement::Checkpoint(number, state), by);
+        self.store_stable(cx, Arc::new(Stable { number, state: own, proofs }));
     }
 
-    fn keep(&mut self, cx: &mut Cx<'_, Node>, stable: Arc<Stable>) {
+    /// Persists a stable checkpoint, and discards the log entries and votes that it covers.
+    fn store_stable(&mut self, cx: &mut Cx<'_, Node>, stable: Arc<Stable>) {
         let number = stable.number;
         self.stable_extended = self.extension(&stable.state);
         cx.write(Write::Stable(stable));
@@ -88,33 +91,34 @@ impl Replica {
         old.into_iter().for_each(|it| cx.write(Write::Slot(it, None)));
         self.votes.retain(|it, _| *it > number);
         self.states.retain(|it, _| *it > number);
-        if self.leads(cx.id) {
+        if self.is_primary(cx.id) {
             self.propose_pending(cx);
         }
     }
 
-    /// Whether more others than can lie speak of what it has not carried out.
+    /// Returns `true` if more than f other replicas have mentioned sequence numbers that this replica has not
+    /// executed.
     pub(super) fn is_outdated(&self) -> bool {
         let ahead = self.heard_of.values().filter(|it| **it > self.executed);
         ahead.count() > self.config.faulty as usize
     }
 
-    pub(super) fn ask_what_it_missed(&self, cx: &mut Cx<'_, Node>) {
+    pub(super) fn request_state_transfer(&self, cx: &mut Cx<'_, Node>) {
         let view = self.view.number.saturating_add(self.view.begun.into());
         let (executed, stable) = (self.executed, cx.disk().stable.number);
         self.send_all(cx, &Msg::Fetch { executed, stable, view });
     }
 
-    /// Another replica has executed so much, and has this checkpoint.
+    /// Responds to a state transfer request with the checkpoint, commits and view that the requester lacks.
     pub(super) fn on_fetch(
         &self,
         cx: &mut Cx<'_, Node>,
         from: NodeId,
-        (executed, its_stable): (u64, u64),
+        (executed, requester_stable): (u64, u64),
         view: u32,
     ) {
         let disk = cx.disk();
-        let stable = Some(&disk.stable).filter(|it| it.number > its_stable).cloned();
+        let stable = Some(&disk.stable).filter(|it| it.number > requester_stable).cloned();
         let since = executed.max(disk.stable.number);
         let committed =
             disk.slots.range(since.saturating_add(1)..).take_while(|(number, _)| **number <= self.executed);
@@ -126,8 +130,8 @@ impl Replica {
         }
     }
 
-    /// What led to a state is forgotten: the state itself stands for it.
-    fn take_over(&mut self, cx: &mut Cx<'_, Node>, stable: &Stable) {
+    /// Replaces the state with that of a transferred checkpoint.
+    fn install_checkpoint(&mut self, cx: &mut Cx<'_, Node>, stable: &Stable) {
         cx.note("takes over a checkpoint", stable.number);
         (self.executed, self.state) = (stable.number, stable.state.clone());
         self.extended = self.extension(&self.state);
@@ -139,17 +143,17 @@ impl Replica {
 
     pub(super) fn on_missed(&mut self, cx: &mut Cx<'_, Node>, missed: &Missed) {
         if let Some(stable) = missed.stable.as_ref().filter(|it| it.number > cx.disk().stable.number) {
-            let said = Said::Checkpoint(stable.number, hash(&stable.state));
-            if self.config.is_proven(said, &stable.proofs) {
+            let statement = Statement::Checkpoint(stable.number, hash(&stable.state));
+            if self.config.is_proven(statement, &stable.proofs) {
                 if stable.number > self.executed {
-                    self.take_over(cx, stable);
+                    self.install_checkpoint(cx, stable);
                 }
-                self.keep(cx, stable.clone());
+                self.store_stable(cx, stable.clone());
             }
         }
         for (number, agreed) in missed.committed.iter().filter(|it| it.0 > self.executed) {
-            let said = Said::Commit(agreed.view, *number, digest(&agreed.proposal));
-            if !self.config.is_agreed(said, agreed) {
+            let statement = Statement::Commit(agreed.view, *number, digest(&agreed.proposal));
+            if !self.config.is_valid_certificate(statement, agreed) {
                 continue;
             }
             let old = cx.disk().slots.get(number).cloned();
