@@ -135,6 +135,7 @@ from .systems.commitment import CommitOp as CommitOp
 from .systems.commitment.three_phase_commit import ThreePhaseCommit as ThreePhaseCommit
 from .systems.commitment.two_phase_commit import TwoPhaseCommit as TwoPhaseCommit
 from .systems.detection import Quality as Quality
+from .systems.detectors import PerfectDetector as PerfectDetector
 from .systems.detectors import Phi as Phi
 from .systems.detectors import Timeout as Timeout
 from .systems.detectors import Told as Told

@@ -1,8 +1,8 @@
-"""MapReduce jobs (notes 2.10; Dean and Ghemawat 2004): what they make of their input, and clusters to run them on."""
+"""MapReduce jobs (Dean and Ghemawat 2004; notes 2.10): definitions, local execution, sample data and hardware."""
 
 from .hardware import OSDI04, OSDI04_GREP, OSDI04_SORT, Hardware
 from .job import Job, LocalRun
-from .memo import forget
+from .memo import clear_cache, forget
 from .samples import published_jobs, sample_text
 from .tasks import count
 
@@ -13,6 +13,7 @@ __all__ = [
     "Hardware",
     "Job",
     "LocalRun",
+    "clear_cache",
     "count",
     "forget",
     "published_jobs",

@@ -1,4 +1,4 @@
-"""Jobs by name. Their map functions are written in Rust."""
+"""The built-in jobs, which are selected by name. Their text processing is implemented in Rust."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ ALLOWED = 'a function, or "word_count", "inverted_index", "identity" or "grep:" 
 
 
 class BuiltIn(NamedTuple):
-    """The functions of a built-in job, and what its input is unless somebody says otherwise."""
+    """The functions of a built-in job, and its default input format."""
 
     map: Callable[[Any, Any], Any]
     reduce: Callable[[Any, list[Any]], Any] | None
@@ -23,7 +23,7 @@ class BuiltIn(NamedTuple):
 
 
 def _words(key: Any, text: str) -> list[tuple[str, int]]:
-    """Each word, and 1."""
+    """Return a pair (word, 1) for each word."""
     return count_words(text)
 
 
@@ -32,7 +32,7 @@ def _total(word: str, counts: list[int]) -> int:
 
 
 def _postings(name: Any, text: str) -> list[tuple[str, Any]]:
-    """Each word of a file once, and the file's name."""
+    """Return a pair (word, file name) for each distinct word of a file."""
     return [(word, name) for word in distinct_words(text)]
 
 
@@ -41,7 +41,7 @@ def _names(word: str, names: list[Any]) -> list[Any]:
 
 
 def _matching(pattern: str, key: Any, text: str) -> list[tuple[Any, str]]:
-    """Lines that contain a text."""
+    """Return the lines that contain ``pattern``."""
     return [(key, line) for line in matching_lines(text, pattern)]
 
 
@@ -50,7 +50,7 @@ def _as_it_is(key: Any, value: Any) -> list[tuple[Any, Any]]:
 
 
 def built_in(name: str) -> BuiltIn:
-    """Return a built-in job."""
+    """Return the built-in job with this name."""
     if name.startswith("grep:") and len(name) > 5:
         return BuiltIn(partial(_matching, name[5:]), None, "lines")
     known = {
@@ -64,5 +64,5 @@ def built_in(name: str) -> BuiltIn:
 
 
 def is_trusted(function: Any) -> bool:
-    """Whether a function yields nothing but pairs of text and whole numbers."""
+    """Return True if a function is known to yield only (str, int) pairs, so that its output needs no validation."""
     return function is _words

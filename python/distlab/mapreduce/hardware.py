@@ -1,4 +1,4 @@
-"""Clusters that somebody has measured, as options of :class:`distlab.MapReduce`."""
+"""Published cluster hardware and measurements, as options of :class:`distlab.MapReduce`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ __all__ = ["OSDI04", "OSDI04_GREP", "OSDI04_SORT", "Hardware"]
 
 
 class Hardware(Savable, Mapping[str, Any]):
-    """The options of a cluster: ``dl.MapReduce(**hardware)``. The built-in ones store ``nodes`` as ``"machines"``.
+    """A set of cluster options: ``dl.MapReduce(**hardware)``. The built-in sets store ``nodes`` as ``"machines"``.
 
     Examples
     --------
@@ -35,7 +35,7 @@ class Hardware(Savable, Mapping[str, Any]):
         return len(self._options)
 
     def scaled(self, share: float) -> Hardware:
-        """Return a smaller or larger cluster of the same machines, with as much of the network for each of them."""
+        """Return a cluster with ``share`` times as many machines, and the same backbone bandwidth per machine."""
         factor = units.number(share, "share", "a number above 0")
         count = "nodes" if "nodes" in self._options else "machines"
         machines = round(self._options[count] * factor)
@@ -65,7 +65,7 @@ OSDI04 = Hardware(
         "heartbeat": "5s",
     }
 )
-"""The cluster of the paper by Dean and Ghemawat (2004), as far as its figures show it."""
+"""The cluster of Dean and Ghemawat (2004), with parameters estimated from the figures of the paper."""
 
 OSDI04_GREP: Mapping[str, Sequence[tuple[float, int]]] = {
     "input": (
@@ -80,8 +80,7 @@ OSDI04_GREP: Mapping[str, Sequence[tuple[float, int]]] = {
         (83.5, 0),
     ),
 }
-"""What that cluster read while it looked for three letters in a terabyte (figure 2): seconds since the first machine
-began, and MiB per second."""
+"""The input rate of the paper's terabyte grep (figure 2), as (seconds since the first machine began, MiB/s)."""
 
 OSDI04_SORT: Mapping[str, Sequence[tuple[float, int]]] = {
     "input": (
@@ -213,4 +212,4 @@ OSDI04_SORT: Mapping[str, Sequence[tuple[float, int]]] = {
         (839, 89),
     ),
 }
-"""What that cluster read, shuffled and wrote while it sorted a terabyte (figure 3 a): seconds, and MiB per second."""
+"""The input, shuffle and output rates of the paper's terabyte sort (figure 3a), as (seconds, MiB/s)."""

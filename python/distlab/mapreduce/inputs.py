@@ -12,26 +12,26 @@ from typing import Any
 
 from .._core import decode
 from ..errors import ParameterError, ParameterTypeError
-from .keys import Pair, fresh, travelled
+from .keys import Pair, fresh, plain_copy
 
 __all__ = ["FORMATS", "File", "Split", "check_input_size", "given_pairs", "splits_of"]
 
 FORMATS = ("lines", "file", "pairs")
-"""What the records of files are."""
+"""The input formats, which define how a file is divided into records."""
 
-MOST_TASKS = 1_000_000
-"""The most map tasks of a job, and the most reduce tasks."""
+MAX_TASKS = 1_000_000
+"""The maximum number of map tasks in a job, and of reduce tasks."""
 
-MOST_INPUT = 2**30
-"""The most bytes of input of a job with data, whose records are all kept in memory."""
+MAX_INPUT_BYTES = 2**30
+"""The maximum input size of a job with data, in bytes. All its records are kept in memory."""
 
 PADDING = re.compile(rb"(?:\A|(?<=\n))\0+")
-"""Zeros before a line: a chunk was filled with them when the next record did not fit."""
+"""Matches the zeros before a line with which GFS pads a chunk when the next record does not fit."""
 
 
 @dataclass(frozen=True)
 class File:
-    """A file of the input."""
+    """An input file."""
 
     path: str
     data: bytes
@@ -44,17 +44,17 @@ class Split:
     Attributes
     ----------
     where : str
-        Which task it is, for people.
+        A description of the task, for error messages.
     records : list of tuple
-        Keys and values.
+        The keys and values of the records.
     identity : tuple
-        Equal for splits with the same records: text, bytes and whole numbers.
+        Strings, bytes and integers that are equal for two splits exactly if their records are.
     path : str or None
-        The file that it is read from; None if it comes with the task.
+        The input file; None if the input is sent with the task.
     offset, size : int
-        Where in the file it begins, and how many bytes it has.
+        The position of the split in the file, and its size in bytes.
     is_text : bool
-        Whether the values are bytes, to be read as text.
+        Whether the values are bytes that must be decoded as text.
     """
 
     where: str
@@ -67,7 +67,7 @@ class Split:
 
     @property
     def digest(self) -> bytes:
-        """What the records are found again by."""
+        """A hash of the records, used as a cache key."""
         found = blake2b(digest_size=16)
         for part in self.identity:
             data = part if isinstance(part, bytes) else str(part).encode(errors="surrogatepass")
@@ -77,12 +77,12 @@ class Split:
 
     @property
     def read(self) -> Callable[[Any], Any]:
-        """What gives the value of a record. It raises UnicodeDecodeError if that should be text, and is none."""
+        """The function that prepares a record's value for ``map``. It raises UnicodeDecodeError for invalid text."""
         return bytes.decode if self.is_text else fresh
 
 
-def _names(files: Sequence[File]) -> list[str]:
-    """The names of files without their folders; if some have the same, with those that not all are in."""
+def _short_names(files: Sequence[File]) -> list[str]:
+    """Return the base names of files or, if two are equal, their paths below the deepest common directory."""
     parts = [it.path.split("/") for it in files]
     shared = max((len(it) for it in parts), default=1) - 1
     if len({it[-1] for it in parts}) == len(parts):
@@ -94,17 +94,19 @@ def _names(files: Sequence[File]) -> list[str]:
 
 def check_input_size(contents: Iterable[Sized], parameter: str) -> None:
     """Refuse files that are too large to be read into memory."""
-    if (size := sum(map(len, contents))) > MOST_INPUT:
-        raise ParameterError(parameter, size, f"at most {MOST_INPUT:,} bytes in all; Job.modelled has no such limit")
+    if (size := sum(map(len, contents))) > MAX_INPUT_BYTES:
+        raise ParameterError(
+            parameter, size, f"at most {MAX_INPUT_BYTES:,} bytes in all; Job.modelled has no such limit"
+        )
 
 
 def splits_of(files: Iterable[File], form: str, chunk_size: int) -> list[Split]:
-    """Split files: a task for each chunk; or for each file, if its records are pairs or its whole text."""
+    """Split files into map tasks: one per chunk for the format ``"lines"``, and one per file otherwise."""
     splits: list[Split] = []
     files = list(files)
-    if form == "lines" and sum(-(-len(it.data) // chunk_size) for it in files) > MOST_TASKS:
-        raise ParameterError("chunk_size", chunk_size, f"a size that gives at most {MOST_TASKS:,} map tasks")
-    for file, name in zip(files, _names(files), strict=True):
+    if form == "lines" and sum(-(-len(it.data) // chunk_size) for it in files) > MAX_TASKS:
+        raise ParameterError("chunk_size", chunk_size, f"a size that gives at most {MAX_TASKS:,} map tasks")
+    for file, name in zip(files, _short_names(files), strict=True):
         if file.data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) and b"\0" in file.data:
             problem = f"{file.path} starts with the byte order mark of UTF-16 or UTF-32: save it as UTF-8"
             raise ParameterError("data", file.path, "text in UTF-8", problem)
@@ -122,7 +124,7 @@ def splits_of(files: Iterable[File], form: str, chunk_size: int) -> list[Split]:
 
 
 def _lines(file: File, chunk_size: int, before: int) -> list[Split]:
-    """The lines of a file, each in the chunk in which it begins, with the byte where it begins as its key."""
+    """Return one split per chunk, with the lines that start in that chunk. The key of a line is its byte offset."""
     data, found = file.data, []
     for number, start in enumerate(range(0, len(data), chunk_size)):
         stop = min(start + chunk_size, len(data))
@@ -134,7 +136,7 @@ def _lines(file: File, chunk_size: int, before: int) -> list[Split]:
         block = data[first : len(data) if end < 0 else end] if first < stop else None
         records: list[Pair] = []
         for line in () if block is None else block.split(b"\n"):
-            text = line.lstrip(b"\0")  # as PADDING says
+            text = line.lstrip(b"\0")  # strip the padding; see PADDING
             if (text or not line) and data != BOM_UTF8:
                 value = text.removesuffix(b"\r")
                 records.append((first + len(line) - len(text), value if first else value.removeprefix(BOM_UTF8)))
@@ -147,9 +149,9 @@ def _lines(file: File, chunk_size: int, before: int) -> list[Split]:
 
 
 def stored_pairs(file: File, number: int = 0) -> Split:
-    """The pairs of a file, as jobs write them: a JSON list [key, value] in each line.
+    """Return a split with the pairs of a job's output file, which has a JSON list [key, value] on each line.
 
-    What JSON does not have is in a third member.
+    For values that JSON cannot represent, a third element holds an exact encoding of the pair.
     """
     where, records, offset = f"map task {number} ({file.path})", list[Pair](), 0
     for line in file.data.splitlines(keepends=True):
@@ -170,11 +172,11 @@ def stored_pairs(file: File, number: int = 0) -> Split:
 
 
 def given_pairs(pairs: Iterable[Any]) -> list[Split]:
-    """Return a task for each of some pairs."""
+    """Return one split for each pair."""
     found = []
     for number, pair in enumerate(pairs):
         if not isinstance(pair, tuple | list) or len(pair) != 2:
             raise ParameterTypeError(f"data[{number}]", pair, "a pair (key, value)")
-        record = (travelled(pair[0], f"data[{number}][0]"), travelled(pair[1], f"data[{number}][1]"))
+        record = (plain_copy(pair[0], f"data[{number}][0]"), plain_copy(pair[1], f"data[{number}][1]"))
         found.append(Split(f"map task {number}", [record], ("pairs", repr([record])), None, 0, len(repr(record))))
     return found

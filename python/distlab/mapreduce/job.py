@@ -1,4 +1,4 @@
-"""A job: the functions that it runs, and what comes of them without a cluster."""
+"""The definition of a MapReduce job, and its local execution without a cluster."""
 
 from __future__ import annotations
 
@@ -19,30 +19,30 @@ from .._usercode.digests import saved_name
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration, Size
 from .builtin import built_in
-from .inputs import FORMATS, MOST_TASKS, File, Split, check_input_size, given_pairs, splits_of
+from .inputs import FORMATS, MAX_TASKS, File, Split, check_input_size, given_pairs, splits_of
 from .keys import Pair, copied, order
-from .tasks import PAIRS, Chance, Mapped, Program, Reduced, map_task, reduce_task, tried
+from .tasks import PAIRS, AttemptSeed, Mapped, Program, Reduced, map_task, reduce_task, run_with_retries
 
-__all__ = ["Job", "LocalRun", "Model", "checked_executor", "each", "partitions", "summed"]
+__all__ = ["Job", "LocalRun", "Model", "checked_executor", "partitions", "run_all", "summed"]
 
-MOST_PIECES = 5_000_000
-"""The most map tasks times reduce tasks of a job with data: each pair has a list of its own."""
-MOST_BYTES = 2**62
-"""As much as all tasks of a job may read, send or write."""
+MAX_PIECES = 5_000_000
+"""The maximum of map tasks times reduce tasks for a job with data. Each combination needs its own list."""
+MAX_BYTES = 2**62
+"""The limit on the bytes that all tasks of a job may read, shuffle or write."""
 BACKUPS = 0.03
-"""The share of the tasks that are started a second time, if nothing else is said."""
+"""The default fraction of remaining tasks at which backup tasks start."""
 
 
 T = TypeVar("T")
 
 functions_by_name: dict[str, Callable[..., Any]] = {}
-"""Functions of jobs, as saved clusters name them."""
+"""The functions of jobs, by the names under which saved clusters refer to them."""
 
 
 def remember(functions: Iterable[Any], *, given: bool = False) -> None:
-    """Have saved clusters find functions again: also those that have changed, if they have a name.
+    """Register functions so that saved clusters can find them. Named functions are found even after an edit.
 
-    Those that were ``given`` for a saved cluster may be from another module since.
+    With ``given``, the user has passed the functions for a saved cluster, so they may have moved to another module.
     """
     for it in functions:
         functions_by_name[saved_name(it)] = it
@@ -53,8 +53,8 @@ def remember(functions: Iterable[Any], *, given: bool = False) -> None:
                 functions_by_name[plain.partition(":")[2]] = it
 
 
-def _found(name: str) -> Callable[..., Any] | None:
-    """The function that a saved cluster means, or at least one of its name."""
+def _find_function(name: str) -> Callable[..., Any] | None:
+    """Return the function that a saved cluster refers to or, failing that, a function with the same name."""
     if name in functions_by_name or " of " in name:
         return functions_by_name.get(name)
     plain = name.partition("#")[0]
@@ -62,7 +62,7 @@ def _found(name: str) -> Callable[..., Any] | None:
 
 
 class Model(NamedTuple):
-    """A job of which only the sizes are known: bytes of each map task, for each reduce task, and of each of these."""
+    """The sizes of a job without data: bytes per map input, per intermediate piece, and per reduce output."""
 
     maps: int
     map_input: int
@@ -72,18 +72,18 @@ class Model(NamedTuple):
 
 
 class LocalRun(Savable):
-    """What a job makes of its input, without a cluster.
+    """The result of running a job locally, without a cluster.
 
     Attributes
     ----------
     output : list of list of tuple
-        For each partition its pairs (key, value), in order.
+        The (key, value) pairs of each partition, in order.
     counters : dict of str to int
         The counters that are not 0.
     records : list of int
-        How many records each map task has read, skipped ones included.
+        The number of records that each map task read, including skipped ones.
     intermediate : list of list of list of tuple
-        For each map task and partition the pairs that were sent to the reduce task.
+        For each map task and partition, the pairs that were sent to the reduce task.
     """
 
     def __init__(self, splits: list[Split], mapped: list[Mapped], reduced: list[Reduced]) -> None:
@@ -98,40 +98,40 @@ class LocalRun(Savable):
 
 
 class Job(Savable):
-    """A MapReduce job: two functions, and how they are used.
+    """A MapReduce job: a map function, a reduce function, and their options.
 
     Parameters
     ----------
     map : callable or str
-        Called with the key and value of each record of the input. It yields pairs (key, value). Or the name of a job
-        that is built in: ``"word_count"``, ``"inverted_index"`` (the files that have each word), ``"grep:text"`` (the
-        lines that contain a text) or ``"identity"``.
+        Called with the key and value of each input record; yields (key, value) pairs. Alternatively, the name of a
+        built-in job: ``"word_count"``, ``"inverted_index"`` (the files that contain each word), ``"grep:text"`` (the
+        lines that contain ``text``) or ``"identity"``.
     reduce : callable, optional
-        Called with each key and the list of its values. It yields pairs, or returns the value of the key. By default
-        the pairs remain as they are.
+        Called with each key and the list of its values; yields pairs, or returns the result for that key. By default,
+        the pairs pass through unchanged.
     combine : callable, optional
-        As ``reduce``, but called with what one map task has made, before it is sent.
+        A combiner: like ``reduce``, but applied to the output of each map task before the shuffle.
     partition : callable or mapping, optional
-        The reduce task of each key, counted from 0; by default a hash of the key decides.
+        Maps each key to the index of its reduce task, from 0. By default, keys are partitioned by their hash.
     reduces : int
-        How many reduce tasks there are. Each makes a partition of the output.
+        The number of reduce tasks. Each produces one partition of the output.
     format : {"lines", "file", "pairs"}, optional
-        What the records of files are: each line, with the byte where it begins as its key; the text of a whole file,
-        with its name (and the folders that not all files are in, if several have the same); or pairs, as jobs write
-        them. By default ``"pairs"`` for the output of a job, else ``"lines"``.
+        How files are divided into records. ``"lines"``: each line, keyed by its byte offset. ``"file"``: the whole
+        text, keyed by the file's name (with enough of its path to be unique). ``"pairs"``: pairs in the output format
+        of jobs. The default is ``"pairs"`` for the output of a job, and ``"lines"`` otherwise.
     sort_values : bool
-        Whether the values of a key are sorted. Otherwise they come in the order of the input.
+        Whether the values of each key are sorted (secondary sort). Otherwise they are in input order.
     skip_bad_records : bool
-        Whether records for which a function raises an exception are left out, and counted.
+        Whether to skip and count the records for which a function raises an exception.
     backups : bool or float
-        Whether the last 3 % of the tasks are started a second time, on another machine, while they run; or another
-        share than that, in thousandths: 1 for all of them.
+        Whether to start backup tasks (speculative execution) on other machines for the last 3 % of the tasks. A number
+        sets another fraction, rounded to thousandths; 1 means all tasks.
     tries : int
-        How many attempts of a task may fail, if its functions are not deterministic, before the exception that they
-        raise is yours. The cluster runs the failed ones, too.
+        For nondeterministic functions, the number of attempts of a task before their exception is raised to the caller.
+        The cluster also simulates the failed attempts.
     deterministic : bool
-        Whether the functions always give the same for the same input. Then each task is computed once, however often
-        the cluster runs it. Otherwise it is computed for each attempt, with random numbers of its own.
+        Whether the functions always return the same output for the same input. If so, each task is computed once,
+        however often the cluster runs it. Otherwise each attempt is computed separately, with its own random seed.
     attempts
         The old name of ``tries``.
 
@@ -169,7 +169,7 @@ class Job(Savable):
         self._given: tuple[str, tuple[Any, ...], dict[str, Any]] = (
             "dl.Job",
             (map,) if reduce is None else (map, reduce),
-            _but_defaults(
+            _non_default(
                 *(("combine", combine, None), ("partition", partition, None), ("reduces", reduces, 1)),
                 *(("format", format, None), ("sort_values", sort_values, False), ("backups", backups, True)),
                 *(("skip_bad_records", skip_bad_records, False), ("tries", tries, 4)),
@@ -184,12 +184,12 @@ class Job(Savable):
                 raise ParameterTypeError(name, function, PAIRS)
         if partition is not None and not callable(partition) and not isinstance(partition, Mapping):
             raise ParameterTypeError("partition", partition, "a function of a key, or a mapping of keys to partitions")
-        count = units.count(reduces, "reduces", most=MOST_TASKS)
+        count = units.count(reduces, "reduces", most=MAX_TASKS)
         self.program = Program(
             map=map,
             reduce=_same if reduce is None else reduce,
             combine=combine,
-            partition=_of_key(partition, count),
+            partition=_key_partitioner(partition, count),
             reduces=count,
             sort_values=units.flag(sort_values, "sort_values"),
             skip=units.flag(skip_bad_records, "skip_bad_records"),
@@ -222,7 +222,7 @@ class Job(Savable):
 
     @property
     def tries(self) -> int:
-        """How many attempts of a task may fail."""
+        """The maximum number of attempts of a task whose function raises an exception."""
         return self.attempts
 
     @classmethod
@@ -237,20 +237,21 @@ class Job(Savable):
         backups: bool | float = True,
         delays: Iterable[Duration] = (),
     ) -> Self:
-        """Return a job without data, for large clusters: only its sizes are known.
+        """Return a job that has sizes but no data, for simulating large clusters.
 
         Parameters
         ----------
         maps, reduces : int
-            How many tasks there are.
+            The numbers of map and reduce tasks.
         map_input : int or str
             The input of each map task, in bytes or as text such as ``"64MiB"``.
         map_output, reduce_output : float
-            How many bytes come out of a map task, and of a reduce task, for each byte that goes in.
+            The ratio of output size to input size, for a map task and for a reduce task.
         backups : bool or float
             As for :class:`Job`.
         delays : sequence of durations
-            How much longer tasks take: first for the first attempt of each task, then for the second, ...
+            Extra running times of tasks: one for the first attempt of each task, then one for each second attempt, and
+            so on. The list repeats.
 
         Examples
         --------
@@ -259,7 +260,7 @@ class Job(Savable):
         <Job of 15,000 map and 4,000 reduce tasks, without data>
         """
         job = cls("identity", reduces=reduces, backups=backups)
-        count = units.count(maps, "maps", least=0, most=MOST_TASKS)
+        count = units.count(maps, "maps", least=0, most=MAX_TASKS)
         size = units.size(map_input, "map_input")
         ratio = units.number(map_output, "map_output", "a number, 0 or more", least=0.0)
         rest = units.number(reduce_output, "reduce_output", "a number, 0 or more", least=0.0)
@@ -269,26 +270,28 @@ class Job(Savable):
             ("reduce_output", reduce_output, ratio * rest),
         )
         for name, value, factor in sums:
-            if not count * size * factor < MOST_BYTES:
-                raise ParameterError(name, value, "so much that all tasks together have less than 4 EiB")
+            if not count * size * factor < MAX_BYTES:
+                raise ParameterError(name, value, "a value with which all tasks together process less than 4 EiB")
         piece = round(size * ratio / job.reduces)
-        longer = [nanoseconds(it, f"delays[{at}]") for at, it in enumerate(units.listed(delays, "delays", "durations"))]
-        job.model = Model(count, size, piece, round(piece * count * rest), longer)
-        given = _but_defaults(
+        delays_ns = [
+            nanoseconds(it, f"delays[{at}]") for at, it in enumerate(units.listed(delays, "delays", "durations"))
+        ]
+        job.model = Model(count, size, piece, round(piece * count * rest), delays_ns)
+        given = _non_default(
             *(("map_output", map_output, 1.0), ("reduce_output", reduce_output, 1.0), ("backups", backups, True)),
-            ("delays", longer and [f"{it}ns" for it in longer], []),
+            ("delays", delays_ns and [f"{it}ns" for it in delays_ns], []),
         )
         job._given = ("dl.Job.modelled", (maps, reduces, map_input), given)
         return job
 
     def _to_data(self) -> dict[str, Any]:
-        """Return the job as data, in which functions are named."""
+        """Return the job as plain data, with its functions replaced by their names."""
         return {**self._saved, "model": None if self.model is None else tuple(self.model)}
 
     @classmethod
     def _from_data(cls, data: Mapping[str, Any]) -> Self:
-        """Return the job that was saved. Its functions must be known in this process."""
-        functions = [None if it is None else _found(it) for it in data["functions"]]
+        """Restore a saved job. Its functions must be registered in this process."""
+        functions = [None if it is None else _find_function(it) for it in data["functions"]]
         pairs = zip(data["functions"], functions, strict=True)
         if unknown := [name.partition(":")[2].partition("#")[0] for name, it in pairs if name and it is None]:
             allowed = f"the functions of saved jobs: {', '.join(unknown)}"
@@ -302,18 +305,18 @@ class Job(Savable):
         return job
 
     def _as_code(self, listed: Callable[..., str]) -> str:
-        """Return Python code for the job, given what writes arguments."""
+        """Return Python code that creates the job. ``listed`` formats the arguments."""
         name, arguments, options = self._given
         return f"{name}({listed(arguments, options)})"
 
     @property
     def reduces(self) -> int:
-        """How many reduce tasks there are."""
+        """The number of reduce tasks."""
         return self.program.reduces
 
     @property
     def exact(self) -> bool:
-        """Whether each attempt of a task makes something else."""
+        """Whether the functions are nondeterministic, so that the output depends on which attempts win."""
         return not self.deterministic
 
     def local(
@@ -324,27 +327,27 @@ class Job(Savable):
         chunk_size: Size = "64MiB",
         executor: Any = None,
     ) -> LocalRun:
-        r"""Run the job in this process, without a cluster: for a debugger, and to compare.
+        r"""Run the job in this process, without a cluster, for debugging or as a reference result.
 
         Parameters
         ----------
         data : mapping of str to text or bytes, list of pairs, or LocalRun
-            Files by name; or the records themselves, a map task for each; or what another job has made.
+            The files by name; or the records themselves, with one map task for each; or the output of another job.
         format : {"lines", "file", "pairs"}, optional
-            What the records of files are, if not as the job says.
+            Overrides the job's input format.
         chunk_size : int or str
-            The size of a chunk of a file: each has a map task of its own.
+            The chunk size. With the format ``"lines"``, each chunk of a file is one map task.
         executor : concurrent.futures.Executor, optional
-            Runs the map tasks on other cores.
+            An executor that runs the map tasks in parallel.
 
         Raises
         ------
         ParameterError
-            If keys cannot be ordered, a partition does not exist, or a function gives another result the second time.
+            If keys cannot be ordered, a partition does not exist, or a function that was declared deterministic is not.
         SerializationError
-            If what a function yields is not plain data.
+            If a function yields something other than plain data.
         Exception
-            Whatever a function raises, with a note that says in which task and at which record.
+            Any exception that a function raises, with a note that names the task and the record.
 
         Examples
         --------
@@ -356,7 +359,7 @@ class Job(Savable):
         return self._run(self._splits(data, format, units.size(chunk_size, "chunk_size")), executor)
 
     def _run(self, splits: list[Split], executor: Any = None) -> LocalRun:
-        """Run the job on the input of its map tasks, in this process."""
+        """Run the job on the given splits, in this process."""
         self._check_size(splits)
         mapped = self._mapped(splits, executor)
         reduced = [self._reduced(it, [task.pieces[it] for task in mapped]) for it in range(self.reduces)]
@@ -365,14 +368,14 @@ class Job(Savable):
 
     def _check_size(self, splits: list[Split]) -> None:
         """Refuse a number of tasks whose intermediate results would exhaust memory."""
-        if len(splits) * self.reduces > MOST_PIECES:
-            allowed = f"at most {MOST_PIECES // len(splits):,}, with {len(splits):,} map tasks"
+        if len(splits) * self.reduces > MAX_PIECES:
+            allowed = f"at most {MAX_PIECES // len(splits):,}, with {len(splits):,} map tasks"
             raise ParameterError("reduces", self.reduces, allowed)
 
     def _splits(self, data: Any, form: str | None, chunk_size: int) -> list[Split]:
         """Return the input of each map task."""
         if self.model is not None:
-            raise ParameterError("job", self, "a job with data: of this one only sizes are known")
+            raise ParameterError("job", self, "a job with data, not one from Job.modelled")
         if form is not None:
             units.choice(form, "format", FORMATS if isinstance(data, Mapping) else ("pairs",))
         if isinstance(data, LocalRun):
@@ -385,9 +388,9 @@ class Job(Savable):
         return given_pairs(units.listed(data, "data", "a mapping of names to texts, a list of pairs, or a LocalRun"))
 
     def _mapped(self, splits: Iterable[Split], executor: Any = None, seed: int = 0) -> list[Mapped]:
-        """Run map tasks, here or on other cores."""
-        tasks = [(split, self._chances(f"map {at}", seed)) for at, split in enumerate(splits)]
-        return each(partial(_attempted, self.program), tasks, executor)
+        """Run the map tasks, in this process or on the executor."""
+        tasks = [(split, self._seeds(f"map {at}", seed)) for at, split in enumerate(splits)]
+        return run_all(partial(_run_map_task, self.program), tasks, executor)
 
     def _reduced(self, partition: int, pieces: Iterable[list[Pair]], seed: int = 0) -> Reduced:
         """Run a reduce task."""
@@ -395,11 +398,11 @@ class Job(Savable):
         if not pieces:
             return Reduced([], {})
         run = partial(reduce_task, self.program, partition, pieces)
-        return tried(run, self._chances(f"reduce {partition}", seed))
+        return run_with_retries(run, self._seeds(f"reduce {partition}", seed))
 
-    def _chances(self, task: str, seed: int) -> list[Chance | None]:
-        """Where the random numbers of the attempts of a task come from; if there should be none, one is enough."""
-        return [None] if self.deterministic else [Chance(seed, task, at) for at in range(1, self.attempts + 1)]
+    def _seeds(self, task: str, seed: int) -> list[AttemptSeed | None]:
+        """Return the random seed of each attempt of a task. A deterministic job has one attempt, without a seed."""
+        return [None] if self.deterministic else [AttemptSeed(seed, task, at) for at in range(1, self.attempts + 1)]
 
     def _check(
         self,
@@ -408,14 +411,14 @@ class Job(Savable):
         reduced: list[Reduced],
         repeat: Callable[[int], Mapped] | None = None,
     ) -> None:
-        """Run the smallest map task that has made anything again, and refuse functions that give another result.
+        """Rerun the smallest map task that has output, and raise an error if its result differs.
 
-        Of the smallest reduce task, the first key is enough. ``repeat`` runs a map task again.
+        The reduce function is checked on the first key of the smallest reduce task. ``repeat`` reruns a map task.
         """
-        made = [at for at, it in enumerate(mapped) if any(it.pieces)]
-        if not self.deterministic or not made:
+        nonempty = [at for at, it in enumerate(mapped) if any(it.pieces)]
+        if not self.deterministic or not nonempty:
             return
-        chosen = min(made, key=lambda at: (splits[at].size, at))
+        chosen = min(nonempty, key=lambda at: (splits[at].size, at))
         again = map_task(self.program, splits[chosen]) if repeat is None else repeat(chosen)
         if repr(again.pieces) != repr(mapped[chosen].pieces):
             allowed = "a function that gives the same for the same input, or deterministic=False"
@@ -441,8 +444,8 @@ class Job(Savable):
         return f"<Job {name}, {self.reduces} reduce task{'s' if self.reduces != 1 else ''}>"
 
 
-def each(run: Callable[..., T], tasks: Iterable[tuple[Any, ...]], executor: Any = None) -> list[T]:
-    """Run tasks, here or on other cores. Whatever their functions raise is an exception, and not the end of a list."""
+def run_all(run: Callable[..., T], tasks: Iterable[tuple[Any, ...]], executor: Any = None) -> list[T]:
+    """Run tasks in this process or on an executor, and return their results. A StopIteration is propagated too."""
     if executor is None:
         return [run(*it) for it in tasks]
     submit = checked_executor(executor).submit
@@ -455,29 +458,29 @@ def each(run: Callable[..., T], tasks: Iterable[tuple[Any, ...]], executor: Any 
 
 
 def checked_executor(executor: Any) -> Any:
-    """Return an executor, if it is one."""
+    """Return ``executor`` after checking its type."""
     if not callable(getattr(executor, "submit", None)):
         raise ParameterTypeError("executor", executor, "an executor of concurrent.futures")
     return executor
 
 
-def _attempted(program: Program, split: Split, chances: Iterable[Chance | None]) -> Mapped:
-    """Run a map task."""
-    return tried(partial(map_task, program, split), chances)
+def _run_map_task(program: Program, split: Split, seeds: Iterable[AttemptSeed | None]) -> Mapped:
+    """Run a map task, and retry it if it fails."""
+    return run_with_retries(partial(map_task, program, split), seeds)
 
 
-def _but_defaults(*options: tuple[str, Any, Any]) -> dict[str, Any]:
-    """Options by name, of which some have their default value."""
-    return {name: it for name, it, usual in options if type(it) is not type(usual) or it != usual}
+def _non_default(*options: tuple[str, Any, Any]) -> dict[str, Any]:
+    """Return a dict of those (name, value, default) options whose value is not the default."""
+    return {name: it for name, it, default in options if type(it) is not type(default) or it != default}
 
 
 def _same(key: Any, values: list[Any]) -> Iterator[Pair]:
-    """The reduce function of a job that has none."""
+    """The identity, which is the default reduce function."""
     return ((key, value) for value in values)
 
 
-def _of_key(partition: Any, reduces: int) -> Any:
-    """A partition function with the key as its only argument."""
+def _key_partitioner(partition: Any, reduces: int) -> Any:
+    """Return a partition function or table that takes only the key."""
     if not callable(partition):
         return None if partition is None else dict(partition)
     try:
@@ -493,7 +496,7 @@ def _with_count(partition: Callable[[Any, int], int], reduces: int, key: Any) ->
 
 
 def _bytes(data: Any) -> bytes:
-    """The bytes of a file."""
+    """Return the contents of an input file as bytes."""
     if isinstance(data, str):
         return units.text(data, "data").encode()
     if isinstance(data, bytes | bytearray | memoryview | Content):
@@ -502,7 +505,7 @@ def _bytes(data: Any) -> bytes:
 
 
 def partitions(output: list[list[Pair]]) -> list[Split]:
-    """A map task for each partition of another job."""
+    """Return one split for each output partition of another job."""
     return [
         Split(f"map task {at} (partition {at} of the job before)", copied(pairs), ("pairs", repr(list(pairs))))
         for at, pairs in enumerate(output)
@@ -510,7 +513,7 @@ def partitions(output: list[list[Pair]]) -> list[Split]:
 
 
 def summed(counters: Iterable[Mapping[str, int]]) -> dict[str, int]:
-    """Return the sums of counters, by name, without those that are 0."""
+    """Return the sum of each counter by name, omitting zeros."""
     total = Counter[str]()
     for it in filter(None, counters):
         total.update(it)

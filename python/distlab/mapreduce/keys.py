@@ -1,4 +1,4 @@
-"""Keys and values of a job: their order, and the partition of a key."""
+"""The sort order, copying and partitioning of a job's keys and values."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ __all__ = [
     "grouped",
     "order",
     "partitioner",
+    "plain_copy",
     "sort_by_key",
-    "travelled",
 ]
 
 Pair = tuple[Any, Any]
@@ -35,9 +35,10 @@ _KEY = itemgetter(0)
 
 
 def order(key: Any) -> tuple[Any, ...]:
-    """Return what keys are sorted by: None comes first, then numbers, text, bytes and lists.
+    """Return the sort key of a key: None sorts first, then numbers, strings, bytes and lists.
 
-    Keys are the same if their JSON is: 1, 1.0 and True are three keys, 0.0 and -0.0 are two, and a tuple is a list.
+    Two keys are equal if their JSON is. So 1, 1.0 and True are three keys, 0.0 and -0.0 are two, and a tuple equals a
+    list.
 
     Examples
     --------
@@ -59,13 +60,13 @@ def order(key: Any) -> tuple[Any, ...]:
 
 
 def _same_kind(pairs: Iterable[Pair]) -> bool:
-    """Whether all keys are text, or all whole numbers: Python compares these as :func:`order` does, and faster."""
+    """Return True if the keys are all strings or all integers, for which plain comparison matches :func:`order`."""
     kinds = {type(key) for key, _ in pairs}
     return kinds <= {str} or kinds <= {int}
 
 
 def sort_by_key(pairs: list[Pair]) -> list[Pair]:
-    """Sort pairs by key, in place. Those with the same key keep their order."""
+    """Sort pairs by key, in place. The sort is stable."""
     pairs.sort(key=_KEY if _same_kind(pairs) else lambda pair: order(pair[0]))
     return pairs
 
@@ -78,8 +79,8 @@ def grouped(pairs: list[Pair]) -> Iterator[tuple[Any, list[Any]]]:
         yield members[0][0], [value for _, value in members]
 
 
-def travelled(value: Any, what: str) -> Any:
-    """Return a value as it arrives elsewhere: a copy. What is not plain data is refused."""
+def plain_copy(value: Any, what: str) -> Any:
+    """Return a copy of a value as it would arrive over the network. Raise an error unless it is plain data."""
     kind = type(value)
     if kind in ATOMS:
         return value
@@ -93,7 +94,7 @@ def travelled(value: Any, what: str) -> Any:
 
 
 def fresh(value: Any) -> Any:
-    """Return a copy of a value that has travelled: whoever gets it may change it."""
+    """Return a copy of a plain value that the receiver may modify."""
     kind = type(value)
     if kind in ATOMS:
         return value
@@ -103,19 +104,19 @@ def fresh(value: Any) -> Any:
 
 
 def is_plain(pairs: list[Pair]) -> bool:
-    """Return whether keys and values are all such that nobody can change them."""
+    """Return True if all keys and values are immutable."""
     return ATOMS.issuperset(map(type, chain.from_iterable(pairs)))
 
 
 def copied(pairs: list[Pair]) -> list[Pair]:
-    """Return a copy of pairs, in which nothing is shared that can be changed."""
+    """Return a copy of pairs that shares no mutable object with them."""
     if is_plain(pairs):
         return list(pairs)
     return [(fresh(key), fresh(value)) for key, value in pairs]
 
 
 def default_partition(key: Any, reduces: int) -> int:
-    """Return the partition of a key: the FNV-1a hash of its text, or of its JSON, without the highest bit, modulo R.
+    """Return the default partition of a key: the low 31 bits of the FNV-1a hash of its text or JSON, modulo R.
 
     Examples
     --------
@@ -135,16 +136,16 @@ def default_partition(key: Any, reduces: int) -> int:
 
 
 def _hashable(key: Any) -> Any:
-    """A key as a table can have it: tuples for lists."""
+    """Return a key in hashable form, with lists converted to tuples."""
     return tuple(map(_hashable, key)) if isinstance(key, list | tuple) else key
 
 
 def partitioner(partition: Any, reduces: int, skip: bool = False) -> Any:
-    """Return a function that gives the partition of a key, and knows those of text that it has seen.
+    """Return a function that maps a key to its partition, and caches the results for strings.
 
-    With ``skip``, it gives ``reduces`` for keys of which the user's function raises an exception.
+    With ``skip``, it returns ``reduces`` for a key on which the user's function raises an exception.
     """
-    known: dict[str, int] = {}
+    cached: dict[str, int] = {}
     table = partition if isinstance(partition, Mapping) else None
 
     def find(key: Any) -> int:
@@ -164,20 +165,20 @@ def partitioner(partition: Any, reduces: int, skip: bool = False) -> Any:
         if table is not None and found is None:
             raise ParameterError("partition", key, allowed, f"expected {allowed}, got none for {key!r}")
         try:
-            place = index(found)
+            number = index(found)
         except TypeError:
             problem = f"expected {allowed}, got {found!r} for {key!r}"
             raise ParameterTypeError("partition", found, allowed, problem) from None
-        if not 0 <= place < reduces:
-            raise ParameterError("partition", found, allowed, f"expected {allowed}, got {place} for {key!r}")
-        return place
+        if not 0 <= number < reduces:
+            raise ParameterError("partition", found, allowed, f"expected {allowed}, got {number} for {key!r}")
+        return number
 
-    def place_of(key: Any) -> int:
+    def partition_of(key: Any) -> int:
         if type(key) is not str:
             return find(key)
-        place = known.get(key)
-        if place is None:
-            place = known[key] = find(key)
-        return place
+        number = cached.get(key)
+        if number is None:
+            number = cached[key] = find(key)
+        return number
 
-    return place_of
+    return partition_of

@@ -1,4 +1,4 @@
-"""Finds what was computed before, by what went in: functions with everything that they refer to, and data."""
+"""Memoization of job results, keyed by the input and by the functions with everything that they reference."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from .._core import encode
 from .._usercode.digests import closure_of
 from ..errors import SerializationError
 
-__all__ = ["Drawer", "drawer", "forget", "recalled"]
+__all__ = ["TaskCache", "clear_cache", "forget", "memoized", "task_cache"]
 
-MOST = 100
-"""How many results are kept. The one that was not used for longest is forgotten first."""
-STATES = 8
-"""In how many states functions that change something themselves are known again."""
-ELSEWHERE = frozenset(
+CAPACITY = 100
+"""The capacity of the cache. The least recently used result is evicted first."""
+MAX_STATES = 8
+"""The number of later states that are remembered for functions that modify their own variables."""
+EXTERNAL_NAMES = frozenset(
     (
         *(
             "open",
@@ -43,43 +43,43 @@ ELSEWHERE = frozenset(
         *("environ", "getenv", "input", "stdin", "urlopen", "connect", "check_output"),
     )
 )
-"""Functions that use one of these depend on what cannot be seen here, such as files."""
+"""Functions that use one of these names may depend on external state, such as files, and are never cached."""
 HEAP_TYPE = 1 << 9
-"""The flag of classes that may change."""
+"""The type flag of mutable classes (``Py_TPFLAGS_HEAPTYPE``)."""
 
 T = TypeVar("T")
-Stamps = dict[tuple[str, ...], Any]
+Snapshot = dict[tuple[str, ...], Any]
 
 
-class _Same:
-    """Something that does not change: equal to itself only."""
+class _ByIdentity:
+    """Wraps an immutable object so that it is compared by identity."""
 
     def __init__(self, it: Any) -> None:
         self.it = it
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, _Same) and other.it is self.it
+        return isinstance(other, _ByIdentity) and other.it is self.it
 
     def __hash__(self) -> int:
         return id(self.it)
 
 
 @dataclass
-class _Known:
+class _Entry:
     settings: Any
-    stamps: list[Stamps]  # before anything was computed, and after it
+    snapshots: list[Snapshot]  # the states of the functions before the first call and after later ones
     result: Any
 
 
-class Drawer:
-    """Results of map tasks by the digest of their input, as long as somebody else has them, too.
+class TaskCache:
+    """A cache of map task results by the digest of their input. It holds only weak references.
 
     Attributes
     ----------
     results : mapping of bytes to object
         The results.
     is_checked : bool
-        Whether the function was seen to give the same again.
+        Whether the function has passed the check for determinism.
     """
 
     def __init__(self) -> None:
@@ -87,114 +87,118 @@ class Drawer:
         self.is_checked = False
 
 
-_known: list[_Known] = []
-_at_work = Lock()
+_entries: list[_Entry] = []
+_lock = Lock()
 
 
-def forget() -> None:
-    """Forget what the functions of jobs have made of their input: the next job calls them again.
+def clear_cache() -> None:
+    """Clear the cached results of jobs' functions, so that the next job calls them again.
 
-    That is for functions that depend on something that nobody can see, such as a file that a package reads for them.
+    Use this if a function depends on something that distlab cannot detect, such as a file that a library reads.
+    ``forget`` is the old name.
 
     Examples
     --------
     >>> import distlab as dl
-    >>> dl.mapreduce.forget()
+    >>> dl.mapreduce.clear_cache()
     """
-    with _at_work:
-        _known.clear()
+    with _lock:
+        _entries.clear()
 
 
-def recalled(functions: Iterable[Any], settings: Any, compute: Callable[[], T]) -> T:
+forget = clear_cache
+
+
+def memoized(functions: Iterable[Any], settings: Any, compute: Callable[[], T]) -> T:
     """Return the result of an earlier call with the same functions and settings, or compute it.
 
-    Functions are the same if their code is, and everything that they refer to: global and outer variables, attributes
-    of classes and objects, defaults, other functions. What they change themselves, such as a counter of their calls,
-    must be as it was before that call, or as that call has left it. If they refer to something that cannot be compared,
-    such as an open file, or use what can read one, the result is computed each time.
+    Two functions are the same if their code and everything that they reference are equal: globals, closure variables,
+    attributes of classes and objects, defaults and other functions. State that they modify themselves, such as a call
+    counter, must be as it was before or after the earlier call. If they reference something that cannot be compared,
+    such as an open file, or may read files, the result is computed every time.
 
     Examples
     --------
-    >>> from distlab.mapreduce.memo import recalled
+    >>> from distlab.mapreduce.memo import memoized
     >>> calls = []
     >>> def answer():
     ...     calls.append("called")
     ...     return 42
-    >>> recalled([answer], None, answer), recalled([answer], None, answer), len(calls)
+    >>> memoized([answer], None, answer), memoized([answer], None, answer), len(calls)
     (42, 42, 1)
     """
     functions = list(functions)
-    before = _stamps(functions)
+    before = _snapshot(functions)
     if before is None:
         return compute()
-    known = _find(settings, before)
-    if known is None:
-        known = _Known(settings, [before], compute())
-        _keep(known, functions)
-    result: T = known.result
+    entry = _find(settings, before)
+    if entry is None:
+        entry = _Entry(settings, [before], compute())
+        _store(entry, functions)
+    result: T = entry.result
     return result
 
 
 @contextmanager
-def drawer(functions: Iterable[Any], settings: Any) -> Iterator[Drawer]:
-    """Give what was computed before with the same functions and settings: to look up, and to add to."""
+def task_cache(functions: Iterable[Any], settings: Any) -> Iterator[TaskCache]:
+    """Yield the task cache for these functions and settings, to look up results and to add new ones."""
     functions = list(functions)
-    before = _stamps(functions)
-    known = None if before is None else _find(settings, before)
-    if known is None:
-        known = _Known(settings, [] if before is None else [before], Drawer())
-    yield known.result
+    before = _snapshot(functions)
+    entry = None if before is None else _find(settings, before)
+    if entry is None:
+        entry = _Entry(settings, [] if before is None else [before], TaskCache())
+    yield entry.result
     if before is not None:
-        _keep(known, functions)
+        _store(entry, functions)
 
 
-def _find(settings: Any, stamps: Stamps) -> _Known | None:
-    """What is known of functions that are as they were. It is the last to be forgotten."""
-    with _at_work:
-        for place, known in reversed(list(enumerate(_known))):
-            if known.settings == settings and stamps in known.stamps:
-                _known.append(_known.pop(place))
-                return known
+def _find(settings: Any, snapshots: Snapshot) -> _Entry | None:
+    """Return the cache entry for these settings and function states, and mark it as most recently used."""
+    with _lock:
+        for position, entry in reversed(list(enumerate(_entries))):
+            if entry.settings == settings and snapshots in entry.snapshots:
+                _entries.append(_entries.pop(position))
+                return entry
     return None
 
 
-def _keep(known: _Known, functions: list[Any]) -> None:
-    """Keep what was computed, and how that has left the functions."""
-    after = _stamps(functions)
+def _store(entry: _Entry, functions: list[Any]) -> None:
+    """Store an entry, together with the state in which the computation has left the functions."""
+    after = _snapshot(functions)
     if after is None:
         return
-    if after not in known.stamps:
-        known.stamps.append(after)
-        del known.stamps[1:-STATES]
-    with _at_work:
-        if not any(it is known for it in _known):
-            _known.append(known)
-            del _known[:-MOST]
+    if after not in entry.snapshots:
+        entry.snapshots.append(after)
+        del entry.snapshots[1:-MAX_STATES]
+    with _lock:
+        if not any(it is entry for it in _entries):
+            _entries.append(entry)
+            del _entries[:-CAPACITY]
 
 
-def _stamps(functions: Iterable[Any]) -> Stamps | None:
-    """What functions are, and everything that they refer to, by where that is; None if that cannot be told."""
-    look = _Look()
+def _snapshot(functions: Iterable[Any]) -> Snapshot | None:
+    """Return a snapshot of the functions and all that they reference, by path; None if that is impossible."""
+    walker = _Walker()
     try:
-        for place, function in enumerate(functions):
-            look.at(function, (str(place),))
-    except Exception:  # what users refer to may raise anything when it is copied
+        for position, function in enumerate(functions):
+            walker.visit(function, (str(position),))
+    except Exception:  # copying a user's object may raise any exception
         return None
-    return look.found
+    return walker.found
 
 
-class _Look:
-    """Looks at objects, and all that they refer to."""
+class _Walker:
+    """Walks the object graph of functions, and records a comparable value for each path."""
 
     def __init__(self) -> None:
-        self.found: Stamps = {}
-        self._seen: dict[int, tuple[Any, tuple[str, ...]]] = {}  # with the object: so no other one gets its id
+        self.found: Snapshot = {}
+        self._seen: dict[int, tuple[Any, tuple[str, ...]]] = {}  # holds each object, so that its id is not reused
 
-    def at(self, it: Any, where: tuple[str, ...], names: Iterable[str] = ()) -> None:
-        """Look at an object; of a module, at what has one of some names."""
+    def visit(self, it: Any, where: tuple[str, ...], names: Iterable[str] = ()) -> None:
+        """Record an object. Of a module, record only the attributes in ``names``."""
         if isinstance(it, FunctionType | type | ModuleType):
             if _is_installed(it):
-                self.found[where] = _Same(it)
+                self.found[where] = _ByIdentity(it)
                 return
         elif not isinstance(it, MethodType):
             try:
@@ -213,75 +217,75 @@ class _Look:
         elif isinstance(it, type):
             self._class(it, where)
         elif type(it) is dict:
-            self._all({str(place): pair for place, pair in enumerate(it.items())}, where)
+            self._all({str(position): pair for position, pair in enumerate(it.items())}, where)
         elif type(it) in (list, tuple):
-            self._all({str(place): inner for place, inner in enumerate(it)}, where)
+            self._all({str(position): inner for position, inner in enumerate(it)}, where)
         else:
             self._object(it, where)
 
     def _all(self, items: dict[str, Any], where: tuple[str, ...], names: Iterable[str] = ()) -> None:
         self.found[where] = len(items)
         for name, inner in items.items():
-            self.at(inner, (*where, name), names)
+            self.visit(inner, (*where, name), names)
 
     def _function(self, it: FunctionType, where: tuple[str, ...]) -> None:
-        if not ELSEWHERE.isdisjoint(_names(it.__code__)):
-            raise ValueError(f"{it.__qualname__} depends on something else")
+        if not EXTERNAL_NAMES.isdisjoint(_names(it.__code__)):
+            raise ValueError(f"{it.__qualname__} may depend on external state")
         self.found[where] = it.__code__
-        self.at((it.__defaults__, it.__kwdefaults__, vars(it)), (*where, "its own"))
+        self.visit((it.__defaults__, it.__kwdefaults__, vars(it)), (*where, "its own"))
         for name, inner in closure_of(it).items():
-            self.at(inner, (*where, name), _names(it.__code__))
+            self.visit(inner, (*where, name), _names(it.__code__))
         for name in _names(it.__code__):
             if name in it.__globals__:
-                self.at(it.__globals__[name], (*where, name), _names(it.__code__))
+                self.visit(it.__globals__[name], (*where, name), _names(it.__code__))
             elif (module := _imported(name, it)) is not None:
-                self.at(module, (*where, name), _names(it.__code__))
+                self.visit(module, (*where, name), _names(it.__code__))
 
     def _class(self, it: type, where: tuple[str, ...]) -> None:
-        self.found[where] = _Same(it)
-        for place, base in enumerate(it.__mro__[1:]):
-            self.at(base, (*where, str(place)))
+        self.found[where] = _ByIdentity(it)
+        for position, base in enumerate(it.__mro__[1:]):
+            self.visit(base, (*where, str(position)))
         for name, value in vars(it).items():
             inner = getattr(value, "__func__", value)
             if isinstance(inner, property):
                 inner = (inner.fget, inner.fset)
             own = name.startswith(("__", "_abc_")) and not isinstance(inner, FunctionType)
             if not own and not isinstance(inner, GetSetDescriptorType | MemberDescriptorType):
-                self.at(inner, (*where, name))
+                self.visit(inner, (*where, name))
 
     def _object(self, it: Any, where: tuple[str, ...]) -> None:
-        """Look at what a copy of it would be made of."""
+        """Record an object through its pickle representation."""
         reduce = copyreg.dispatch_table.get(type(it))
         made = it.__reduce_ex__(4) if reduce is None else reduce(it)
-        if isinstance(made, str) and hasattr(it, "__wrapped__"):  # a function that remembers its results
+        if isinstance(made, str) and hasattr(it, "__wrapped__"):  # a memoized function
             self.found[where] = it.cache_info().currsize if hasattr(it, "cache_info") else None
-            self.at(it.__wrapped__, (*where, "wrapped"))
-        elif isinstance(made, str):  # the name of something that does not change
-            self.found[where] = _Same(it)
+            self.visit(it.__wrapped__, (*where, "wrapped"))
+        elif isinstance(made, str):  # a global that is pickled by name, and is assumed to be immutable
+            self.found[where] = _ByIdentity(it)
         else:
             parts = [list(part) if isinstance(part, Iterator) else part for part in made]
-            self._all({str(place): part for place, part in enumerate(parts)}, where)
+            self._all({str(position): part for position, part in enumerate(parts)}, where)
 
 
 @cache
 def _names(code: CodeType) -> tuple[str, ...]:
-    """The names that a function looks up, and those inside of it."""
+    """Return the global and attribute names that a function and its nested functions use."""
     inner = (it for it in code.co_consts if isinstance(it, CodeType))
     return tuple(sorted(set(code.co_names).union(*map(_names, inner))))
 
 
 def _imported(name: str, function: FunctionType) -> ModuleType | None:
-    """The module that a function imports when it is called, if there is one of that name by now."""
+    """Return the already loaded module that a function may import under this name when it is called."""
     package = function.__globals__.get("__package__")
     return sys.modules.get(name) or sys.modules.get(f"{package}.{name}")
 
 
 def _is_installed(it: Any) -> bool:
-    """Whether something belongs to Python or to a package, and does not change."""
+    """Return True if an object belongs to the standard library or an installed package, and so will not change."""
     if isinstance(it, type) and not it.__flags__ & HEAP_TYPE:
         return True
     names = [it.__name__ if isinstance(it, ModuleType) else it.__module__]
-    if isinstance(it, FunctionType):  # one that wraps another has that one's name
+    if isinstance(it, FunctionType):  # a wrapper copies the module name of the wrapped function
         names.append(it.__globals__.get("__name__"))
     return all(isinstance(it, str) and it != "builtins" and _is_in_package(it.partition(".")[0]) for it in names)
 

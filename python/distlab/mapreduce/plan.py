@@ -1,4 +1,4 @@
-"""A job with its input: what its tasks make, computed once, however often a cluster runs them."""
+"""The precomputed results of a job's tasks. Each is computed once, however often a cluster runs the task."""
 
 from __future__ import annotations
 
@@ -12,26 +12,38 @@ from typing import Any
 from .. import units
 from .._core import Content, encode
 from .inputs import Split
-from .job import Job, each, summed
+from .job import Job, run_all, summed
 from .keys import Pair, copied, is_plain
-from .memo import drawer
-from .tasks import Chance, Emitted, Mapped, Program, Reduced, emit, map_task, place, reduce_task, tried
+from .memo import task_cache
+from .tasks import (
+    AttemptSeed,
+    Emitted,
+    Mapped,
+    Program,
+    Reduced,
+    combine_and_partition,
+    emit,
+    map_task,
+    reduce_task,
+    run_with_retries,
+)
 
-__all__ = ["Plan", "written"]
+__all__ = ["Plan", "encode_pairs"]
 
-PATIENCE = 1_000
-"""How often functions are called of a task that has worked before."""
+MAX_CALLS = 1_000
+"""The maximum number of calls to reproduce the result of an attempt that succeeded in the simulation."""
 
 JSON = frozenset((str, int, float, bool, type(None)))
-"""Values that JSON has."""
+"""The scalar types that JSON can represent."""
 
 _line = json.JSONEncoder(ensure_ascii=False).encode
 
 
-def written(pairs: Sequence[Pair]) -> bytes:
-    """Return pairs as the bytes of a file: a JSON list [key, value] in each line.
+def encode_pairs(pairs: Sequence[Pair]) -> bytes:
+    """Return the contents of an output file: a JSON list [key, value] on each line.
 
-    What JSON does not have, such as bytes, is written as Python shows it, and a third member gives it back.
+    A value that JSON cannot represent, such as bytes, is written as its repr, and a third element encodes the pair
+    exactly.
     """
     if JSON.issuperset(map(type, chain.from_iterable(pairs))):
         lines = [_line(pair) for pair in pairs]
@@ -45,37 +57,37 @@ def _exact(pair: Pair) -> list[Any]:
 
 
 def _is_json(value: Any) -> bool:
-    """Whether a value can be read again from JSON; tuples are lists."""
+    """Return True if a value survives a round trip through JSON, apart from tuples becoming lists."""
     kind = type(value)
     if kind is dict:
         return {str}.issuperset(map(type, value)) and all(map(_is_json, value.values()))
     return kind in JSON or ((kind is list or kind is tuple) and all(map(_is_json, value)))
 
 
-def _weight(pairs: Sequence[Pair]) -> int:
-    """How many bytes pairs have when they are sent, without a look at each."""
+def _shuffle_size(pairs: Sequence[Pair]) -> int:
+    """Return the size of pairs in the shuffle, in bytes, without encoding each pair separately."""
     try:
         return len(_line(pairs)) if pairs else 0
     except (TypeError, ValueError):
-        return len(written(pairs))
+        return len(encode_pairs(pairs))
 
 
 @dataclass(frozen=True, eq=False)
-class Done:
-    """A map task that was done: both of its halves."""
+class MapResult:
+    """The result of a map task, before and after combining and partitioning."""
 
     emitted: Emitted
     mapped: Mapped
 
 
-def _done(program: Program, split: Split, emitted: Emitted | None) -> Done:
-    """Do a map task, but not what is known of it."""
+def _done(program: Program, split: Split, emitted: Emitted | None) -> MapResult:
+    """Run a map task. If ``emitted`` is given, skip the map function."""
     emitted = emit(program, split) if emitted is None else emitted
-    return Done(emitted, place(program, split, emitted))
+    return MapResult(emitted, combine_and_partition(program, split, emitted))
 
 
 class Plan:
-    """What the tasks of a job make of its input.
+    """The results of a job's tasks on a given input.
 
     Attributes
     ----------
@@ -84,9 +96,9 @@ class Plan:
     splits : list of Split
         The input of each map task.
     contents : list of Content
-        What the files of its output hold.
+        The contents of the output files.
     known : list of dict or None
-        The input of the map tasks as a cluster knows it, once one has asked.
+        The splits in the simulator's format; None until a cluster first needs them.
     """
 
     def __init__(self, job: Job, splits: list[Split], executor: Any = None, seed: int = 0) -> None:
@@ -98,21 +110,21 @@ class Plan:
             self._mapped = job._mapped(splits, executor, seed)
             self._reduce()
         self._others: dict[Any, Any] = {}
-        self._plain: dict[int, bool] = {}  # whether the pairs of a result hold nothing that can be changed
+        self._plain: dict[int, bool] = {}  # by the id of a result: whether its pairs are immutable
         self.known: list[dict[str, Any]] | None = None
-        self.contents = [Content(written(it.pairs)) for it in self._reduced]
-        self.sizes = [[(_weight(piece), len(piece)) for piece in it.pieces] for it in self._mapped]
+        self.contents = [Content(encode_pairs(it.pairs)) for it in self._reduced]
+        self.sizes = [[(_shuffle_size(piece), len(piece)) for piece in it.pieces] for it in self._mapped]
 
     def _reduce(self) -> None:
         self._reduced = [self.job._reduced(it, self._pieces(it), self.seed) for it in range(self.job.reduces)]
 
     def _compute_once(self, executor: Any) -> None:
-        """Call functions for inputs that they were not called for before, in whatever job."""
+        """Compute the results. The map function is called only for splits that no earlier job has cached."""
         program, splits = self.job.program, self.splits
         functions = (program.map, program.combine, program.partition)
         with (
-            drawer([program.map], ("emitted", program.skip)) as emitted,
-            drawer(functions, ("mapped", program.skip, program.reduces)) as mapped,
+            task_cache([program.map], ("emitted", program.skip)) as emitted,
+            task_cache(functions, ("mapped", program.skip, program.reduces)) as mapped,
         ):
             digests = [it.digest for it in splits]
             known = {it: found for it in digests if (found := mapped.results.get(it)) is not None}
@@ -123,14 +135,14 @@ class Plan:
             tasks = [
                 (it, None if (found := emitted.results.get(at)) is None else found.emitted) for at, it in new.items()
             ]
-            for digest, done in zip(new, each(partial(_done, program), tasks, executor), strict=True):
+            for digest, done in zip(new, run_all(partial(_done, program), tasks, executor), strict=True):
                 known[digest] = emitted.results[digest] = mapped.results[digest] = done
-            self._done = [known[it] for it in digests]  # drawers have them as long as this has
+            self._done = [known[it] for it in digests]  # keeps the weak cache entries alive
             self._mapped = [it.mapped for it in self._done]
             self._reduce()
 
             def repeat(at: int) -> Mapped:
-                return place(
+                return combine_and_partition(
                     program, splits[at], self._done[at].emitted if emitted.is_checked else emit(program, splits[at])
                 )
 
@@ -139,14 +151,14 @@ class Plan:
 
     @property
     def output(self) -> list[list[Pair]]:
-        """The pairs of each partition, if no piece is lost or doubled."""
+        """The pairs of each partition, provided that no piece is lost or duplicated."""
         return [it.pairs for it in self._reduced]
 
     def _pieces(self, partition: int) -> list[list[Pair]]:
         return [it.pieces[partition] for it in self._mapped]
 
     def pairs(self, summary: Mapping[str, Any]) -> list[list[Pair]]:
-        """Return the output of a run, of the pieces that each reduce task has really had: a copy to change at will."""
+        """Return a copy of a run's output, computed from the pieces that each reduce task actually fetched."""
         found = []
         for result in self._results(summary):
             plain = self._plain.get(id(result))
@@ -172,39 +184,39 @@ class Plan:
 
     @property
     def fails(self) -> list[tuple[str, int, int]]:
-        """The tasks of which attempts fail, and how many."""
+        """The tasks that have failing attempts, as (kind, task, number of failures)."""
         maps = [("map", at, it.failed) for at, it in enumerate(self._mapped) if it.failed]
         return maps + [("reduce", at, it.failed) for at, it in enumerate(self._reduced) if it.failed]
 
-    def _chances(self, task: str, number: int) -> Iterator[Chance | None]:
-        """The random numbers of an attempt that has worked: its functions are called until they do."""
+    def _seeds(self, task: str, number: int) -> Iterator[AttemptSeed | None]:
+        """Yield seeds for an attempt that succeeded in the simulation, to be tried until its functions succeed."""
         if not self.job.exact:
             yield None
             return
-        first = Chance(self.seed, task, number)
+        first = AttemptSeed(self.seed, task, number)
         yield first
-        yield from (first._replace(task=f"{task}, call {call}") for call in range(2, PATIENCE + 1))
+        yield from (first._replace(task=f"{task}, call {call}") for call in range(2, MAX_CALLS + 1))
 
-    def _result(self, partition: int, number: int, had: Any) -> Reduced:
-        """What an attempt of a reduce task makes; ``had`` are its pieces, None for one of every map task."""
-        if had is None:
+    def _result(self, partition: int, number: int, fetched: Any) -> Reduced:
+        """Return the result of a reduce attempt. ``fetched`` lists its pieces, or is None for one per map task."""
+        if fetched is None:
             return self._reduced[partition]
-        pieces = tuple((it["task"], it["attempt"]) for it in had)
+        pieces = tuple((it["task"], it["attempt"]) for it in fetched)
         key = (partition, number if self.job.exact else 1, pieces)
         if key not in self._others:
             given = [self._attempt(*it).pieces[partition] for it in pieces]
             run = partial(reduce_task, self.job.program, partition, given)
-            self._others[key] = tried(run, self._chances(f"reduce {partition}", number))
+            self._others[key] = run_with_retries(run, self._seeds(f"reduce {partition}", number))
         found: Reduced = self._others[key]
         return found
 
     def _attempt(self, task: int, number: int) -> Mapped:
-        """What an attempt of a map task makes."""
+        """Return the result of one attempt of a map task."""
         if not self.job.exact:
             return self._mapped[task]
         key = (task, number)
         if key not in self._others:
             run = partial(map_task, self.job.program, self.splits[task])
-            self._others[key] = tried(run, self._chances(f"map {task}", number))
+            self._others[key] = run_with_retries(run, self._seeds(f"map {task}", number))
         found: Mapped = self._others[key]
         return found

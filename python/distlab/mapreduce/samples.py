@@ -1,4 +1,4 @@
-"""Input for jobs, and jobs for clusters, where one has none at hand."""
+"""Sample input for jobs, and sample jobs for clusters."""
 
 from __future__ import annotations
 
@@ -12,29 +12,29 @@ from .job import Job
 
 __all__ = ["published_jobs", "sample_text"]
 
-MOST_WORDS = 10**8
-LINE = 12
-"""How many words a line of a sample has."""
+MAX_WORDS = 10**8
+WORDS_PER_LINE = 12
+"""The number of words on a line of sample text."""
 
-BYTES = round(3_288e12 / 29_423 / 3_351)
-"""How much a map task read on average, in August 2004."""
+MAP_INPUT_BYTES = round(3_288e12 / 29_423 / 3_351)
+"""The mean input size of a map task at Google in August 2004, in bytes."""
 
 
 def sample_text(words: int = 100_000, files: int = 10, vocabulary: int = 5_000, seed: int = 0) -> dict[str, str]:
-    """Return files of words that are as unevenly frequent as in a language: the k-th has the weight 1/k (Zipf's law).
+    """Return text files whose word frequencies follow Zipf's law: the k-th most frequent word has weight 1/k.
 
     Equal arguments give equal files, on every platform.
 
     Parameters
     ----------
     words : int
-        How many words all files have together.
+        The total number of words in all files.
     files : int
-        How many files there are: ``/sample/0``, ``/sample/1``, ...
+        The number of files: ``/sample/0``, ``/sample/1``, ...
     vocabulary : int
-        How many different words there can be.
+        The number of distinct words to draw from.
     seed : int
-        Of the random choices.
+        The random seed.
 
     Returns
     -------
@@ -49,34 +49,36 @@ def sample_text(words: int = 100_000, files: int = 10, vocabulary: int = 5_000, 
     >>> len(text), sum(count for _, count in counts)
     (4, 1000)
     """
-    count = units.count(words, "words", least=0, most=MOST_WORDS)
+    count = units.count(words, "words", least=0, most=MAX_WORDS)
     parts = units.count(files, "files", most=10**6)
-    known = sample_keys("words", units.count(vocabulary, "vocabulary", most=len(sample_keys())))
-    chance = Random(units.count(seed, "seed", least=0, most=2**64 - 1))
-    weights = list(accumulate(1 / rank for rank in range(1, len(known) + 1)))
-    chosen = iter(chance.choices([str(it) for it in known], cum_weights=weights, k=count))
+    vocabulary_words = sample_keys("words", units.count(vocabulary, "vocabulary", most=len(sample_keys())))
+    rng = Random(units.count(seed, "seed", least=0, most=2**64 - 1))
+    weights = list(accumulate(1 / rank for rank in range(1, len(vocabulary_words) + 1)))
+    chosen = iter(rng.choices([str(it) for it in vocabulary_words], cum_weights=weights, k=count))
     found = {}
     for part in range(parts):
         left = (part + 1) * count // parts - part * count // parts
-        lines = (" ".join(islice(chosen, min(LINE, left - at))) + "\n" for at in range(0, left, LINE))
+        lines = (
+            " ".join(islice(chosen, min(WORDS_PER_LINE, left - at))) + "\n" for at in range(0, left, WORDS_PER_LINE)
+        )
         found[f"/sample/{part}"] = "".join(lines)
     return found
 
 
 def published_jobs(count: int, share: float = 1.0, seed: int = 0) -> list[Job]:
-    """Return jobs without data, which are on average as large as those at Google in August 2004 (the paper's table 1).
+    """Return jobs without data whose mean size is that of Google's jobs in August 2004 (table 1 of the paper).
 
-    Then 29,423 jobs had 3,351 map tasks and 55 reduce tasks each, on average, and made 0.23 bytes for each that they
-    read. Only averages are published: here sizes are exponentially distributed.
+    The 29,423 jobs of that month had on average 3,351 map tasks and 55 reduce tasks, and produced 0.23 bytes of
+    intermediate data per input byte. The paper gives only averages; here the sizes are exponentially distributed.
 
     Parameters
     ----------
     count : int
-        How many jobs.
+        The number of jobs.
     share : float
-        How large the average job is, for clusters that are smaller than that one.
+        A factor on the mean job size, for smaller clusters.
     seed : int
-        Of the random choices.
+        The random seed.
 
     Examples
     --------
@@ -85,11 +87,11 @@ def published_jobs(count: int, share: float = 1.0, seed: int = 0) -> list[Job]:
     [<Job of 62 map and 1 reduce tasks, without data>, <Job of 19 map and 1 reduce tasks, without data>]
     """
     factor = units.number(share, "share", "a number above 0")
-    chance = Random(units.count(seed, "seed", least=0, most=2**64 - 1))
+    rng = Random(units.count(seed, "seed", least=0, most=2**64 - 1))
 
     def size(average: float) -> int:
-        # At least 1; so what is above that has an average that is 1 less.
-        return 1 + math.floor(-math.log(1 - chance.random()) * max(factor * average - 0.5, 0.0))
+        # Adding 1 and rounding down raises the mean by about 0.5, so subtract that first.
+        return 1 + math.floor(-math.log(1 - rng.random()) * max(factor * average - 0.5, 0.0))
 
     number = units.count(count, "count", least=0, most=10**6)
-    return [Job.modelled(size(3_351), size(55), BYTES, 758 / 3_288, 193 / 758) for _ in range(number)]
+    return [Job.modelled(size(3_351), size(55), MAP_INPUT_BYTES, 758 / 3_288, 193 / 758) for _ in range(number)]

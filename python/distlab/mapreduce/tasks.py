@@ -1,4 +1,4 @@
-"""The tasks of a job: what its functions make of an input. No simulation is needed for that."""
+"""The execution of a job's functions on the input of one task. It needs no simulation."""
 
 from __future__ import annotations
 
@@ -14,46 +14,46 @@ from .. import units
 from ..errors import ParameterError, ParameterTypeError, SerializationError
 from .builtin import is_trusted
 from .inputs import Split
-from .keys import ATOMS, Pair, fresh, grouped, order, partitioner, sort_by_key, travelled
+from .keys import ATOMS, Pair, fresh, grouped, order, partitioner, plain_copy, sort_by_key
 
 __all__ = [
     "Emitted",
     "Mapped",
     "Program",
     "Reduced",
+    "combine_and_partition",
     "count",
     "emit",
     "map_task",
-    "place",
     "reduce_task",
-    "tried",
+    "run_with_retries",
 ]
 
 COUNTERS = (
     *("map_input_records", "map_output_records", "combine_input_records", "combine_output_records"),
     *("reduce_input_groups", "reduce_input_records", "reduce_output_records", "skipped_records"),
 )
-"""What every job counts."""
+"""The built-in counters of every job."""
 
 PAIRS = "a function that yields pairs (key, value)"
-FOLDS = f"{PAIRS}, or returns the value of its key"
+PAIRS_OR_VALUE = f"{PAIRS}, or returns the value of its key"
 
 _task = threading.local()
-_draws = threading.RLock()
-"""Whoever has it draws random numbers: all threads have one generator."""
+_random_lock = threading.RLock()
+"""Protects the global random generator, which all threads share."""
 
 
 def count(name: str, by: int = 1) -> None:
     """Add to a counter of the job, from its ``map``, ``combine`` or ``reduce`` function.
 
-    Each task counts once, however often it ran. Outside of a job nothing is counted.
+    Each task is counted once, however often it is executed. Outside of a job, the call has no effect.
 
     Parameters
     ----------
     name : str
-        The name of the counter, which :attr:`LocalRun.counters` has.
+        The name of the counter in :attr:`LocalRun.counters`.
     by : int
-        How much to add.
+        The amount to add.
 
     Examples
     --------
@@ -66,7 +66,7 @@ def count(name: str, by: int = 1) -> None:
     4
     """
     if units.name(name, "name", "the name of a counter") in COUNTERS:
-        raise ParameterError("name", name, "a name that no counter of every job has")
+        raise ParameterError("name", name, "a name other than those of the built-in counters")
     amount = units.whole(by, "by", "a whole number", least=-(2**63), most=2**63 - 1)
     counters = getattr(_task, "counters", None)
     if counters is not None:
@@ -76,8 +76,8 @@ def count(name: str, by: int = 1) -> None:
 T = TypeVar("T", "Mapped", "Reduced")
 
 
-class Chance(NamedTuple):
-    """Where the random numbers of an attempt come from: the seed of the run, its task, and its number."""
+class AttemptSeed(NamedTuple):
+    """The random seed of one attempt: the seed of the run, the task, and the number of the attempt."""
 
     seed: int
     task: str
@@ -86,7 +86,7 @@ class Chance(NamedTuple):
 
 @dataclass(frozen=True)
 class Program:
-    """The functions of a job, and how tasks use them."""
+    """The functions of a job, and the options that tasks need."""
 
     map: Callable[[Any, Any], Any]
     reduce: Callable[[Any, list[Any]], Any]
@@ -98,14 +98,14 @@ class Program:
 
 
 class Emitted(NamedTuple):
-    """What the map function has made of a split: its pairs in order, and what was counted."""
+    """The output of the map function on one split, in order, and the counters."""
 
     pairs: list[Pair]
     counters: dict[str, int]
 
 
 class Mapped(NamedTuple):
-    """The result of a map task: a piece for each partition, sorted by key, and how many attempts have failed before."""
+    """The result of a map task: one sorted piece per partition, the counters, and the number of failed attempts."""
 
     pieces: list[list[Pair]]
     counters: dict[str, int]
@@ -113,7 +113,7 @@ class Mapped(NamedTuple):
 
 
 class Reduced(NamedTuple):
-    """The result of a reduce task: its pairs, what was counted, and how many attempts have failed before."""
+    """The result of a reduce task: its pairs, the counters, and the number of failed attempts."""
 
     pairs: list[Pair]
     counters: dict[str, int]
@@ -121,23 +121,23 @@ class Reduced(NamedTuple):
 
 
 @contextmanager
-def _counting(chance: Chance | None) -> Iterator[Counter[str]]:
-    """Lets functions count, and draw the random numbers of an attempt."""
+def _counting(seed: AttemptSeed | None) -> Iterator[Counter[str]]:
+    """Collect the counters of the user's functions and, if a seed is given, seed their random numbers."""
     before, counters = getattr(_task, "counters", None), Counter[str]()
     _task.counters = counters
     try:
-        with nullcontext() if chance is None else _drawing(chance):
+        with nullcontext() if seed is None else _seeded(seed):
             yield counters
     finally:
         _task.counters = before
 
 
 @contextmanager
-def _drawing(chance: Chance) -> Iterator[None]:
-    """Lets functions draw the random numbers of an attempt, while no other thread does so."""
-    with _draws:
+def _seeded(seed: AttemptSeed) -> Iterator[None]:
+    """Seed the global random generator for an attempt, and keep other tasks from using it meanwhile."""
+    with _random_lock:
         state = random.getstate()
-        random.seed(repr(tuple(chance)))
+        random.seed(repr(tuple(seed)))
         try:
             yield
         finally:
@@ -146,7 +146,7 @@ def _drawing(chance: Chance) -> Iterator[None]:
 
 @contextmanager
 def _located(where: str) -> Iterator[None]:
-    """Says of an exception in which task and at which record it was raised."""
+    """Add a note with the task or record to any exception that is raised."""
     try:
         yield
     except Exception as error:
@@ -154,44 +154,44 @@ def _located(where: str) -> Iterator[None]:
         raise
 
 
-def tried(run: Callable[[Chance | None], T], chances: Iterable[Chance | None]) -> T:
-    """Run a task with one chance after the other until its functions raise nothing, or there is no further one."""
+def run_with_retries(run: Callable[[AttemptSeed | None], T], seeds: Iterable[AttemptSeed | None]) -> T:
+    """Run a task with each seed in turn until it succeeds. If all attempts fail, raise the last exception."""
     failures = list[Exception]()
-    for chance in chances:
+    for seed in seeds:
         try:
-            return run(chance)._replace(failed=len(failures))
+            return run(seed)._replace(failed=len(failures))
         except (ParameterError, ParameterTypeError, SerializationError):
-            raise  # it does not do what functions of a job do
+            raise  # a usage error, which a retry cannot fix
         except Exception as error:
-            failures.append(error)  # perhaps the next one is luckier
+            failures.append(error)  # retry with the next seed
     raise failures[-1]
 
 
-def map_task(program: Program, split: Split, chance: Chance | None = None) -> Mapped:
+def map_task(program: Program, split: Split, seed: AttemptSeed | None = None) -> Mapped:
     """Run the map function on the records of a split, and then the combiner."""
-    with _counting(chance) as counters:
-        return _placed(program, split, _emitted(program, split, counters), counters)
+    with _counting(seed) as counters:
+        return _partitioned(program, split, _emitted(program, split, counters), counters)
 
 
 def emit(program: Program, split: Split) -> Emitted:
-    """Do the first half of a map task: call the map function."""
+    """Run the first half of a map task: call the map function."""
     with _counting(None) as counters:
         return Emitted(_emitted(program, split, counters), counters)
 
 
-def place(program: Program, split: Split, emitted: Emitted) -> Mapped:
-    """Do the rest of a map task, which may be done in several ways: combine and part what was emitted."""
+def combine_and_partition(program: Program, split: Split, emitted: Emitted) -> Mapped:
+    """Run the second half of a map task: combine and partition the output of the map function."""
     with _counting(None) as counters:
         counters.update(emitted.counters)
-        return _placed(program, split, list(emitted.pairs), counters)
+        return _partitioned(program, split, list(emitted.pairs), counters)
 
 
 def _emitted(program: Program, split: Split, counters: Counter[str]) -> list[Pair]:
-    """What the map function makes of the records of a split."""
+    """Return the output of the map function for the records of a split."""
     emitted: list[Pair] = []
     for key, given in split.records:
         with _located(f"{split.where}, record {key!r}: {_short(given)}"):
-            found = _made(program, "map", counters, fresh(key), given, 1, split.read)
+            found = _call(program, "map", counters, fresh(key), given, 1, split.read)
             if found is None:
                 continue
             emitted += found
@@ -200,18 +200,18 @@ def _emitted(program: Program, split: Split, counters: Counter[str]) -> list[Pai
     return emitted
 
 
-def _placed(program: Program, split: Split, emitted: list[Pair], counters: Counter[str]) -> Mapped:
-    """What the reduce tasks get of what a map function has made."""
+def _partitioned(program: Program, split: Split, emitted: list[Pair], counters: Counter[str]) -> Mapped:
+    """Apply the combiner to the output of the map function, and partition the result."""
     with _located(split.where):
         if program.combine is not None:
             counters["combine_input_records"] += len(emitted)
             emitted = _folded(program, "combine", sort_by_key(emitted), counters)
             counters["combine_output_records"] += len(emitted)
-        # Also what a combiner has made: its keys may be others.
-        place_of = partitioner(program.partition, program.reduces, program.skip)
+        # Partition after combining, because the combiner may change keys.
+        partition_of = partitioner(program.partition, program.reduces, program.skip)
         pieces: list[list[Pair]] = [[] for _ in range(program.reduces + 1)]
         for pair in emitted:
-            pieces[place_of(pair[0])].append(pair)
+            pieces[partition_of(pair[0])].append(pair)
         counters["skipped_records"] += len(pieces.pop())
     for piece in pieces:
         if len(piece) > 1:
@@ -220,28 +220,28 @@ def _placed(program: Program, split: Split, emitted: list[Pair], counters: Count
 
 
 def reduce_task(
-    program: Program, partition: int, pieces: Iterable[Sequence[Pair]], chance: Chance | None = None
+    program: Program, partition: int, pieces: Iterable[Sequence[Pair]], seed: AttemptSeed | None = None
 ) -> Reduced:
     """Run the reduce function on each key of a partition, given the pieces of the map tasks in order."""
     pairs = sort_by_key([pair for piece in pieces for pair in piece])
-    with _counting(chance) as counters, _located(f"reduce task {partition}"):
+    with _counting(seed) as counters, _located(f"reduce task {partition}"):
         found = _folded(program, "reduce", pairs, counters)
         counters["reduce_output_records"] += len(found)
     return Reduced(found, {name: it for name, it in counters.items() if it})
 
 
 def _folded(program: Program, name: str, pairs: list[Pair], counters: Counter[str]) -> list[Pair]:
-    """Gives each key of sorted pairs to the reduce function or the combiner, with its values."""
+    """Call the reduce function or the combiner on each key of sorted pairs, with its values."""
     folded: list[Pair] = []
     for key, values in grouped(pairs):
         records = len(values)
         if not ATOMS.issuperset(map(type, values)):
-            values = [fresh(it) for it in values]  # functions may change them, and others need them as they were
+            values = [fresh(it) for it in values]  # the function may modify its values, which are shared with the cache
         with _located(f"key {key!r}"):
             if name == "reduce" and program.sort_values:
                 with units.called("sort_values", "key"):
                     values.sort(key=order)
-            found = _made(program, name, counters, fresh(key), values, records)
+            found = _call(program, name, counters, fresh(key), values, records)
             if found is None:
                 continue
             folded += found
@@ -251,15 +251,15 @@ def _folded(program: Program, name: str, pairs: list[Pair], counters: Counter[st
     return folded
 
 
-class _Refusal(Exception):
-    """A function does not do what functions of a job do: no record is to blame."""
+class _UsageError(Exception):
+    """Wraps a usage error of a function, so that it is not mistaken for a bad record and skipped."""
 
     def __init__(self, error: Exception) -> None:
         super().__init__(error)
         self.error = error
 
 
-def _made(
+def _call(
     program: Program,
     name: str,
     counters: Counter[str],
@@ -268,7 +268,7 @@ def _made(
     records: int,
     read: Callable[[Any], Any] | None = None,
 ) -> list[Pair] | None:
-    """What a function makes of a record, or of a key; None if it fails and that is skipped."""
+    """Call a function on one record or key, and return its pairs; None if it fails and bad records are skipped."""
     before, function = counters.copy() if program.skip else None, getattr(program, name)
     try:
         result = function(key, given if read is None else read(given))
@@ -276,14 +276,16 @@ def _made(
             trusted: list[Pair] = result
             return trusted
         if name == "map" and isinstance(result, set | frozenset):
-            result = sorted(result, key=repr)  # in the same order in every process
+            result = sorted(result, key=repr)  # the same order in every process
         if isinstance(result, Iterator) or (name == "map" and _has_members(result)):
-            return [_sent(pair, name) for pair in result]  # one after the other: what was yielded may change
+            return [
+                _checked_pair(pair, name) for pair in result
+            ]  # copy each pair at once: a generator may modify it later
         if result is None or name == "map":
-            raise _Refusal(ParameterTypeError(name, result, PAIRS if name == "map" else FOLDS))
-        return [_sent((key, result), name)]
-    except _Refusal as refusal:
-        raise refusal.error from None
+            raise _UsageError(ParameterTypeError(name, result, PAIRS if name == "map" else PAIRS_OR_VALUE))
+        return [_checked_pair((key, result), name)]
+    except _UsageError as usage_error:
+        raise usage_error.error from None
     except Exception:
         if before is None:
             raise
@@ -294,24 +296,24 @@ def _made(
 
 
 def _has_members(result: Any) -> bool:
-    """Whether something may have pairs in it, such as a list, or the items of a dict."""
+    """Return True if a result is a collection that may contain pairs, such as a list or the items of a dict."""
     return isinstance(result, Iterable) and not isinstance(result, str | bytes | bytearray | Mapping)
 
 
-def _sent(pair: Any, name: str) -> Pair:
-    """A pair that can be sorted and sent."""
+def _checked_pair(pair: Any, name: str) -> Pair:
+    """Validate a pair that a function has produced, and return a copy."""
     if not isinstance(pair, tuple | list) or len(pair) != 2:
-        raise _Refusal(ParameterTypeError(name, pair, PAIRS))
+        raise _UsageError(ParameterTypeError(name, pair, PAIRS))
     key, value = pair
     if type(key) is str and type(value) in ATOMS:
         return key, value
     try:
-        key = travelled(key, f"key of {name}")
+        key = plain_copy(key, f"key of {name}")
         with units.called(name, "key"):
             order(key)
-        return key, travelled(value, f"value of {name}")
+        return key, plain_copy(value, f"value of {name}")
     except (ParameterError, SerializationError) as error:
-        raise _Refusal(error) from None
+        raise _UsageError(error) from None
 
 
 def _short(value: Any) -> str:

@@ -1,4 +1,4 @@
-"""Plots of failure detectors: phi over a silence, and who suspected whom."""
+"""Plots of failure detectors: phi over the time since the last heartbeat, and a timeline of suspicions."""
 
 from __future__ import annotations
 
@@ -28,9 +28,9 @@ def phi(detector: Phi, intervals: Iterable[Duration] = (), ax: Axes | None = Non
     detector : Phi
         The failure detector.
     intervals : iterable of duration
-        The intervals between earlier heartbeats, the oldest first; by default it has heard none.
+        The intervals between earlier heartbeats, oldest first; none by default.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on. Defaults to a new figure.
     label : str, optional
         A name for the curve in the legend.
 
@@ -63,14 +63,14 @@ def phi(detector: Phi, intervals: Iterable[Duration] = (), ax: Axes | None = Non
 
 @literal_text
 def suspicions(quality: Quality, ax: Axes | None = None) -> Axes:
-    """Plot who was suspected when: a lane for each node, and in it a line for each observer.
+    """Plot a timeline of suspicions: a lane for each node, with one line in it for each observer.
 
     Parameters
     ----------
     quality : Quality
-        What :meth:`distlab.Heartbeats.quality` returned.
+        The result of :meth:`distlab.Heartbeats.quality`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on. Defaults to a new figure.
 
     Returns
     -------
@@ -101,7 +101,7 @@ def suspicions(quality: Quality, ax: Axes | None = None) -> Axes:
     ax.set_yticks(range(len(names)), names)
     ax.tick_params(axis="y", length=0)
     ax.spines["left"].set_visible(False)
-    _explain(ax)
+    _add_legend(ax)
     return ax
 
 
@@ -109,9 +109,9 @@ def _bar(ax: Axes, top: float, height: float, start: Any, end: Any, colour: str)
     ax.broken_barh([(float(start), float(end) - float(start))], (top, height), facecolor=colour, linewidth=0)
 
 
-def _explain(ax: Axes) -> None:
+def _add_legend(ax: Axes) -> None:
     from matplotlib.patches import Patch
 
-    meanings = {"down": style.PALE, "suspected": style.BLUE, "wrongly": style.VERMILLION}
+    meanings = {"down": style.PALE, "suspected": style.BLUE, "falsely suspected": style.VERMILLION}
     handles = [Patch(color=colour, label=name) for name, colour in meanings.items()]
     ax.legend(handles=handles, loc="lower left", bbox_to_anchor=(0, 1), ncols=3, frameon=False)

@@ -1,4 +1,4 @@
-"""Plots of MapReduce jobs: who did what when, and how much was moved."""
+"""Plots of MapReduce jobs: the timeline of tasks, and the data transfer rates."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from ._text import literal_text
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-MOST = 40
-"""With more machines, only the numbers of running tasks are drawn."""
+MAX_ROWS = 40
+"""With more machines than this, only the number of running tasks is drawn."""
 
 COLOURS = {"map": style.BLUE, "reduce": style.VERMILLION}
 PANELS = ("input", "shuffle", "output")
@@ -25,18 +25,18 @@ PANELS = ("input", "shuffle", "output")
 
 @literal_text
 def job_tasks(tasks: Any, ax: Axes | None = None, *, seed: int | None = None) -> Axes:
-    """Plot which machine ran which tasks of a MapReduce job when.
+    """Plot a timeline of the tasks of a MapReduce job, with a row for each machine.
 
-    Attempts that count are filled; those that another one has beaten, or that were lost, are pale, and hatched if they
-    were done before their machine was lost. Backups have a black frame. With more than 40 machines, the plot shows how
-    many tasks ran.
+    Winning and running attempts are solid. Attempts that were beaten by another one or lost are pale, and also hatched
+    if they had completed before their machine failed. Backup tasks have a black outline. With more than 40 machines,
+    the plot shows the number of running tasks instead.
 
     Parameters
     ----------
     tasks : Tasks or JobOp
         The attempts, or the job.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on. Defaults to a new figure.
     seed : int, optional
         The seed of the run, for the caption.
 
@@ -63,7 +63,7 @@ def job_tasks(tasks: Any, ax: Axes | None = None, *, seed: int | None = None) ->
     nodes = sorted(set(found["node"]), key=lambda it: (len(it), it))
     latest = float(np.nanmax(np.concatenate([found["start"], found["end"]])))
     ends = np.where(np.isnan(found["end"]), latest, found["end"])
-    few = len(nodes) <= MOST
+    few = len(nodes) <= MAX_ROWS
     ax = style.axes(ax, (7.4, min(1.3 + 0.3 * len(nodes), 9.0) if few else 3.4))
     if few:
         _by_machine(ax, found, nodes, ends)
@@ -76,28 +76,28 @@ def job_tasks(tasks: Any, ax: Axes | None = None, *, seed: int | None = None) ->
 
 
 def _by_machine(ax: Axes, tasks: Mapping[str, Any], nodes: Sequence[str], ends: Any) -> None:
-    """A row for each machine: map tasks above, reduce tasks below, beside each other if there are several."""
-    places, shown = {node: place for place, node in enumerate(nodes)}, set[str]()
+    """Draw a row for each machine, with map tasks in its upper half and reduce tasks in its lower half."""
+    rows, shown = {node: place for place, node in enumerate(nodes)}, set[str]()
     for at, kind in enumerate(tasks["kind"]):
         how, start, end = tasks["how"][at], tasks["start"][at], ends[at]
-        counts = how in ("done", "running")
-        label = f"{kind} task" if counts else "done, then lost" if how == "undone" else "beaten or lost"
-        look: dict[str, Any] = {"color": COLOURS[kind], "alpha": 0.9 if counts else 0.3, "linewidth": 0.4}
-        look |= {"edgecolor": style.BLACK if tasks["backup"][at] else "white"}
+        is_valid = how in ("done", "running")
+        label = f"{kind} task" if is_valid else "done, then lost" if how == "undone" else "beaten or lost"
+        appearance: dict[str, Any] = {"color": COLOURS[kind], "alpha": 0.9 if is_valid else 0.3, "linewidth": 0.4}
+        appearance |= {"edgecolor": style.BLACK if tasks["backup"][at] else "white"}
         if how == "undone":
-            look |= {"hatch": "////"}
+            appearance |= {"hatch": "////"}
         if label not in shown:
-            look |= {"label": label}
+            appearance |= {"label": label}
             shown.add(label)
-        top = places[tasks["node"][at]] + (0.0 if kind == "map" else 0.4)
-        ax.barh(top - 0.2, end - start, 0.38, start, **look)
+        top = rows[tasks["node"][at]] + (0.0 if kind == "map" else 0.4)
+        ax.barh(top - 0.2, end - start, 0.38, start, **appearance)
         room = 60 * (end - start) / max(float(np.max(ends)), 1e-9)
         if room > 1.2:
             text: dict[str, Any] = {
                 "ha": "center",
                 "va": "center",
                 "fontsize": style.SMALL - 2,
-                "color": "white" if counts else "black",
+                "color": "white" if is_valid else "black",
             }
             ax.text((start + end) / 2, top - 0.2, str(tasks["task"][at]), clip_on=True, **text)
     ax.set_yticks(range(len(nodes)), nodes)
@@ -106,7 +106,7 @@ def _by_machine(ax: Axes, tasks: Mapping[str, Any], nodes: Sequence[str], ends: 
 
 
 def _running(ax: Axes, tasks: Mapping[str, Any], ends: Any) -> None:
-    """How many tasks of each kind run."""
+    """Draw the number of running tasks of each kind over time."""
     kinds = np.array(tasks["kind"])
     for kind, colour in COLOURS.items():
         chosen = kinds == kind
@@ -125,16 +125,17 @@ def job_rates(
     beside: Mapping[str, Any] | None = None,
     seed: int | None = None,
 ) -> Axes:
-    """Plot how much a MapReduce job read, shuffled and wrote over time, as figure 3 of Dean and Ghemawat (2004) does.
+    """Plot the input, shuffle and output rates of a MapReduce job, like figure 3 of Dean and Ghemawat (2004).
 
     Parameters
     ----------
     rates : Rates or JobOp
         The rates, or the job.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on. Defaults to a new figure.
     beside : mapping of str to list, optional
-        Measured curves to compare: for ``"input"``, ``"shuffle"`` or ``"output"`` pairs of seconds and MiB per second.
+        Measured curves for comparison: lists of (seconds, MiB/s) under the keys ``"input"``, ``"shuffle"`` or
+        ``"output"``.
     seed : int, optional
         The seed of the run, for the caption.
 

@@ -1,4 +1,4 @@
-"""The data that plots read: the columns of loads and traces."""
+"""The input of plots: the columns of loads and traces, and the faults and role changes derived from traces."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from ..errors import ParameterError, ParameterTypeError
 Floats = NDArray[np.float64]
 
 OK, FAIL, INFO = 0, 1, 2
-"""The codes of a load's ``status``: answered, refused, unknown."""
+"""The codes of a load's ``status``: succeeded, failed, and unknown outcome."""
 
 NOBODY = 0xFFFF_FFFF
-"""The ``peer`` of a row that is about one node only."""
+"""The ``peer`` of a row that involves only one node."""
 
 UP = ("start", "recover")
 """The kinds of row after which a node is up."""
@@ -29,16 +29,16 @@ UP = ("start", "recover")
 
 @savable
 class FaultInterval(NamedTuple):
-    """A fault, and how long it lasted.
+    """A fault and its duration.
 
     Attributes
     ----------
     start : float
-        When it began, in seconds.
+        The start time, in seconds.
     end : float
-        When it ended, in seconds; ``start`` for an instantaneous fault, infinity if it never ended.
+        The end time in seconds: ``start`` for an instantaneous fault, and infinity if it never ended.
     label : str
-        What happened, such as "n0 crashed".
+        A description, such as "n0 crashed".
 
     Examples
     --------
@@ -53,7 +53,7 @@ class FaultInterval(NamedTuple):
 
 
 def columns_of(source: Any, parameter: str) -> Mapping[str, Any]:
-    """A mapping, or the ``columns`` of an object that has one."""
+    """Return ``source`` if it is a mapping, and its ``columns`` otherwise."""
     columns = source if isinstance(source, Mapping) else getattr(source, "columns", None)
     if not isinstance(columns, Mapping):
         raise ParameterTypeError(parameter, source, "a mapping of columns, or an object with columns")
@@ -61,7 +61,7 @@ def columns_of(source: Any, parameter: str) -> Mapping[str, Any]:
 
 
 def column(columns: Mapping[str, Any], name: str, default: Any = None) -> Any:
-    """One of the columns; without a default it has to be there."""
+    """Return a column, or ``default`` if it is missing. Without a default, a missing column is an error."""
     found = columns.get(name, default)
     if found is None:
         raise ParameterError(name, None, f"a column {name!r}", f"there is no column {name!r}")
@@ -80,7 +80,7 @@ class Load:
 
     @classmethod
     def of(cls, source: Any) -> Load:
-        """The columns of ``source``, checked to be equally long."""
+        """Read the columns of ``source``, and check that they have equal lengths."""
         if isinstance(source, Load):
             return source
         source = source._operations() if isinstance(source, Latency) else columns_of(source, "load")
@@ -98,7 +98,7 @@ class Load:
         return cls(*arrays)
 
     def pick(self, chosen: NDArray[np.bool_]) -> Load:
-        """Only the chosen operations."""
+        """Return the operations that a mask selects."""
         return Load(*(getattr(self, name)[chosen] for name in self.__dataclass_fields__))
 
     @property
@@ -113,7 +113,7 @@ class Load:
 
 @dataclass(frozen=True)
 class Trace:
-    """The rows of a trace, with the words their codes stand for."""
+    """The rows of a trace, with kinds and labels as strings."""
 
     time: Floats
     kind: NDArray[np.str_]
@@ -125,7 +125,7 @@ class Trace:
 
     @classmethod
     def of(cls, source: Any) -> Trace:
-        """The columns of ``source`` with kinds and labels as words."""
+        """Read the columns of ``source``, and decode their kinds and labels."""
         if isinstance(source, Trace):
             return source
         source = columns_of(source, "trace")
@@ -134,16 +134,16 @@ class Trace:
         names = tuple(str(it) for it in column(source, "names", [f"n{i}" for i in range(seen)]))
         return cls(
             time=np.asarray(column(source, "time"), dtype=np.float64),
-            kind=_words(column(source, "kind"), column(source, "kinds", ())),
+            kind=_decode(column(source, "kind"), column(source, "kinds", ())),
             node=node,
             peer=np.asarray(column(source, "peer"), dtype=np.int64),
             id=np.asarray(column(source, "id"), dtype=np.uint64),
-            label=_words(column(source, "label"), column(source, "labels", ())),
+            label=_decode(column(source, "label"), column(source, "labels", ())),
             names=names,
         )
 
     def without_notes(self, but: Collection[str] | None) -> Trace:
-        """The same rows, of the notes only those of these labels; None: all."""
+        """Return the trace without notes, except those with a label in ``but``. None keeps all notes."""
         if but is None:
             return self
         keep = (self.kind != "note") | np.isin(self.label, list(but))
@@ -151,12 +151,12 @@ class Trace:
         return Trace(**columns, names=self.names)
 
     def name(self, node: int) -> str:
-        """How a node is called."""
+        """Return the name of a node."""
         return self.names[node] if 0 <= node < len(self.names) else f"n{node}"
 
 
-def _words(codes: Any, words: Sequence[str]) -> NDArray[np.str_]:
-    """The words that ``codes`` are indices of; codes that are words already stay."""
+def _decode(codes: Any, words: Sequence[str]) -> NDArray[np.str_]:
+    """Look up ``codes`` in the table ``words``. Codes that are strings already are returned unchanged."""
     codes = np.asarray(codes)
     if codes.dtype.kind in "UO":
         return np.asarray(codes, dtype=np.str_)
@@ -164,7 +164,7 @@ def _words(codes: Any, words: Sequence[str]) -> NDArray[np.str_]:
     return np.asarray(table[np.minimum(codes.astype(np.int64), len(table) - 1)], dtype=np.str_)
 
 
-#: The faults that last until the network is healed, and what heals it.
+#: The labels of faults that last until the network is healed, and the labels that heal it.
 _BEGINS = ("partition", "isolate", "cut")
 _ENDS = ("heal", "mend")
 
@@ -206,11 +206,11 @@ def fault_intervals(trace: Any, until: float = math.inf) -> list[FaultInterval]:
         name = rows.name(int(rows.node[i]))
         begin = first.get(int(rows.node[i]), i)
         if kind == "fault" and i < begin and rows.kind[begin] == "start":
-            continue  # this is how a node is made, such as with its clock
-        if kind in BREAKS:
-            open_nodes.setdefault((BREAKS[kind], name), time)
-        elif kind in MENDS:
-            what = MENDS[kind]
+            continue  # part of the node's setup, such as its clock, and not a fault
+        if kind in FAULT_STARTS:
+            open_nodes.setdefault((FAULT_STARTS[kind], name), time)
+        elif kind in FAULT_ENDS:
+            what = FAULT_ENDS[kind]
             if (what, name) in open_nodes:
                 of_nodes.append((open_nodes.pop((what, name)), time, what, name))
         elif label.startswith(_ENDS):
@@ -218,20 +218,20 @@ def fault_intervals(trace: Any, until: float = math.inf) -> list[FaultInterval]:
             open_network.clear()
         elif label.startswith(_BEGINS):
             open_network.append((time, label))
-        elif label != "recover":  # that shows as the node's start
+        elif label != "recover":  # a recovery appears as the node's start row
             of_all.append(FaultInterval(time, time, label))
     of_nodes += [(start, until, what, name) for (what, name), start in open_nodes.items()]
     of_all += [FaultInterval(start, until, what) for start, what in open_network]
-    return sorted(of_all + _together(of_nodes))
+    return sorted(of_all + _merge(of_nodes))
 
 
-#: The kinds of row that break a node, and what the node is then; and the kinds that end that.
-BREAKS = {"crash": "crashed", "pause": "paused"}
-MENDS = {"start": "crashed", "recover": "crashed", "resume": "paused"}
+#: The kinds of row that begin and that end a node fault, each with the node's state during the fault.
+FAULT_STARTS = {"crash": "crashed", "pause": "paused"}
+FAULT_ENDS = {"start": "crashed", "recover": "crashed", "resume": "paused"}
 
 
-def _together(faults: Iterable[tuple[float, float, str, str]]) -> list[FaultInterval]:
-    """One interval for what breaks and is mended at the same times on several nodes."""
+def _merge(faults: Iterable[tuple[float, float, str, str]]) -> list[FaultInterval]:
+    """Merge faults of the same kind, start and end on several nodes into one interval."""
     groups: dict[tuple[float, float, str], list[str]] = {}
     for start, end, what, name in faults:
         groups.setdefault((start, end, what), []).append(name)
@@ -251,7 +251,7 @@ def role_changes(trace: Any, roles: Iterable[str] = LEADERSHIP) -> dict[str, Any
     Parameters
     ----------
     trace : mapping or trace
-        As for :func:`fault_intervals`. A note whose label is a role means that its node took that role, in the term
+        As for :func:`fault_intervals`. A note whose label is a role means that its node entered that role, in the term
         given by the note's ``id``.
     roles : iterable of str
         The labels that are roles.

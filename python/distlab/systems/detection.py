@@ -1,4 +1,4 @@
-"""What clusters of failure detectors have in common: how good they were, compared with the truth."""
+"""The quality of failure detection: suspicions compared with the actual crashes."""
 
 from __future__ import annotations
 
@@ -15,22 +15,22 @@ __all__ = ["DetectingCluster", "Quality"]
 
 
 class Quality(Columns):
-    """How good failure detection was: a dict of columns, with a row for each ordered pair of nodes.
+    """The quality of failure detection: a dict of columns, with a row for each ordered pair of nodes.
 
-    ``pandas.DataFrame(quality)`` makes a table of it.
+    ``pandas.DataFrame(quality)`` converts it to a table.
 
     Attributes
     ----------
     suspicions : dict of str to numpy array
-        Every suspicion: ``observer`` and ``subject`` (names), ``start`` and ``end`` (seconds; nan while it lasts), and
-        ``wrong``: whether the subject was up when it began, and no crash of it was still to be reported (by
-        :class:`distlab.Told`).
+        Every suspicion: ``observer`` and ``subject`` (names), ``start`` and ``end`` (seconds; nan if it has not ended),
+        and ``wrong``. A suspicion is wrong, a false positive, if the subject was up when it began and the perfect
+        detector had no crash of it left to report.
     crashes : dict of str to numpy array
-        When each ``node`` was really down: ``start`` and ``end`` in seconds, nan while it lasts.
+        The actual downtimes: ``node``, and ``start`` and ``end`` in seconds; nan if the node is still down.
     until : float
         The time of the comparison, in seconds.
     messages : float
-        The messages sent per node and second.
+        The number of messages sent per node and second.
 
     Examples
     --------
@@ -67,28 +67,38 @@ class Quality(Columns):
 
     @property
     def missed(self) -> int:
-        """How many crashes an observer has not noticed before the node was back, or not yet."""
+        """The number of crashes that an observer did not detect before the node restarted, or has not detected yet."""
         return int(np.asarray(self["missed"]).sum())
 
     @property
     def mistakes(self) -> int:
-        """How many suspicions were wrong."""
+        """The number of false suspicions."""
         return int(np.asarray(self["mistakes"]).sum())
 
     @property
-    def mistaken(self) -> float:
-        """The mean length of a wrong suspicion that has ended, in seconds; nan if there was none."""
+    def mistake_duration(self) -> float:
+        """The mean duration of the false suspicions that have ended, in seconds; nan if there were none."""
         length = (self.suspicions["end"] - self.suspicions["start"])[self.suspicions["wrong"]]
         known = length[~np.isnan(length)]
         return float(known.mean()) if len(known) else float("nan")
 
     @property
-    def right(self) -> float:
-        """The share of time in which an observer was right about a subject, over all pairs."""
+    def accuracy(self) -> float:
+        """The fraction of time in which an observer's view of a subject was correct, averaged over all pairs."""
         return self._mean("right")
 
+    @property
+    def mistaken(self) -> float:
+        """The old name of :attr:`mistake_duration`."""
+        return self.mistake_duration
+
+    @property
+    def right(self) -> float:
+        """The old name of :attr:`accuracy`."""
+        return self.accuracy
+
     def plot(self, ax: Any = None, **options: Any) -> Any:
-        """Plot who suspected whom when, and whether that was right: :func:`distlab.plot.suspicions`."""
+        """Plot a timeline of correct and false suspicions: :func:`distlab.plot.suspicions`."""
         from .. import plot
 
         return plot.suspicions(self, ax, **options)
@@ -97,32 +107,32 @@ class Quality(Columns):
         found = "no crash detected" if np.isnan(self.detection) else f"detection after {self.detection:.3g} s"
         found += f", {self.missed} missed" if self.missed else ""
         count = f"{self.mistakes} mistake{'s' if self.mistakes != 1 else ''}"
-        length = "" if np.isnan(self.mistaken) else f" of {self.mistaken:.3g} s on average"
-        right = f"right {100 * self.right:.3g} % of the time"
+        length = "" if np.isnan(self.mistake_duration) else f" of {self.mistake_duration:.3g} s on average"
+        right = f"right {100 * self.accuracy:.3g} % of the time"
         return f"<Quality: {found}, {count}{length}, {right}, {self.messages:.3g} messages/s per node>"
 
 
 class DetectingCluster(Cluster):
-    """The base of clusters whose nodes tell which others they suspect."""
+    """The base class of clusters whose nodes record their suspicions in the trace."""
 
-    _suspects: ClassVar[str] = "suspects"  # the note with which a suspicion begins
-    _is_told = False  # whether every crash is reported, if need be after the node's return
+    _suspects: ClassVar[str] = "suspects"  # the label of the note that starts a suspicion
+    _is_told = False  # whether the detector is perfect, and so reports a crash even after the restart
 
     def quality(self) -> Quality:
-        """Compare the suspicions of all nodes with the truth.
+        """Compare the suspicions of all nodes with the actual crashes.
 
-        A suspicion is wrong, a mistake, if the node was up when it began: also if it was paused or cut off. The report
-        of a crash (:class:`distlab.Told`) is never wrong, but late if the node is back before. The truth comes from the
-        trace, so the cluster needs at least ``trace="summary"``, the default.
+        A suspicion is a mistake (a false positive) if the node was up when it began, even if it was paused or
+        partitioned away. A report of :class:`distlab.PerfectDetector` is never a mistake, but may arrive after the node
+        has restarted. The comparison uses the trace, so the cluster needs at least ``trace="summary"``, which is the
+        default.
 
         Returns
         -------
         Quality
             For each pair: ``observer`` and ``subject``; ``detection``, the mean time from a crash of the subject to its
-            suspicion in seconds (nan without a crash, or if it was not detected); ``missed``, the crashes that
-            the observer did not notice, or not yet; ``mistakes``, the number of wrong suspicions; ``mistaken``, how
-            long they lasted in all, in seconds; ``right``, the share of time in which the
-            observer's view was correct.
+            detection in seconds (nan if none was detected); ``missed``, the number of undetected crashes; ``mistakes``,
+            the number of false suspicions; ``mistaken``, their total duration in seconds; and ``right``, the fraction
+            of time in which the observer's view was correct.
 
         Examples
         --------
@@ -132,16 +142,16 @@ class DetectingCluster(Cluster):
         <Quality: detection after 1.31 s, 0 mistakes, right 99.6 % of the time, 3.4 messages/s per node>
         """
         trace = self._recorded("suspicions")
-        watch = _Watch(list(map(str, trace.columns["names"])), self.nodes, self._is_told)
-        for time, kind, label, node, number in _happenings(trace.columns, (self._suspects, "trusts")):
-            watch.move_to(time)
-            watch.note(kind if kind != "note" else label, node, number, self._suspects)
-        watch.move_to(self.now)
-        return watch.quality(self.metrics["sent"])
+        replay = _Replay(list(map(str, trace.columns["names"])), self.nodes, self._is_told)
+        for time, kind, label, node, number in _relevant_events(trace.columns, (self._suspects, "trusts")):
+            replay.move_to(time)
+            replay.note(kind if kind != "note" else label, node, number, self._suspects)
+        replay.move_to(self.now)
+        return replay.quality(self.metrics["sent"])
 
 
-def _happenings(columns: Mapping[str, Any], labels: tuple[str, str]) -> Any:
-    """What changes who is up, or who suspects whom: time, kind, label, node and the number of a note."""
+def _relevant_events(columns: Mapping[str, Any], labels: tuple[str, str]) -> Any:
+    """Yield the crashes, starts and changes of suspicion in a trace, as (time, kind, label, node, id of the note)."""
     kinds, words = list(map(str, columns["kinds"])), list(map(str, columns["labels"]))
     kind, label = np.asarray(columns["kind"]), np.asarray(columns["label"])
     codes = {name: kinds.index(name) for name in ("crash", "start", "note")}
@@ -152,13 +162,13 @@ def _happenings(columns: Mapping[str, Any], labels: tuple[str, str]) -> Any:
         yield time, kinds[what], words[word], node, number
 
 
-class _Watch:
-    """Who is up and who suspects whom, over time; rows are observers, columns subjects."""
+class _Replay:
+    """Replays the crashes and suspicions of a run. In its matrices, rows are observers and columns are subjects."""
 
-    def __init__(self, names: list[str], nodes: list[str], told: bool) -> None:
+    def __init__(self, names: list[str], nodes: list[str], is_perfect: bool) -> None:
         count = len(names)
         self.numbers = {name: at for at, name in enumerate(names)}
-        self.names, self.nodes, self.told = names, [self.numbers[it] for it in nodes], told
+        self.names, self.nodes, self.is_perfect = names, [self.numbers[it] for it in nodes], is_perfect
         self.now = 0.0
         self.up = np.ones(count, bool)
         self.crashed = np.full(count, np.nan)
@@ -167,7 +177,7 @@ class _Watch:
         self.since = np.zeros((count, count))
         self.detections: dict[tuple[int, int], list[float]] = {}
         self.open: dict[tuple[int, int], int] = {}
-        self.unnoticed: set[tuple[int, int]] = set()  # crashes that an observer could have noticed
+        self.undetected: set[tuple[int, int]] = set()  # (observer, subject) for each crash that is still undetected
         self.missed: dict[tuple[int, int], int] = {}
         self.found: list[list[Any]] = []
         self.downs: list[list[Any]] = []
@@ -176,7 +186,7 @@ class _Watch:
     def move_to(self, time: float) -> None:
         self.now = max(self.now, time)
 
-    def settle(self, observers: int | slice, subjects: int | slice) -> None:
+    def accumulate(self, observers: int | slice, subjects: int | slice) -> None:
         """Add the time since their last change to the totals of some pairs: one pair, one row or one column."""
         pairs = observers, subjects
         passed = (self.now - self.since[pairs]) * self.up[observers]
@@ -186,25 +196,25 @@ class _Watch:
 
     def note(self, what: str, node: int, subject: int, suspects: str) -> None:
         if what in ("crash", "start"):
-            self.settle(node, slice(None))
-            self.settle(slice(None), node)
+            self.accumulate(node, slice(None))
+            self.accumulate(slice(None), node)
         if what == "crash":
             self.up[node], self.crashed[node] = False, self.now
             self.open_downs[node] = [self.names[node], self.now, np.nan]
             self.downs.append(self.open_downs[node])
-            self.unnoticed -= {(node, subject) for subject in range(len(self.names))}
-            self.miss(self.unnoticed_of(node))  # an earlier crash
+            self.undetected -= {(node, subject) for subject in range(len(self.names))}
+            self.miss(self.undetected_of(node))  # an earlier crash was never detected
             for observer in np.flatnonzero(self.up).tolist():
                 if self.suspects[observer, node]:
-                    self.detections.setdefault((observer, node), []).append(0.0)  # it was suspected already
+                    self.detections.setdefault((observer, node), []).append(0.0)  # it was already suspected
                 else:
-                    self.unnoticed.add((observer, node))
+                    self.undetected.add((observer, node))
             for other in np.flatnonzero(self.suspects[node]).tolist():
                 self.end(node, other)
         elif what == "start":
             self.up[node] = True
-            if not self.told:
-                self.miss(self.unnoticed_of(node))
+            if not self.is_perfect:
+                self.miss(self.undetected_of(node))
             if down := self.open_downs.pop(node, None):
                 down[2] = self.now
         elif what == suspects:
@@ -212,30 +222,30 @@ class _Watch:
         else:
             self.end(node, subject)
 
-    def unnoticed_of(self, subject: int) -> set[tuple[int, int]]:
-        return self.unnoticed.intersection((observer, subject) for observer in range(len(self.names)))
+    def undetected_of(self, subject: int) -> set[tuple[int, int]]:
+        return self.undetected.intersection((observer, subject) for observer in range(len(self.names)))
 
     def miss(self, pairs: set[tuple[int, int]]) -> None:
-        """What was not noticed by now was missed."""
-        self.unnoticed -= pairs
+        """Count the undetected crashes of these pairs as missed."""
+        self.undetected -= pairs
         for pair in pairs:
             self.missed[pair] = self.missed.get(pair, 0) + 1
 
     def begin(self, observer: int, subject: int) -> None:
         if self.suspects[observer, subject]:
             return
-        self.settle(observer, subject)
+        self.accumulate(observer, subject)
         self.suspects[observer, subject] = True
         self.open[observer, subject] = len(self.found)
-        wrong = bool(self.up[subject]) and (observer, subject) not in self.unnoticed
+        wrong = bool(self.up[subject]) and (observer, subject) not in self.undetected
         self.found.append([self.names[observer], self.names[subject], self.now, np.nan, wrong])
         if not wrong:
-            self.unnoticed.discard((observer, subject))
+            self.undetected.discard((observer, subject))
             after = float(self.now - self.crashed[subject])
             self.detections.setdefault((observer, subject), []).append(after)
 
     def end(self, observer: int, subject: int) -> None:
-        self.settle(observer, subject)
+        self.accumulate(observer, subject)
         self.suspects[observer, subject] = False
         if (place := self.open.pop((observer, subject), None)) is not None:
             self.found[place][3] = self.now
@@ -245,9 +255,9 @@ class _Watch:
             {"observer": np.str_, "subject": np.str_, "start": float, "end": float, "wrong": bool}, self.found
         )
         crashes = _columns({"node": np.str_, "start": float, "end": float}, self.downs)
-        self.miss(self.unnoticed.copy())
+        self.miss(self.undetected.copy())
         for observer in range(len(self.names)):
-            self.settle(observer, slice(None))
+            self.accumulate(observer, slice(None))
         pairs = [(a, b) for a in self.nodes for b in self.nodes if a != b]
         mistakes = dict.fromkeys(pairs, 0)
         lasted = dict.fromkeys(pairs, 0.0)
@@ -272,6 +282,6 @@ class _Watch:
 
 
 def _columns(kinds: Mapping[str, Any], rows: list[list[Any]]) -> dict[str, NDArray[Any]]:
-    """Rows as columns, each of its kind."""
+    """Convert rows to numpy columns with the given types."""
     columns = list(zip(*rows, strict=True)) if rows else [()] * len(kinds)
     return {name: np.array(column, kind) for (name, kind), column in zip(kinds.items(), columns, strict=True)}

@@ -1,4 +1,4 @@
-"""Failure detectors: how nodes notice that another one has crashed (notes 2.2 and 2.4). Values for ``detector=``."""
+"""Failure detectors, the values for ``detector=``: perfect, fixed timeout, and phi accrual (notes 2.2 and 2.4)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from .._setting import Setting
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 
-__all__ = ["Detector", "Phi", "Timeout", "Told"]
+__all__ = ["Detector", "PerfectDetector", "Phi", "Timeout", "Told"]
 
 
 class Detector(Protocol):
@@ -27,10 +27,11 @@ class Detector(Protocol):
 
 @dataclass(frozen=True)
 class Told(Setting):
-    """A perfect failure detector: it reports every crash after a fixed time, and nothing else.
+    """A perfect failure detector: it reports every crash after a fixed delay, and has no false suspicions.
 
-    Only a simulator has one. It is what the lecture notes assume of fail-stop servers: "failures are complete and
-    detectable". A server that comes up again before its crash is reported is suspected until the next message from it.
+    Such a detector exists only in a simulator. It provides the fail-stop model, in which "failures are complete and
+    detectable" (notes 2.2). A server that restarts before its crash is reported is suspected until its next message
+    arrives. ``PerfectDetector`` and ``Told`` are two names of this class.
 
     Parameters
     ----------
@@ -40,7 +41,7 @@ class Told(Setting):
     Examples
     --------
     >>> import distlab as dl
-    >>> dl.Told("10ms").to_data()
+    >>> dl.PerfectDetector("10ms").to_data()
     {'told': {'after': 10000000}}
     """
 
@@ -48,6 +49,9 @@ class Told(Setting):
 
     def to_data(self) -> dict[str, Any]:
         return {"told": {"after": nanoseconds(self.after, "detector.after")}}
+
+
+PerfectDetector = Told
 
 
 class _HeartbeatDetector(Setting):
@@ -71,12 +75,12 @@ class _HeartbeatDetector(Setting):
 
 @dataclass(frozen=True, init=False, repr=False)
 class Timeout(_HeartbeatDetector):
-    """A failure detector that suspects a node after a time without heartbeats, even if it is only slow or cut off.
+    """A failure detector that suspects a node after a fixed time without heartbeats, even if it is only slow.
 
     Parameters
     ----------
     timeout : duration
-        How long a node may be silent before it is suspected.
+        The time without a heartbeat after which a node is suspected.
     heartbeat : duration, optional
         The time between heartbeats; by default a quarter of the timeout.
     every
@@ -112,14 +116,15 @@ class Timeout(_HeartbeatDetector):
 
 @dataclass(frozen=True, init=False, repr=False)
 class Phi(_HeartbeatDetector):
-    """The phi accrual failure detector: it suspects a node after a silence that is unlikely, given earlier heartbeats.
+    """The phi accrual failure detector, whose timeout adapts to the intervals between past heartbeats.
 
-    After a silence, phi is -log10 of the probability that the next heartbeat takes even longer: at phi 8, one in a
-    hundred million. The probability comes from the mean and standard deviation of the latest intervals.
+    Phi is -log10 of the probability that the next heartbeat takes even longer than the current silence. At phi 8, that
+    probability is one in a hundred million. It is computed from the mean and standard deviation of the recent
+    intervals.
 
-    The silence that ends a suspicion is not one of them: after one outage the detector would miss the next. But if two
-    such silences follow each other, heartbeats have become less frequent. Then the shorter one counts, and the older
-    half of the intervals no longer does.
+    The interval that ends a suspicion is not recorded, because one outage would otherwise delay the detection of the
+    next. Two such intervals in a row mean that heartbeats have become less frequent. The detector then records the
+    shorter one, and discards the older half of its window.
 
     Parameters
     ----------
@@ -128,16 +133,18 @@ class Phi(_HeartbeatDetector):
     heartbeat : duration, optional
         The time between heartbeats; by default that of the system that uses the detector, or 1 s.
     window : int
-        How many intervals count: the latest ones.
-    least : duration
-        The least standard deviation. Without it, heartbeats that were very regular make the detector suspect a node
-        at the first small delay.
+        The number of recent intervals that are used.
+    min_deviation : duration
+        A lower bound on the standard deviation. Without it, very regular heartbeats would make the detector suspect a
+        node at the first small delay.
     pause : duration
-        A time by which every heartbeat may be late without raising phi, for example the longest garbage collection.
+        The acceptable pause: a delay of a heartbeat that does not raise phi, such as the longest garbage collection.
     model : {"normal", "exponential"}
-        How intervals are distributed. ``"exponential"``, as in Cassandra, uses the mean only.
+        The assumed distribution of intervals. ``"exponential"``, as in Cassandra, uses only the mean.
     every
         The old name of ``heartbeat``.
+    least
+        The old name of ``min_deviation``.
 
     Raises
     ------
@@ -146,9 +153,9 @@ class Phi(_HeartbeatDetector):
 
     Notes
     -----
-    When the last heartbeat arrives, it is known when phi will reach the threshold: after ``pause`` + mean +
-    :attr:`deviations` times the standard deviation. So each heartbeat sets a timer, and nobody computes phi all the
-    time. Hayashibara et al., *The phi Accrual Failure Detector* (2004).
+    The time at which phi reaches the threshold is known when a heartbeat arrives: ``pause`` + mean + :attr:`deviations`
+    times the standard deviation. So each heartbeat sets a timer, and phi is never polled. See Hayashibara et al., *The
+    phi Accrual Failure Detector* (2004).
 
     Examples
     --------
@@ -167,17 +174,24 @@ class Phi(_HeartbeatDetector):
     pause: Duration = 0.0
     model: Literal["normal", "exponential"] = "normal"
 
-    @aliases(every="heartbeat")
+    @aliases(every="heartbeat", least="min_deviation")
     def __init__(
         self,
         threshold: float = threshold,
         heartbeat: Duration | None = every,
         window: int = window,
-        least: Duration = least,
+        min_deviation: Duration = least,
         pause: Duration = pause,
         model: Literal["normal", "exponential"] = model,
     ) -> None:
-        self._set_fields(threshold=threshold, every=heartbeat, window=window, least=least, pause=pause, model=model)
+        self._set_fields(
+            threshold=threshold, every=heartbeat, window=window, least=min_deviation, pause=pause, model=model
+        )
+
+    @property
+    def min_deviation(self) -> Duration:
+        """The lower bound on the standard deviation."""
+        return self.least
 
     def _threshold(self) -> float:
         allowed = "a number above 0, at most 300"
@@ -191,14 +205,14 @@ class Phi(_HeartbeatDetector):
 
     @property
     def deviations(self) -> float:
-        """How many standard deviations after the mean phi reaches the threshold: 5.612 for a threshold of 8."""
+        """The number of standard deviations after the mean at which phi reaches the threshold: 5.612 for phi 8."""
         threshold, low, high = self._threshold(), -39.0, 39.0
         while (middle := (low + high) / 2) not in (low, high):
             low, high = (middle, high) if _phi_after(middle) < threshold else (low, middle)
         return middle
 
     def _summary(self, intervals: Iterable[Duration]) -> tuple[float, float]:
-        """Mean and standard deviation of the latest intervals, in seconds."""
+        """Return the mean and standard deviation of the recent intervals, in seconds."""
         given = units.listed(intervals, "intervals", "a list of durations, the oldest first")
         latest = [units.seconds(nanoseconds(it, "intervals")) for it in given][-self.window :]
         if not latest:
@@ -206,7 +220,7 @@ class Phi(_HeartbeatDetector):
             latest, spread = [every], every / 4
         else:
             spread = pstdev(latest)
-        return fmean(latest), max(spread, units.seconds(nanoseconds(self.least, "detector.least")))
+        return fmean(latest), max(spread, units.seconds(nanoseconds(self.least, "detector.min_deviation")))
 
     def phi(self, silence: Duration, intervals: Iterable[Duration] = ()) -> float:
         """Return phi after a silence, given the intervals between earlier heartbeats, the oldest first."""
@@ -217,7 +231,7 @@ class Phi(_HeartbeatDetector):
         return max(late, 0.0) / mean / math.log(10) if mean else math.inf
 
     def timeout(self, intervals: Iterable[Duration] = ()) -> float:
-        """Return the silence after which a node is suspected, in seconds, given the intervals before."""
+        """Return the silence after which a node is suspected, in seconds, given the earlier intervals."""
         mean, spread = self._summary(intervals)
         late = units.seconds(nanoseconds(self.pause, "detector.pause"))
         if self._is_normal():
@@ -238,7 +252,7 @@ class Phi(_HeartbeatDetector):
                 "every": units.positive("1s" if self.every is None else self.every, "detector.heartbeat"),
                 "means": round(means * 1e9),
                 "deviations": round(self.deviations * 1e9) if normal else 0,
-                "least": units.positive(self.least, "detector.least"),
+                "least": units.positive(self.least, "detector.min_deviation"),
                 "pause": nanoseconds(self.pause, "detector.pause"),
                 "window": units.count(self.window, "detector.window", most=10_000),
             }
@@ -246,10 +260,10 @@ class Phi(_HeartbeatDetector):
 
 
 def _phi_after(deviations: float) -> float:
-    """-log10 of the probability that a normal value is so many standard deviations or more above the mean."""
+    """Return -log10 of the probability that a normal variable exceeds its mean by this many standard deviations."""
     if deviations < 30:
         return -math.log10(math.erfc(deviations / math.sqrt(2)) / 2) + 0.0
-    # The probability becomes too small for a float, but not its logarithm: the asymptotic series of erfc.
+    # The probability would underflow, so compute its logarithm from the asymptotic series of erfc.
     square = deviations * deviations
     series = 1 - 1 / square + 3 / square**2 - 15 / square**3
     return (square / 2 + math.log(deviations * math.sqrt(2 * math.pi) / series)) / math.log(10)
@@ -263,19 +277,19 @@ def detector_data(detector: Any) -> dict[str, Any]:
 
 
 def detection_ns(detector: Any) -> int:
-    """Return about how long a detector takes to suspect a node whose heartbeats were regular, in nanoseconds."""
+    """Return the approximate detection time after regular heartbeats, in nanoseconds."""
     if isinstance(detector, Phi):
         return round(detector.timeout() * units.SECOND)
     return nanoseconds(detector.after if isinstance(detector, Told) else detector.timeout, "detector")
 
 
-def beating(detector: Any, heartbeat: Duration | None) -> tuple[dict[str, Any], int]:
-    """Return a detector as data, and the time between heartbeats in nanoseconds, which both may say."""
+def detector_and_heartbeat(detector: Any, heartbeat: Duration | None) -> tuple[dict[str, Any], int]:
+    """Return a detector as data, and the heartbeat interval in nanoseconds, which either argument may set."""
     detector_data(detector)
     own = getattr(detector, "every", None)
     wanted = None if heartbeat is None else units.positive(heartbeat, "heartbeat")
     if own is not None and wanted not in (None, nanoseconds(own, "detector.heartbeat")):
-        raise ParameterError("heartbeat", heartbeat, f"None, or {own!r} as the detector has it")
+        raise ParameterError("heartbeat", heartbeat, f"None, or the detector's heartbeat ({own!r})")
     if isinstance(detector, Told):
         return detector.to_data(), units.SECOND if wanted is None else wanted
     if wanted is not None and own is None:

@@ -1,4 +1,4 @@
-"""The Byzantine generals: agreement although some lie, with oral or signed messages (notes 2.4)."""
+"""The Byzantine generals problem, with oral or signed messages (Lamport, Shostak and Pease 1982; notes 2.4)."""
 
 from __future__ import annotations
 
@@ -25,31 +25,31 @@ if TYPE_CHECKING:
 
 __all__ = ["Generals", "Verdict"]
 
-MOST_MESSAGES = 2_000_000
-"""More messages than this take too long."""
+MAX_MESSAGES = 2_000_000
+"""The maximum number of messages in a run."""
 
-MOST_WAYS = 100_000
-"""More ways to lie than this take too long to try one by one."""
+MAX_BEHAVIORS = 100_000
+"""The maximum number of traitor behaviors that ``every_lie`` enumerates."""
 
 Order = Literal["attack", "retreat"]
 
 
 @savable
 class Verdict(NamedTuple):
-    """How the loyal generals fared against one way to lie.
+    """The outcome of one run with a fixed behavior of the traitors.
 
     Attributes
     ----------
     order : str or None
-        What a loyal commander ordered; None if it is a traitor.
+        The order of the commander; None if the commander is a traitor.
     lies : dict of str to list of str
-        What each traitor said, in order.
+        The orders that each traitor sent, in sequence.
     decisions : dict of str to str
-        What each loyal lieutenant decided.
+        The decision of each loyal lieutenant.
     agree : bool
-        Whether they decided alike.
+        Whether all loyal lieutenants made the same decision.
     obeyed : bool or None
-        Whether they did what the commander ordered; None if it is a traitor.
+        Whether they followed the commander's order; None if the commander is a traitor.
     """
 
     order: str | None
@@ -70,33 +70,34 @@ class Verdict(NamedTuple):
 
 
 class Generals(Cluster):
-    """Generals who must agree to attack or to retreat, though some of them are traitors (Lamport et al. 1982).
+    """The Byzantine generals: agreement on attack or retreat although some generals are traitors (Lamport et al. 1982).
 
-    The first, ``g0``, is the commander. The others, its lieutenants, tell each other what they have heard, and do what
-    most say. That works if fewer than a third are traitors.
+    The first general, ``g0``, is the commander, and the others are its lieutenants. They relay the orders that they
+    receive, and decide by recursive majority. With oral messages, this works if fewer than a third of the generals are
+    traitors.
 
     Parameters
     ----------
     nodes : int or list of str
-        How many generals (``g0, g1, ...``; at most 10,000), or their names.
+        The number of generals (``g0, g1, ...``; at most 10,000), or their names.
     rounds : int
-        How often orders are passed on: as often as there may be traitors. This is the m of the algorithm OM(m).
+        The number of relay rounds, which is the number of traitors tolerated: the m of the algorithm OM(m).
     order : {"attack", "retreat"}, optional
-        What the commander orders; by default either, at random.
+        The commander's order; random by default.
     traitors : int or list of str, optional
-        Which generals are traitors, or how many of them, chosen at random; by default as many as ``rounds``.
+        The names of the traitors, or their number, in which case they are chosen at random; by default ``rounds``.
     lie : {"any", "flip", "split"}
-        What traitors say instead of what they should: anything, at random; the opposite; or to attack to generals with
-        an even number and to retreat to the others.
+        The Byzantine behavior of the traitors. They send a random order (``"any"``), the opposite of the correct one
+        (``"flip"``), or attack to even-numbered generals and retreat to the cluster (``"split"``).
     signed : bool
         Whether messages are signed: the algorithm SM(m), which works with any number of traitors up to ``rounds``.
     timeout : duration
-        How long a round lasts: longer than any message takes. A message that is not there by then counts as an order to
+        The length of a round, which must exceed the longest message delay. A missing message counts as an order to
         retreat.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: SameOrder, LoyalObeyed.
     mutant : str, optional
-        A rule that every general breaks, for mutation tests: one of ``Generals.mutants``.
+        A deliberate bug, for mutation testing: one of ``Generals.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     wait
@@ -105,11 +106,11 @@ class Generals(Cluster):
     Raises
     ------
     ParameterError
-        If ``rounds`` is above the number of generals less two, or there would be millions of messages, ...
+        If ``rounds`` exceeds the number of generals minus two, or a run would send more than 2,000,000 messages.
 
     Examples
     --------
-    Three generals cannot tell which of two is the traitor; four can:
+    Three generals cannot tolerate one traitor, but four can:
 
     >>> import distlab as dl
     >>> [dl.Generals(n, rounds=1).explore().ok for n in (3, 4)]
@@ -128,9 +129,9 @@ class Generals(Cluster):
         "count_all": Provocation({"nodes": 7, "rounds": 2}),
     }
     _traitors: list[str]
-    _anybody: int | None = None  # how many traitors there are, where nobody has said who
+    _anybody: int | None = None  # the number of traitors, if the user did not name them
     _config: dict[str, Any]
-    _settings: dict[str, Any]  # of the simulator
+    _settings: dict[str, Any]  # the simulator's settings
 
     @aliases(wait="timeout")
     def __init__(
@@ -151,13 +152,13 @@ class Generals(Cluster):
             raise ParameterError("nodes", nodes, "a commander and at least one lieutenant")
         most = max(len(names) - 2, 0)
         if units.count(rounds, "rounds", least=0) > most:
-            raise ParameterError("rounds", rounds, f"at most {most}, the number of generals less two")
+            raise ParameterError("rounds", rounds, f"at most {most}, the number of generals minus two")
         if _has_too_many_messages(len(names), rounds):
-            allowed = f"fewer rounds or generals: this takes more than {MOST_MESSAGES:,} messages"
+            allowed = f"fewer rounds or generals: this takes more than {MAX_MESSAGES:,} messages"
             raise ParameterError("rounds", rounds, allowed)
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
-        self._traitors = self._chosen(names, rounds if traitors is None else traitors, options.get("seed", 0))
+        self._traitors = self._choose_traitors(names, rounds if traitors is None else traitors, options.get("seed", 0))
         self._config = {
             "generals": names,
             "rounds": rounds,
@@ -174,43 +175,45 @@ class Generals(Cluster):
         self._settings = settings
         super()._begin(settings, nodes)
 
-    def _others(self, config: dict[str, Any], said: Mapping[str, list[str]], settings: dict[str, Any]) -> Generals:
-        """Generals of another configuration, in a world of their own."""
-        others = object.__new__(type(self))
-        others._config, others._traitors, others._deeds = config, config["traitors"], []
-        others._begin(settings, self._nodes(config, said))
-        return others
+    def _with_config(
+        self, config: dict[str, Any], scripts: Mapping[str, list[str]], settings: dict[str, Any]
+    ) -> Generals:
+        """Return a new cluster with another configuration."""
+        cluster = object.__new__(type(self))
+        cluster._config, cluster._traitors, cluster._deeds = config, config["traitors"], []
+        cluster._begin(settings, self._nodes(config, scripts))
+        return cluster
 
-    def _nodes(self, config: Mapping[str, Any], said: Mapping[str, list[str]]) -> dict[str, Any]:
-        """The generals; some of them may have been told what to say."""
+    def _nodes(self, config: Mapping[str, Any], scripts: Mapping[str, list[str]]) -> dict[str, Any]:
+        """Return the initial node states. ``scripts`` has the fixed messages of some traitors."""
         return {
-            name: {"generals": {"config": {**config, "lie": {"said": said[name]}} if name in said else config}}
+            name: {"generals": {"config": {**config, "lie": {"said": scripts[name]}} if name in scripts else config}}
             for name in config["generals"]
         }
 
-    def _chosen(self, names: list[str], traitors: Any, seed: int) -> list[str]:
+    def _choose_traitors(self, names: list[str], traitors: Any, seed: int) -> list[str]:
         if isinstance(traitors, Sequence) and not isinstance(traitors, str):
             if unknown := [it for it in traitors if it not in names]:
                 raise ParameterError("traitors", unknown, f"some of {', '.join(names)}")
             return [name for name in names if name in traitors]
         self._anybody = units.count(traitors, "traitors", least=0, most=len(names))
-        dice = random.Random(f"traitors {seed}")
-        chosen = set(sorted(names, key=lambda _: dice.random())[: self._anybody])
+        rng = random.Random(f"traitors {seed}")
+        chosen = set(sorted(names, key=lambda _: rng.random())[: self._anybody])
         return [name for name in names if name in chosen]
 
-    # -- what came of it ------------------------------------------------------------------------------
+    # -- results --------------------------------------------------------------------------------------
 
     def _fault_count(self) -> int:
         return super()._fault_count() + len(self._traitors)
 
     @property
     def traitors(self) -> list[str]:
-        """The generals that lie."""
+        """The names of the traitors."""
         return list(self._traitors)
 
     @property
     def decisions(self) -> dict[str, str | None]:
-        """What each loyal lieutenant has decided: ``"attack"``, ``"retreat"``, or None if it has not yet."""
+        """The decision of each loyal lieutenant: ``"attack"``, ``"retreat"``, or None if it has not decided yet."""
         return {name: self._decided(name) for name in self.nodes[1:] if name not in self._traitors}
 
     def _decided(self, node: str) -> str | None:
@@ -219,43 +222,43 @@ class Generals(Cluster):
 
     @property
     def agree(self) -> bool:
-        """Whether all loyal lieutenants that have decided did so alike."""
+        """Whether all loyal lieutenants that have decided made the same decision."""
         return len(set(self.decisions.values()) - {None}) <= 1
 
     @property
     def obeyed(self) -> bool | None:
-        """Whether all that have decided did as the commander ordered; None if it is a traitor, or is down."""
+        """Whether all decisions so far follow the commander's order; None if it is a traitor or down, or none exist."""
         commander = self.nodes[0]
         ordered = None if commander in self._traitors else self._decided(commander)
         if ordered is None or not any(self.decisions.values()):
             return None
         return set(self.decisions.values()) <= {ordered, None}
 
-    # -- every lie ------------------------------------------------------------------------------------
+    # -- all behaviors of the traitors ----------------------------------------------------------------
 
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
-        """Explore every order of events, and every lie: see :meth:`Cluster.explore`.
+        """Model-check every order of events and every behavior of the traitors: see :meth:`Cluster.explore`.
 
-        If nobody has said who the traitors are, every choice of them is explored, each as a cluster of its own.
-        Lieutenants are alike, so it only matters whether the commander is one. By default no general gives up waiting
-        while messages are under way (``timing="synchronous"``): the algorithm needs that.
+        If the traitors were not named, each choice of traitors is explored as a separate cluster. Lieutenants are
+        symmetric, so the only choice is whether the commander is a traitor. By default no timeout fires while messages
+        are in flight (``timing="synchronous"``), as the algorithm requires.
 
         Returns
         -------
         Exploration
-            The first that found a violation. If there is none, all of them together.
+            The first exploration that found a violation or, if there is none, the totals of all.
         """
         options = {"timing": "synchronous", "reduction": True, **options}
         if self._anybody is None or self._decided(self.nodes[0]) is not None:
             return super().explore(depth, **options)
         names, count = self.nodes, self._anybody
-        casts = [names[len(names) - count :]] if count < len(names) else []
+        choices = [names[len(names) - count :]] if count < len(names) else []
         if count:
-            casts.append([names[0], *names[len(names) - count + 1 :]])
+            choices.append([names[0], *names[len(names) - count + 1 :]])
         found = []
-        for traitors in casts:
-            with_them = self._others({**self._config, "traitors": traitors}, {}, self._settings)
-            found.append(Cluster.explore(with_them, depth, **options))
+        for traitors in choices:
+            variant = self._with_config({**self._config, "traitors": traitors}, {}, self._settings)
+            found.append(Cluster.explore(variant, depth, **options))
             if found[-1].violations:
                 return found[-1]
         most = max(found, key=lambda it: it.distinct)
@@ -269,15 +272,15 @@ class Generals(Cluster):
         )
 
     def every_lie(self) -> list[Verdict]:
-        """Try all that traitors can say, one way after the other, in runs of their own.
+        """Run the protocol once for every possible behavior of the traitors, and return the outcomes.
 
-        Each choice of as many traitors as this cluster has is tried, both orders of a loyal commander, and everything
-        that the traitors can say to each other general.
+        This covers every choice of as many traitors as this cluster has, both orders of a loyal commander, and every
+        combination of messages that the traitors can send.
 
         Raises
         ------
         ParameterError
-            If there are more than 100,000 ways to lie, or messages are signed: then see :meth:`explore`.
+            If there are more than 100,000 behaviors, or messages are signed. Use :meth:`explore` in that case.
 
         Examples
         --------
@@ -292,34 +295,36 @@ class Generals(Cluster):
         if config["signed"]:
             raise ParameterError("cluster", self, "one with oral messages")
         names, rounds, count = self.nodes, config["rounds"], len(self._traitors)
-        words = {name: _said(len(names), rounds, name == names[0]) for name in names}
-        # The lieutenants are alike: the number of ways depends only on whether the commander is a traitor.
-        first, other, lieutenants = words[names[0]], words[names[1]], len(names) - 1
-        ways = math.comb(lieutenants, count) * 2 ** min(count * other + 1, 64)
-        ways += math.comb(lieutenants, count - 1) * 2 ** min(first + (count - 1) * other, 64) if count else 0
-        if ways > MOST_WAYS:
-            here = f"{ways:,}" if ways < 2**64 else "more than 2**64"
-            raise ParameterError("rounds", rounds, f"at most {MOST_WAYS:,} ways to lie; here are {here}")
-        casts = itertools.combinations(names, count)
-        return [verdict for cast in casts for verdict in self._lies_of(cast, words, config)]
+        message_counts = {name: _messages_sent(len(names), rounds, name == names[0]) for name in names}
+        # The lieutenants are symmetric, so the count depends only on whether the commander is a traitor.
+        first, other, lieutenants = message_counts[names[0]], message_counts[names[1]], len(names) - 1
+        behaviors = math.comb(lieutenants, count) * 2 ** min(count * other + 1, 64)
+        behaviors += math.comb(lieutenants, count - 1) * 2 ** min(first + (count - 1) * other, 64) if count else 0
+        if behaviors > MAX_BEHAVIORS:
+            here = f"{behaviors:,}" if behaviors < 2**64 else "more than 2**64"
+            raise ParameterError("rounds", rounds, f"at most {MAX_BEHAVIORS:,} ways to lie; here are {here}")
+        choices = itertools.combinations(names, count)
+        return [verdict for traitors in choices for verdict in self._verdicts_for(traitors, message_counts, config)]
 
-    def _lies_of(self, cast: tuple[str, ...], words: Mapping[str, int], config: dict[str, Any]) -> Iterator[Verdict]:
-        """All that these traitors can say."""
+    def _verdicts_for(
+        self, traitors: tuple[str, ...], message_counts: Mapping[str, int], config: dict[str, Any]
+    ) -> Iterator[Verdict]:
+        """Yield the outcome of every behavior of these traitors."""
         both = ("attack", "retreat")
-        loyal = self.nodes[0] not in cast
+        loyal = self.nodes[0] not in traitors
         for order in both if loyal else (None,):
-            for said in itertools.product(both, repeat=sum(words[it] for it in cast)):
-                rest, lies = iter(said), {}
-                for name in cast:
-                    lies[name] = list(itertools.islice(rest, words[name]))
-                yield self._verdict(order, lies, {**config, "order": order, "traitors": list(cast)})
+            for scripts in itertools.product(both, repeat=sum(message_counts[it] for it in traitors)):
+                rest, lies = iter(scripts), {}
+                for name in traitors:
+                    lies[name] = list(itertools.islice(rest, message_counts[name]))
+                yield self._verdict(order, lies, {**config, "order": order, "traitors": list(traitors)})
 
     def _verdict(self, order: str | None, lies: dict[str, list[str]], config: dict[str, Any]) -> Verdict:
-        run = self._others(config, lies, as_data(trace="off")).run()
+        run = self._with_config(config, lies, as_data(trace="off")).run()
         return Verdict(order, lies, run.decisions, run.agree, run.obeyed)
 
     def expected_messages(self) -> list[int]:
-        """Return how many oral messages each round takes if no general is down: the commander's first.
+        """Return the number of oral messages in each round if no general is down, starting with the commander's.
 
         Examples
         --------
@@ -332,11 +337,11 @@ class Generals(Cluster):
 
 def _has_too_many_messages(generals: int, rounds: int) -> bool:
     totals = itertools.accumulate(math.perm(generals - 1, it + 1) for it in range(rounds + 1))
-    return any(it > MOST_MESSAGES for it in totals)
+    return any(it > MAX_MESSAGES for it in totals)
 
 
-def _said(generals: int, rounds: int, commands: bool) -> int:
-    """How many messages a general sends: of each way by which it hears an order, one to everybody who is not on it."""
-    if commands:
+def _messages_sent(generals: int, rounds: int, is_commander: bool) -> int:
+    """Return the number of messages that a general sends. A lieutenant relays each order to all not on its path."""
+    if is_commander:
         return generals - 1
     return sum(math.perm(generals - 2, it - 1) * (generals - 1 - it) for it in range(1, rounds + 1))

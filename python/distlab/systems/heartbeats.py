@@ -1,4 +1,4 @@
-"""Heartbeats: nodes that tell each other that they are up, and suspect those that are silent (notes 2.4)."""
+"""All-to-all heartbeats with a failure detector on every node (notes 2.4)."""
 
 from __future__ import annotations
 
@@ -15,31 +15,31 @@ from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names, loss_of, narrow
 from .detection import DetectingCluster
-from .detectors import Detector, Phi, Timeout, Told, beating, detection_ns
+from .detectors import Detector, Phi, Timeout, Told, detection_ns, detector_and_heartbeat
 
 __all__ = ["Heartbeats"]
 
-MOST_PEERS = 1_400
-"""Every pair of nodes has a timer and a heartbeat in flight in each direction."""
+MAX_NODES = 1_400
+"""The maximum number of nodes. Each pair of nodes has a timer and a heartbeat in flight in each direction."""
 
 
 class Heartbeats(DetectingCluster):
-    """Nodes that only detect each other's failures, to see how soon they notice a crash, and how often wrongly.
+    """Nodes that only run a failure detector, for measuring detection time and false suspicions.
 
-    Every node sends a heartbeat to every other one, again and again, and has a failure detector for each.
+    Every node periodically sends a heartbeat to every other node, and monitors the heartbeats that it receives.
 
     Parameters
     ----------
     nodes : int or list of str
-        How many nodes (``n0, n1, ...``), or their names; at most 1,400.
+        The number of nodes (``n0, n1, ...``), or their names; at most 1,400.
     heartbeat : duration, optional
         The time between heartbeats; by default that of the detector, or 1 s.
-    detector : Told, Timeout or Phi
-        How a node decides that another one is down. By default ``Phi(8)``.
+    detector : PerfectDetector, Timeout or Phi
+        The failure detector of each node; by default ``Phi(8)``.
     check_invariants : bool or list of str
-        Whether to check the invariants after every step: StrongAccuracy (with ``Told``), PausesDoNotCount.
+        Whether to check the invariants after every step: StrongAccuracy (with ``PerfectDetector``), PausesDoNotCount.
     mutant : str, optional
-        A rule that every node breaks, for mutation tests: one of ``Heartbeats.mutants``.
+        A deliberate bug, for mutation testing: one of ``Heartbeats.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     every
@@ -59,7 +59,7 @@ class Heartbeats(DetectingCluster):
 
     Examples
     --------
-    A crash at time c is suspected after the timeout, plus one message delay, less the time since the last heartbeat:
+    A crash is detected after the timeout plus one message delay, minus the time since the last heartbeat:
 
     >>> import distlab as dl
     >>> delay = dl.Network(latency="10ms")
@@ -72,12 +72,12 @@ class Heartbeats(DetectingCluster):
 
     _protocol = "heartbeats"
     _kept = ("_is_told",)
-    # Accuracy is what Told has and no other can.
+    # Only the perfect detector guarantees accuracy.
     _limit = Limit(
         ("partition",),
         options={"detector": Told("10ms")},
         weaker={"detector": Timeout("2s", heartbeat="1s")},
-        check=lambda beats: _accurate(beats),
+        check=lambda beats: _check_accuracy(beats),
     )
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
@@ -87,7 +87,7 @@ class Heartbeats(DetectingCluster):
     )
     mutants: ClassVar[tuple[str, ...]] = ("ignore_lives", "count_pauses")
     _provoked: ClassVar[Mapping[str, Provocation]] = {
-        # A node is back before others are told that it was down.
+        # A node restarts before its crash is reported.
         "ignore_lives": Provocation(
             {"detector": Told("10ms"), "heartbeat": "1ms"},
             Plan([(1, {"crash": {"node": "n1"}}), (1.004, {"recover": {"node": "n1"}})]),
@@ -110,31 +110,31 @@ class Heartbeats(DetectingCluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = limited_names(nodes, "nodes", MOST_PEERS)
+        names = limited_names(nodes, "nodes", MAX_NODES)
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
         detector = Phi() if detector is None else detector
-        data, between = beating(detector, heartbeat)
+        data, interval = detector_and_heartbeat(detector, heartbeat)
         self._is_told = isinstance(detector, Told)
-        config = {"peers": names, "detector": data, "every": between, "mutant": mutant}
+        config = {"peers": names, "detector": data, "every": interval, "mutant": mutant}
         super().__init__(identical(names, {"heartbeats": {"config": config}}), **options)
         silence = detection_ns(
-            replace(detector, every=units.seconds(between)) if isinstance(detector, Phi) else detector
+            replace(detector, every=units.seconds(interval)) if isinstance(detector, Phi) else detector
         )
-        allow_recovery(self, 20 * between + 2 * silence)
+        allow_recovery(self, 20 * interval + 2 * silence)
         # A node is suspected when all heartbeats within the timeout are lost.
-        mistaken = len(names) ** 2 * loss_of(options.get("network")) ** max((silence - 1) // between, 1)
+        mistaken = len(names) ** 2 * loss_of(options.get("network")) ** max((silence - 1) // interval, 1)
         if not self._is_told and mistaken > 0.5:
             narrow(self, idle=())
 
     def suspected(self, node: str) -> list[str]:
-        """Return the nodes that a node suspects; none if it is down itself."""
+        """Return the nodes that ``node`` suspects; an empty list if it is down."""
         state, _ = self._world.state(self._known(node), {"state": {"heartbeats": {"suspected": True}}})
         return [] if state is None else list(state["heartbeats"]["suspected"])
 
 
-def _accurate(beats: Heartbeats) -> None:
-    """Raise an error if somebody was suspected who has never been down."""
+def _check_accuracy(beats: Heartbeats) -> None:
+    """Raise an error if a node that has never been down was suspected."""
     quality = beats.quality()
-    if wronged := {*quality.suspicions["subject"]} - {*quality.crashes["node"]}:
-        raise beats._complained("accuracy", f"{min(wronged)} was suspected, and has never been down")
+    if falsely_suspected := {*quality.suspicions["subject"]} - {*quality.crashes["node"]}:
+        raise beats._complained("accuracy", f"{min(falsely_suspected)} was suspected, and has never been down")

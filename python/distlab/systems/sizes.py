@@ -22,19 +22,19 @@ __all__ = [
 ]
 
 MOST_ENTRIES = 10**8
-"""The most entries in the configurations of all servers together, and of all clients of a workload."""
+"""The maximum total number of entries in the configurations of all servers, or of all clients of a workload."""
 
 MOST_PEERS = 10_000
-"""The most nodes that each have a list of all the others."""
+"""The maximum number of nodes if each has a list of all the others."""
 
 MOST_CLIENTS = 100_000
-"""The most clients of a workload, and the most nodes that have no list of the others."""
+"""The maximum number of clients of a workload, and of nodes that have no list of the others."""
 
 MOST_WIDTH = 10_000
-"""The most keys in a transaction of a workload."""
+"""The maximum number of keys in a transaction of a workload."""
 
 KEY_ENTRIES = 16
-"""The memory of a key or a service in a configuration, as a multiple of that of an entry in a list of nodes."""
+"""The memory for a key or a service in a configuration, in multiples of an entry in a list of nodes."""
 
 
 def limited_names(value: int | Sequence[str], parameter: str, prefix: str = "n", most: int = MOST_PEERS) -> list[str]:
@@ -53,7 +53,7 @@ def client_names(value: int | Sequence[str] | None, entries: int, parameter: str
 
 
 def new_clients(names: Sequence[str], servers: Sequence[str], world: World) -> list[str]:
-    """Return the names that no node of the world has; refuse the name of a server."""
+    """Return those names that are not nodes of the world yet. Raise an error for the name of a server."""
     if taken := sorted(set(names).intersection(servers)):
         raise ParameterError("name", taken[0], "the name of a client, which no server has")
     return [name for name in names if not world.has_node(name)]

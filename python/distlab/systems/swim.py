@@ -1,4 +1,4 @@
-"""SWIM: who belongs to a group, and who of them is up, at a cost that does not grow with it (notes 2.4)."""
+"""SWIM: group membership and failure detection with a constant message load per member (notes 2.4)."""
 
 from __future__ import annotations
 
@@ -23,68 +23,70 @@ __all__ = ["Swim"]
 
 TARGETS = {"round robin": "round_robin", "random": "random"}
 
-MOST_MEMBERS = 4_000
-"""Every member keeps a table of all others."""
+MAX_MEMBERS = 4_000
+"""The maximum number of members. Every member keeps a table of all others."""
 
 
 class Swim(DetectingCluster):
-    """Members of a group that probe each other in turn, and spread news on the back of their messages.
+    """SWIM membership: members probe each other in turn, and piggyback membership updates on the probes.
 
-    In each period a member pings one other. If there is no answer in time, it asks a few helpers to ping that member.
-    If there is still none at the end of the period, the member is suspected; unless it contradicts in time, it counts
-    as dead.
+    In each protocol period, a member pings one other member. If no ack arrives in time, it asks a few helpers to ping
+    that member indirectly. Without an ack by the end of the period, the member is suspected. It is declared dead unless
+    it refutes the suspicion in time.
 
     Parameters
     ----------
     nodes : int or list of str
-        How many members (``n0, n1, ...``), or their names; at most 4,000.
+        The number of members (``n0, n1, ...``), or their names; at most 4,000.
     heartbeat : duration
         The length of a protocol period: each member pings one other member in each.
     timeout : duration, optional
-        How long a member waits for an answer before it asks helpers; by default a third of ``heartbeat``. It should be
-        longer than a round trip, and the rest of the period longer than two.
+        The time that a member waits for an ack before it probes indirectly; by default a third of ``heartbeat``. It
+        should exceed one round trip, and the rest of the period should exceed two.
     helpers : int, optional
-        How many helpers it asks; by default 3, or fewer if there are not so many other members.
+        The number of members asked to probe indirectly; by default 3, or fewer in a smaller group.
     targets : {"round robin", "random"}
-        Whom a member pings next: all in turn, in a new random order each round; or any other member.
+        The choice of probe targets: all members in turn, in a new random order each round, or a random member.
     alpha, beta : float
-        Members are suspected for at least ``alpha`` periods, times the decimal logarithm of their number if that is
-        above 1; and for ``beta`` times as long if nobody confirms the suspicion.
+        The minimum suspicion timeout is ``alpha * max(1, log10(n))`` periods for n members. Without confirmations from
+        other members, the timeout is ``beta`` times as long.
     confirmations : int
-        How many other members must confirm a suspicion to make it as short as possible.
-    patience : int
-        How many times longer its periods and timeouts may get while a member misses answers, less one: it may be slow
-        itself. 0: they never change.
+        The number of confirmations at which the suspicion timeout reaches its minimum.
+    max_health_multiplier : int
+        The limit of Lifeguard's local health multiplier. A member that misses acks may be slow itself, so it stretches
+        its periods and timeouts by a factor of up to ``max_health_multiplier + 1``. 0 disables this.
     revive : int
-        After how many periods a member pings one that it takes for dead, so that the halves of a partition find each
+        The number of periods between pings to a dead member, through which the sides of a healed partition find each
         other again.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: NobodyAhead, KnowledgeGrows.
     mutant : str, optional
-        A rule that every member breaks, for mutation tests: one of ``Swim.mutants``.
+        A deliberate bug, for mutation testing: one of ``Swim.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     every
         The old name of ``heartbeat``.
+    patience
+        The old name of ``max_health_multiplier``.
 
     Raises
     ------
     ParameterError
-        If a duration is 0, the timeout is not shorter than the period, there are not so many helpers, ...
+        If a duration is 0, the timeout is not shorter than the period, or the group is too small for ``helpers``.
 
     Notes
     -----
-    :meth:`quality` counts a member as suspected once it is declared dead: a suspicion that it contradicts in time has
-    no consequences.
+    :meth:`quality` counts a member as suspected only once it is declared dead, because a suspicion that is refuted in
+    time has no consequences.
 
     If the network loses so many messages that some member is usually suspected, ``tolerance`` does not require all
     suspicions to end.
 
-    ``message_counts()`` has ``ping`` and ``ack`` between two members; ``ping_req`` to helpers, their ``ping_for`` and
-    its ``ack_for``.
+    ``message_counts()`` has ``ping`` and ``ack`` for direct probes, and ``ping_req``, ``ping_for`` and ``ack_for`` for
+    indirect ones.
 
-    Das, Gupta and Motivala, *SWIM* (2002). ``alpha``, ``beta``, ``confirmations`` and ``patience`` are those of
-    Lifeguard (2017).
+    See Das, Gupta and Motivala, *SWIM* (2002). The parameters ``alpha``, ``beta``, ``confirmations`` and
+    ``max_health_multiplier`` come from Lifeguard (2017).
 
     Examples
     --------
@@ -131,7 +133,7 @@ class Swim(DetectingCluster):
     }
     _config: dict[str, Any]
 
-    @aliases(every="heartbeat")
+    @aliases(every="heartbeat", patience="max_health_multiplier")
     def __init__(
         self,
         nodes: int | Sequence[str] = 10,
@@ -143,33 +145,34 @@ class Swim(DetectingCluster):
         alpha: float = 5.0,
         beta: float = 6.0,
         confirmations: int = 3,
-        patience: int = 8,
+        max_health_multiplier: int = 8,
         revive: int = 10,
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = limited_names(nodes, "nodes", MOST_MEMBERS)
+        names = limited_names(nodes, "nodes", MAX_MEMBERS)
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
         period, most = units.positive(heartbeat, "heartbeat"), max(len(names) - 2, 0)
         wait = max(period // 3, 1) if timeout is None else units.positive(timeout, "timeout")
         if wait >= period:
             raise ParameterError("timeout", timeout, f"shorter than heartbeat ({units.seconds(period):g} s)")
-        asked = min(3, most) if helpers is None else units.count(helpers, "helpers", least=0)
-        if asked > most:
-            raise ParameterError("helpers", helpers, f"at most {most}: all members but the two that are concerned")
-        least = period * _factor(alpha, "alpha") * max(1.0, round(math.log10(len(names)), 9))  # alike on all machines
-        wanted = units.count(confirmations, "confirmations", least=0, most=MOST_MEMBERS)
+        helper_count = min(3, most) if helpers is None else units.count(helpers, "helpers", least=0)
+        if helper_count > most:
+            raise ParameterError("helpers", helpers, f"at most {most}: all members except the prober and its target")
+        # The logarithm is rounded so that all platforms get the same timeout.
+        least = period * _factor(alpha, "alpha") * max(1.0, round(math.log10(len(names)), 9))
+        wanted = units.count(confirmations, "confirmations", least=0, most=MAX_MEMBERS)
         suspicion = _suspicion(least, _factor(beta, "beta"), wanted)
         self._config = {
             "members": names,
             "period": period,
             "timeout": wait,
-            "helpers": asked,
+            "helpers": helper_count,
             "targets": TARGETS[units.choice(targets, "targets", tuple(TARGETS))],
             "suspicion": suspicion,
             "repeats": 4 * len(str(len(names))),
-            "patience": units.count(patience, "patience", least=0, most=1_000),
+            "patience": units.count(max_health_multiplier, "max_health_multiplier", least=0, most=1_000),
             "revive": units.count(revive, "revive", most=1_000_000),
             "mutant": mutant,
         }
@@ -177,23 +180,23 @@ class Swim(DetectingCluster):
         self._fit_tolerance(loss_of(options.get("network")))
 
     def _fit_tolerance(self, loss: float) -> None:
-        """Adapt the tolerance to the length of periods, and to a network that loses messages all the time."""
+        """Adapt the tolerance to the protocol period, and to a network with permanent message loss."""
         config, count = self._config, len(self._config["members"])
         allow_recovery(self, config["period"] * (3 * config["revive"] * (config["patience"] + 1) + count))
-        # A probe fails if its own two messages, and the four of each helper, do not all arrive.
+        # A probe fails if the direct path (two messages) and each indirect path (four messages) all lose one.
         failing = (1 - (1 - loss) ** 2) * (1 - (1 - loss) ** 4) ** config["helpers"]
         if count * failing > 0.1:
             narrow(self, idle=())
 
     def members(self, node: str) -> dict[str, tuple[str, tuple[int, int]]]:
-        """Return what a member knows of the others; nothing if it is down itself.
+        """Return the member list of ``node``; an empty dict if it is down.
 
         Returns
         -------
         dict of str to (str, (int, int))
-            For each other member ``"alive"``, ``"suspect"`` or ``"dead"``, and its incarnation: how often it has
-            started, and how often it has contradicted a suspicion since. News about a later incarnation replace all
-            earlier ones; within one, "dead" replaces "suspect", and that "alive".
+            For each other member, its status (``"alive"``, ``"suspect"`` or ``"dead"``) and its incarnation: the number
+            of its starts, and of its refutations since the last start. An update with a higher incarnation overrides
+            all earlier ones. Within one incarnation, "dead" overrides "suspect", which overrides "alive".
         """
         state, _ = self._world.state(self._known(node), {"state": {"swim": {"members": True}}})
         known = {} if state is None else state["swim"]["members"]
@@ -201,7 +204,7 @@ class Swim(DetectingCluster):
 
     @property
     def suspicion_timeouts(self) -> tuple[float, ...]:
-        """How long a member is suspected before it counts as dead, in seconds, by the number of confirmations.
+        """The suspicion timeout in seconds, for 0, 1, 2, ... confirmations.
 
         Examples
         --------
@@ -213,12 +216,12 @@ class Swim(DetectingCluster):
 
     @journaled
     def join(self, name: str) -> Self:
-        """Add a new member. It knows the first ones, and the others hear of it from those that it pings.
+        """Add a member. It starts with the list of the initial members, and announces itself in its pings.
 
         Raises
         ------
         ParameterError
-            If the name is taken. A member that was down belongs again as soon as it is back.
+            If the name is taken. A member that has crashed rejoins by itself when it restarts.
 
         Examples
         --------
@@ -228,7 +231,7 @@ class Swim(DetectingCluster):
         True
         """
         if units.name(name, "name", "the name of a member") in self._world.names:
-            raise ParameterError("name", name, "a name that nobody has")
+            raise ParameterError("name", name, "a name that is not in use")
         self._join({name: {"swim": {"config": self._config}}})
         return self
 
@@ -238,10 +241,10 @@ def _factor(value: float, parameter: str) -> float:
 
 
 def _suspicion(least_ns: float, beta: float, wanted: int) -> list[int]:
-    """How long a suspicion lasts, by how many have confirmed it: shorter by the logarithm."""
+    """Return the suspicion timeout in nanoseconds for each number of confirmations. It shrinks logarithmically."""
     longest = least_ns * beta
     if longest > 2**62:
-        raise ParameterError("beta", beta, "less: a suspicion would last longer than 146 years")
+        raise ParameterError("beta", beta, "a smaller value: a suspicion would last longer than 146 years")
     if wanted == 0:
         return [nanoseconds(least_ns / units.SECOND, "alpha")]
     shares = [math.log(confirmed + 1) / math.log(wanted + 1) for confirmed in range(wanted + 1)]

@@ -1,4 +1,4 @@
-"""`endure` gives Dsm and MapReduce work by default, and checks its result."""
+"""`endure` gives Dsm and MapReduce a default workload, and checks its results."""
 
 import pytest
 
@@ -77,7 +77,7 @@ def test_a_restarted_machine_serves_no_pages():
     assert dsm.run_until(read) and read.reason == "lost"
 
 
-def test_explore_says_how_to_create_a_memory_that_it_can_check():
+def test_explore_error_names_the_option_that_it_needs():
     with pytest.raises(dl.ParameterError, match=r"create it with dl\.Dsm\(\.\.\., timeout=None\)"):
         dl.Dsm(2).explore()
 
@@ -115,7 +115,7 @@ def test_a_job_that_fails_without_cause_fails_a_run():
 def test_a_job_does_not_fail_because_a_shadow_lags():
     mr = dl.MapReduce(3, shadows=1, seed=1).run_for("1s")
     mr.crash("shadow0").cut("master", "shadow0")
-    job = mr.submit(dl.Job.modelled(1, 1, 10))  # needs no change of the namespace, which would wait for the shadow
+    job = mr.submit(dl.Job.modelled(1, 1, 10))  # changes no names, and so does not wait for the shadow
     mr.recover("shadow0").at("20s").heal()
     assert mr.run_until(job, "10min") and job.status == "ok"
 

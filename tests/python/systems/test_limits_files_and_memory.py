@@ -1,4 +1,4 @@
-"""Gfs, MapReduce and Dsm refuse input that would exhaust memory, and their cost grows with the work."""
+"""Gfs, MapReduce and Dsm reject input that would exhaust memory, and their cost per event does not grow with size."""
 
 import subprocess
 import sys

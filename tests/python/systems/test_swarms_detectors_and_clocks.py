@@ -41,7 +41,7 @@ def heartbeats(seed):
 
 
 def _hardware(draw, names, most_ppm):
-    """Clocks that are wrong at the start, and drift no more than the protocol assumes."""
+    """Return clock options with initial offsets, and with drift within the bound that the protocol assumes."""
     return {
         "offsets": {name: draw.of(0, "1ms", "-50ms", "3s", "-20s") for name in names},
         "drift_ppm": {name: draw.of(0, 0.5, -0.5, 1, -1) * most_ppm for name in names},

@@ -7,7 +7,7 @@ PROTOCOLS = ("swap", "ivy", "single_writer", "treadmarks", "eager")
 
 
 def file_options(draw, servers):
-    """Every option of a file system but ``ack="eager"``, which gives up an invariant on purpose."""
+    """Draw every option of a file system except ``ack="eager"``, which violates an invariant by design."""
     timeouts = draw.of(
         {},
         {"lease": "3s", "heartbeat": "0.2s", "retry": "0.1s", "cache": "3s"},

@@ -17,15 +17,16 @@ __all__ = ["Array", "belongs"]
 
 _SLICES = "a row by number, or a slice without a step that is not empty"
 
-MOST_ACCESS = 2**29
-"""The most bytes of one read or write: they are copied into real memory."""
+MAX_ACCESS_BYTES = 2**29
+"""The maximum size of one read or write in bytes, because its data is copied into real memory."""
 
 
 @dataclass(frozen=True)
 class Array(Savable):
-    """An array in shared memory, or some rows of one: what programs read and write. Create one with ``dsm.array``.
+    """A reference to an array in shared memory, or to some of its rows. Create one with ``dsm.array``.
 
-    It has no values itself. ``array[i]`` is a row, ``array[i:j]`` some rows; ``len(array)`` is the number of rows.
+    It holds no values; programs pass it to ``read`` and ``write``. ``array[i]`` is a row, ``array[i:j]`` is a range of
+    rows, and ``len(array)`` is the number of rows.
 
     Attributes
     ----------
@@ -36,7 +37,7 @@ class Array(Savable):
     shape : tuple of int
         Its shape.
     dtype : str
-        The type of its items, as numpy writes it.
+        The type of its items, as a numpy type string.
 
     Examples
     --------
@@ -51,11 +52,11 @@ class Array(Savable):
     shape: tuple[int, ...]
     dtype: str
     values: Any = field(default=None, repr=False, compare=False)
-    """Of a whole array: what is in it at first."""
+    """The initial values of a whole array."""
 
     @property
     def nbytes(self) -> int:
-        """How many bytes it has."""
+        """The size in bytes."""
         return math.prod(self.shape) * np.dtype(self.dtype).itemsize
 
     def __len__(self) -> int:
@@ -65,7 +66,7 @@ class Array(Savable):
 
     def __getitem__(self, rows: Any) -> Array:
         if not self.shape:
-            raise ParameterError("rows", rows, "nothing: a single item has no rows")
+            raise ParameterError("rows", rows, "no index: a single item has no rows")
         size, row = self.shape[0], self.nbytes // max(self.shape[0], 1)
         if isinstance(rows, range):
             rows = slice(rows.start, rows.stop, rows.step)
@@ -85,12 +86,12 @@ class Array(Savable):
         return replace(self, at=self.at + index % size * row, shape=self.shape[1:], values=None)
 
     def _check_access(self, parameter: str = "place") -> None:
-        """Refuse to hold all of a very large array in real memory."""
-        if self.nbytes > MOST_ACCESS:
-            raise ParameterError(parameter, self, f"at most {MOST_ACCESS:,} bytes at a time")
+        """Raise an error if the array is too large to copy into real memory."""
+        if self.nbytes > MAX_ACCESS_BYTES:
+            raise ParameterError(parameter, self, f"at most {MAX_ACCESS_BYTES:,} bytes at a time")
 
-    def _filled(self, values: Any) -> NDArray[np.uint8]:
-        """Values for it, as bytes; an error if they do not fit."""
+    def _to_bytes(self, values: Any) -> NDArray[np.uint8]:
+        """Convert values to the bytes of this array. Raise an error if their shape or type does not fit."""
         try:
             found = np.asarray(values)
         except ValueError:
@@ -115,7 +116,7 @@ class Array(Savable):
 
 
 def _cast(found: NDArray[Any], kind: np.dtype[Any]) -> NDArray[Any]:
-    """Numbers as another type has them: floats may be rounded, and nothing else may change."""
+    """Cast numbers to another type. Floats may be rounded; any other change of a value is an error."""
     if np.can_cast(found.dtype, kind, "safe"):
         return found.astype(kind, copy=False)
     if found.dtype.kind not in "biufc" or (found.dtype.kind == "c" and kind.kind != "c"):
@@ -132,7 +133,7 @@ def _cast(found: NDArray[Any], kind: np.dtype[Any]) -> NDArray[Any]:
 
 
 def belongs(place: Array, arrays: Mapping[str, Any]) -> bool:
-    """Whether it is one of these arrays, or a part of one. Each has an address, a shape and a type."""
+    """Return True if ``place`` lies within one of ``arrays``, each given as address, shape and type."""
     whole = arrays.get(place.name)
     if whole is None or place.dtype != whole[2]:
         return False

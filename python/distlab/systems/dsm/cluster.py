@@ -37,9 +37,9 @@ from .._setup import call_now, exempt_from_service
 from . import speed
 from .arrays import Array, belongs
 from .costs import TREADMARKS, Costs
-from .histories import AT_ONCE, judged
+from .histories import AT_ONCE, build_history
 from .machine import DsmMachine, known, word
-from .programs import BUILT_IN, LOCKS, ProgramMachine, given
+from .programs import BUILT_IN, LOCKS, ProgramMachine, encode_arguments
 from .races import EVENT, events
 from .run import Run
 from .sections import STEPS, critical_sections
@@ -49,65 +49,67 @@ __all__ = ["Dsm", "speed_up"]
 
 PROTOCOLS = ("swap", "ivy", "single_writer", "treadmarks", "eager")
 STARTS = ("everywhere", "divided", "first")
-MOST_PAGES = 1 << 22
-"""The most pages times machines: each machine has an entry for every page. The same holds for variables and locks."""
+MAX_PAGES = 1 << 22
+"""The limit on pages times machines, as each machine has an entry per page; likewise for variables and locks."""
 
 WEAK = ("treadmarks", "eager")
 """The protocols that are lazy-release consistent; the others are linearizable."""
 
 _LOADED_MACHINES = 8
-"""The most machines that run the workload of a fault run."""
+"""The maximum number of machines that run the workload of a fault run."""
 
 _COMMANDS = 10_000
-"""After so many operations a workload begins anew with the same ones."""
+"""The number of operations after which a workload repeats its commands."""
 
 _ALLOWED_PLACE = "a mapping of names to (page, place), such as {'x': ('P', 0)}"
 
 
 class Dsm(Cluster):
-    """Distributed shared memory: programs on many machines read and write one memory, page by page.
+    """Distributed shared memory: programs on several machines read and write one page-based address space.
 
     The machines are called ``m0, m1, ...``.
 
     Parameters
     ----------
     nodes : int
-        How many machines.
+        The number of machines.
     variables : mapping of str to (str, int), optional
-        For each variable the name of its page, and its place in it: every variable has 8 bytes. Larger data are in
-        arrays: :meth:`array`.
+        For each variable, the name of its page and its slot in that page. Every variable is an 8-byte integer. For
+        larger data, use :meth:`array`.
     locks : sequence of str
-        The names of the locks. The i-th is managed by machine i, counted round and round.
+        The names of the locks. Lock i is managed by machine i mod n.
     protocol : {"treadmarks", "swap", "ivy", "single_writer", "eager"}
-        How pages are kept consistent. ``"swap"``: there is one copy of a page, which moves. ``"ivy"``: many machines
-        may read a page, or one may write it. ``"single_writer"``: one may write, and the others then fetch what has
-        changed. ``"treadmarks"``: all may write; who acquires a lock fetches changes when it needs them. ``"eager"``:
-        all may write; who releases a lock sends its changes to all copies.
+        The coherence protocol. ``"swap"``: each page has one copy, which migrates. ``"ivy"``: a page has many readers
+        or one writer. ``"single_writer"``: one machine writes, and readers fetch diffs. ``"treadmarks"``: multiple
+        writers with lazy release consistency; diffs are fetched on access after an acquire. ``"eager"``: multiple
+        writers; a release sends diffs to all copies.
     causal : bool
-        With ``"treadmarks"``, whether a lock brings all that its last holder knew, or only what was written under it.
+        With ``"treadmarks"``, whether a lock carries all writes that its last holder had seen, or only those made under
+        that lock.
     initial : mapping of str to int, optional
         The initial values of variables; 0 for all others.
     start : {"everywhere", "divided", "first"}, optional
-        Who has the pages at first: all machines may read all, or each has a part of them, or the first machine has all.
-        By default ``"divided"`` for ``"swap"``, and ``"everywhere"`` for all others.
+        The initial distribution of pages: a readable copy on every machine, one block of pages per machine, or all
+        pages on the first machine. The default is ``"divided"`` for ``"swap"``, and ``"everywhere"`` otherwise.
     costs : Costs, optional
-        What takes time, such as :data:`distlab.dsm.TREADMARKS`. By default only messages do.
+        The cost model, such as :data:`distlab.dsm.TREADMARKS`. By default, only message latency takes time.
     backbone : float or str, optional
-        Bytes per second that all messages share, as on an Ethernet (``"10Mbit/s"``). None: no limit.
+        The bandwidth that all messages share, as on an Ethernet, in bytes per second or as text (``"10Mbit/s"``). None
+        means no limit.
     page_size : int or str
         The size of a page in bytes, a multiple of 8.
     timeout : duration or None
-        How long a machine waits for an answer before it repeats its request; twice as long each further time. None: it
-        never does, which is enough if no message is lost.
+        The initial retransmission timeout of a request, which doubles with each attempt. None disables retransmission,
+        which is safe if no message is lost.
     collect_above : int or str
-        How many bytes of diffs a machine keeps before the next barrier removes those of all machines.
+        The size of one machine's stored diffs, in bytes, above which the next barrier garbage-collects all diffs.
     replay_limit : int or str
-        How many bytes other machines may have changed for a program written in Python before :meth:`fork` and
-        :meth:`save` are refused: a copy of a program has to repeat its run.
+        The maximum number of bytes of remote changes that are recorded for a Python program. Beyond that, :meth:`fork`
+        and :meth:`save` raise an error, because a running program is copied by replay.
     network : Network, optional
         Latency, loss and bandwidth; by default ``Network()``, or with ``costs`` their constant latency.
     mutant : str, optional
-        A rule that is broken, for mutation tests: one of ``Dsm.mutants``.
+        A deliberate bug, for mutation testing: one of ``Dsm.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     machines
@@ -118,7 +120,7 @@ class Dsm(Cluster):
     Raises
     ------
     ParameterError
-        If two variables have the same place, ...
+        If two variables have the same page and slot, or an option does not apply to the protocol.
 
     Notes
     -----
@@ -141,7 +143,7 @@ class Dsm(Cluster):
     _limit = Limit(("crash",))
     _kept = ("_arrays", "_config", "_declared", "_initial", "_locks", "_named", "_pages", "_places", "_runs")
     _programs: Mapping[str, Callable[..., Any]] = {}
-    """The functions that it was started or loaded with, by name. Forks share it."""
+    """The program functions that were passed to ``start`` or ``load``, by name. Forks share this mapping."""
     mutants: ClassVar[tuple[str, ...]] = (
         *("open_acquire", "only_last_holder", "no_own_diff", "late_tag", "unasked", "arrival_order"),
     )
@@ -201,19 +203,19 @@ class Dsm(Cluster):
         size = units.size(page_size, "page_size")
         if size % 8 or size > 1 << 24:
             raise ParameterError("page_size", page_size, "a multiple of 8 bytes, at most 16 MiB")
-        self._pages, self._places = _placed(variables, size)
+        self._pages, self._places = _layout(variables, size)
         listed = _lock_names(locks)
         for parameter, number in (("variables", len(self._places)), ("locks", len(listed))):
-            if number * count > MOST_PAGES:
-                raise ParameterError(parameter, number, f"at most {MOST_PAGES // count:,}, on {count} machines")
+            if number * count > MAX_PAGES:
+                raise ParameterError(parameter, number, f"at most {MAX_PAGES // count:,}, on {count} machines")
         self._declared = listed
         self._locks = [*listed, *(it for it in LOCKS if it not in listed)]
         self._arrays: dict[str, list[Any]] = {}
         self._named = {at: name for name, at in self._places.items()}
         self._runs: list[dict[str, Any]] = []
-        spent = Costs() if costs is None else units.instance(costs, "costs", Costs)
+        cost_model = Costs() if costs is None else units.instance(costs, "costs", Costs)
         if options.get("network") is None:
-            options["network"] = Network() if costs is None else Network(latency=spent.message)
+            options["network"] = Network() if costs is None else Network(latency=cost_model.message)
         if backbone is not None:
             options["network"] = replace(cast("Network", options["network"]), backbone=backbone)
         self._config: dict[str, Any] = {
@@ -224,19 +226,19 @@ class Dsm(Cluster):
             "variables": list(self._places.items()),
             "locks": self._locks,
             "causal": causal,
-            "costs": spent.to_data(),
+            "costs": cost_model.to_data(),
             "retry": 0 if timeout is None else units.positive(timeout, "timeout"),
             "collect_above": units.size(collect_above, "collect_above"),
             "replay_limit": units.size(replay_limit, "replay_limit"),
             "mutant": mutant,
         }
-        node = {"shared_memory": {"config": self._config, "initial": self._first_content(initial)}}
+        node = {"shared_memory": {"config": self._config, "initial": self._initial_content(initial)}}
         super().__init__({f"m{it}": node for it in range(count)}, **options)
         exempt_from_service(self, options.get("service"), AT_ONCE)
         if timeout is None:  # a lost message is never sent again
             self.tolerance = replace(self.tolerance, hazards=(*DELAYS[:2], "duplicates"))
 
-    def _first_content(self, initial: Mapping[str, int] | None) -> Content:
+    def _initial_content(self, initial: Mapping[str, int] | None) -> Content:
         self._initial = dict.fromkeys(self._places, 0)
         if initial is not None and not isinstance(initial, Mapping):
             raise ParameterTypeError("initial", initial, "a mapping of variables to whole numbers")
@@ -247,15 +249,15 @@ class Dsm(Cluster):
             content = content + Content.zeros(at - len(content)) + value.to_bytes(8, "little", signed=True)
         return content + Content.zeros(len(self._pages) * self._config["page_size"] - len(content))
 
-    # -- what it is made of ---------------------------------------------------------------------------------
+    # -- machines, variables and arrays ----------------------------------------------------------------------
 
     def machine(self, name: str) -> DsmMachine:
-        """Return a machine, to read and write as it does."""
+        """Return a handle for invoking operations on a machine."""
         return DsmMachine(self, self._known(name))
 
     @journaled
     def array(self, name: str, shape: int | Sequence[int], dtype: Any = "f8", values: ArrayLike | None = None) -> Array:
-        """Create an array in the memory, on pages of its own, in no simulated time.
+        """Allocate an array on new pages of the shared memory. This takes no simulated time.
 
         Parameters
         ----------
@@ -290,20 +292,20 @@ class Dsm(Cluster):
         dimensions = tuple(units.count(it, "shape") for it in sizes)
         size = self._config["page_size"]
         at = len(self._pages) * size
-        made = Array(name, at, dimensions, kind.str, speed.as_list(values))
+        made = Array(name, at, dimensions, kind.str, speed.copy_of(values))
         pages = -(-made.nbytes // size)
-        if pages > (free := MOST_PAGES // len(self.nodes) - len(self._pages)):
+        if pages > (free := MAX_PAGES // len(self.nodes) - len(self._pages)):
             raise ParameterError("shape", shape, f"an array of at most {free:,} pages")
-        content = Content.zeros(made.nbytes) if values is None else Content(made._filled(values).tobytes())
-        self._tell_all({"grow": {"content": content, "item": min(kind.itemsize, 4)}})
-        # New ones: forks share the old ones.
+        content = Content.zeros(made.nbytes) if values is None else Content(made._to_bytes(values).tobytes())
+        self._call_all({"grow": {"content": content, "item": min(kind.itemsize, 4)}})
+        # Replace the containers instead of modifying them, because forks share them.
         self._pages = [*self._pages, *([name] if pages == 1 else (f"{name}/{it}" for it in range(pages)))]
         self._named = {**self._named, at: name}
         self._arrays = {**self._arrays, name: [at, list(dimensions), kind.str]}
         return made
 
     def _taken(self) -> set[str]:
-        """The names that no new array can have: of variables, of pages, and of arrays of several pages."""
+        """Return the names that are in use by variables, pages and arrays."""
         return {*self._named.values(), *self._pages, *(it.rpartition("/")[0] for it in self._pages)}
 
     @classmethod
@@ -314,16 +316,16 @@ class Dsm(Cluster):
 
     @contextmanager
     def _explained(self) -> Iterator[None]:
-        """Whatever runs the world does it in here, and a program of a copy begins only then."""
+        """Wrap every run of the world, because a copied program looks up its function only when it next runs."""
         with preferring(self._programs), super()._explained():
             yield
 
-    def _at_once(self, node: str, call: Any) -> None:
-        """Has a machine do something now, in no time."""
+    def _call_now(self, node: str, call: Any) -> None:
+        """Execute a call on one machine immediately, in no simulated time."""
         call_now(self, [(node, {"shared_memory": call})])
 
-    def _tell_all(self, call: Any) -> None:
-        """Execute a call on all machines now, in no time."""
+    def _call_all(self, call: Any) -> None:
+        """Execute a call on all machines immediately, in no simulated time."""
         call_now(self, [(node, {"shared_memory": call}) for node in self.nodes])
 
     def _free_names(self, prefix: str, count: int) -> list[str]:
@@ -339,8 +341,8 @@ class Dsm(Cluster):
         per_page = min(3, size // 8)
         pages, first = self._free_names("load/P", len(names) // per_page), len(self._pages) * size
         places = {name: first + it // per_page * size + it % per_page * 8 for it, name in enumerate(names)}
-        self._tell_all({"grow": {"content": Content.zeros(len(pages) * size), "item": 4}})
-        self._tell_all({"declare": {"variables": list(places.items()), "locks": []}})
+        self._call_all({"grow": {"content": Content.zeros(len(pages) * size), "item": 4}})
+        self._call_all({"declare": {"variables": list(places.items()), "locks": []}})
         self._pages, self._places = [*self._pages, *pages], self._places | places
         self._named = self._named | {at: name for name, at in places.items()}
         self._initial = self._initial | dict.fromkeys(names, 0)
@@ -348,9 +350,9 @@ class Dsm(Cluster):
 
     def _add_locks(self) -> list[str]:
         """Add locks for a workload, and return their names."""
-        # Without causality, diffs of one page that come with different locks can overwrite each other.
+        # Without causality, diffs of one page that arrive with different locks can overwrite each other.
         names = self._free_names("load/L", 2 if self._config["causal"] else 1)
-        self._tell_all({"declare": {"variables": [], "locks": names}})
+        self._call_all({"declare": {"variables": [], "locks": names}})
         self._locks = [*self._locks, *names]
         return names
 
@@ -367,19 +369,19 @@ class Dsm(Cluster):
     def _names_by_address(self) -> dict[int, str]:
         return dict(sorted(self._named.items()))
 
-    # -- what can be read -----------------------------------------------------------------------------------
+    # -- inspection -----------------------------------------------------------------------------------------
 
     def vector(self, machine: str) -> list[int]:
-        """Return the vector of a machine: how many intervals of each machine it knows.
+        """Return the vector timestamp of a machine: for each machine, the number of its intervals that it has seen.
 
-        Only ``"treadmarks"`` has vectors.
+        Only ``"treadmarks"`` has vector timestamps.
         """
         if self._config["protocol"] != "treadmarks":
             raise ParameterError("protocol", self._config["protocol"], "'treadmarks': no other protocol has vectors")
         return list(self.status(self._known(machine))["vector"])
 
     def pages(self, machine: str) -> dict[str, str | None]:
-        """Return what a machine may do with each page: ``"read"``, ``"write"`` (and read), or None for nothing.
+        """Return a machine's access rights to each page: ``"read"``, ``"write"`` (which includes reading) or None.
 
         An array that has several pages is listed as ``name/0, name/1, ...``.
         """
@@ -392,7 +394,7 @@ class Dsm(Cluster):
 
     @property
     def versions(self) -> dict[str, int]:
-        """How often each page has been written: its latest version, with ``"single_writer"``."""
+        """The latest version of each page, which counts its writes. Meaningful with ``"single_writer"``."""
         every = [self._memory(name, {"pages": {"version": True}})["pages"] for name in self.nodes if self.up(name)]
         longest = (
             max((it[place]["version"] for it in every if place < len(it)), default=0)
@@ -410,7 +412,7 @@ class Dsm(Cluster):
         return events(self._memory(machine, {"log": True})["log"], machine)
 
     def _lengths(self) -> list[int]:
-        """How many events each machine has written down."""
+        """Return the number of events in each machine's access log."""
         logs = (self._memory(it, {"log": True})["log"][0] if self.up(it) else b"" for it in self.nodes)
         return [memoryview(it).nbytes // EVENT.itemsize for it in logs]
 
@@ -419,26 +421,26 @@ class Dsm(Cluster):
         return {name: sum(it[name] for it in found) for name in ("messages", "payload", "diffs")}
 
     def counts(self) -> dict[str, int]:
-        """Return how many ``messages`` were sent, with how many bytes of memory (``payload``), and ``diffs`` made."""
+        """Return the numbers of ``messages`` sent, bytes of page data in them (``payload``), and ``diffs`` made."""
         return self._totals()
 
     @property
     def payload(self) -> int:
-        """Bytes of the memory sent so far: pages whole, diffs by the words that have changed."""
+        """The bytes of page data sent so far. A page counts in full, and a diff by its changed words."""
         return self._totals()["payload"]
 
     @property
     def diffs(self) -> int:
-        """Diffs made so far."""
+        """The number of diffs made so far."""
         return self._totals()["diffs"]
 
     @property
     def history(self) -> History:
         """The history of reads and writes of variables.
 
-        What programs do is in it, too. With ``"treadmarks"`` and ``"eager"`` it also has the acquires and releases of
-        locks; a barrier is in it as a lock that every machine takes twice. Arrays are not in it:
-        :attr:`distlab.dsm.Run.races` judges what programs do to them.
+        It includes the operations of programs. With ``"treadmarks"`` and ``"eager"``, it also has the acquires and
+        releases of locks, and a barrier appears as a lock that every machine acquires twice. Accesses to arrays are not
+        included; :attr:`distlab.dsm.Run.races` checks them for data races.
 
         Examples
         --------
@@ -455,8 +457,8 @@ class Dsm(Cluster):
         weak = self._config["protocol"] in WEAK
         done = self._program_records()
         variables = {at: name for name, at in self._places.items()}
-        history = self._told(judged(raw, weak, self._initial, done, variables, self._locks))
-        history._lacks = self._lacking(done)
+        history = self._told(build_history(raw, weak, self._initial, done, variables, self._locks))
+        history._lacks = self._missing_operations(done)
         return history
 
     def _program_records(self) -> dict[int, Any]:
@@ -464,13 +466,13 @@ class Dsm(Cluster):
         up = [(place, name) for place, name in enumerate(self.nodes) if self._runs and self.up(name)]
         return {place: self._memory(name, {"deeds": True})["deeds"] for place, name in up}
 
-    def _lacking(self, done: Mapping[int, Any]) -> str | None:
-        """What programs have done that nobody knows any more."""
+    def _missing_operations(self, done: Mapping[int, Any]) -> str | None:
+        """Describe the operations of programs that are missing from the history; None if it is complete."""
         for place, name in enumerate(self.nodes if self._runs else []):
             if place not in done or self.status(name)["lost"] == place:
-                return f"what programs have done on {name}, which has crashed"
+                return f"the operations of programs on {name}, which has crashed"
             if done[place][3]:
-                return f"what programs have done on {name} after 4,000,000 steps"
+                return f"the operations of programs on {name} after the first 4,000,000"
         return None
 
     @aliases(machines="clients")
@@ -483,23 +485,24 @@ class Dsm(Cluster):
         locked: bool = False,
         **options: Unpack[WorkloadOptions],
     ) -> Load:
-        """Start a workload: machines read and write variables. For anything else write a program.
+        """Start a workload in which machines read and write variables. For other access patterns, write a program.
 
         Parameters
         ----------
         clients : int or list of str, optional
-            The machines that do so: their names, or for a number the first so many; all by default.
+            The machines that take part: their names, or a number n for the first n; all by default.
         think : Distribution, duration, or pair of durations, optional
-            In a closed loop: how long a client waits before each request. Some requests take no time, so the default is
-            1 ms, or 0 with ``limit``.
+            In a closed loop, the time that a client waits before each request. Local accesses take no time, so the
+            default is 1 ms, or 0 with ``limit``.
         **options
             As for :class:`distlab.Workload`.
         variables : list of str, optional
-            The variables, all equally likely; by default all that there are.
+            The variables to access, each with equal probability; all by default.
         locked : bool
-            Whether the machines run critical sections: lock, read, write, read, unlock. The workload adds locks of its
-            own, and variables if there are none. It needs ``rate``, and ``until`` or ``limit``, which it exceeds to
-            complete its sections. Requests come at fixed intervals; ``arrivals``, ``think`` and ``reads`` do not apply.
+            Whether the machines run critical sections: lock, read, write, read, unlock. The workload adds its own
+            locks, and variables if there are none. It needs ``rate``, and ``until`` or ``limit``, which it may exceed
+            to complete its sections. Requests arrive at fixed intervals; ``arrivals``, ``think`` and ``reads`` do not
+            apply.
         machines
             The old name of ``clients``.
 
@@ -518,26 +521,26 @@ class Dsm(Cluster):
         if not chosen and not (locked and variables is None):
             raise ParameterError("variables", variables, "at least one variable")
         share = units.probability(options["reads"], "reads")
-        self._settle_runs()
+        self._finalize_runs()
         if locked:
             for name, value, usual in (("think", options["think"], None), ("reads", share, 0.5)):
                 if value != usual:
                     raise ParameterError(name, value, f"{usual}, with locked=True")
             return self._run_sections(workload_of(self, names, options, arrivals="fixed", think=0.0), chosen)
         first = len(self._world.outcomes()["called_ns"]) * _COMMANDS
-        dice = random.Random(f"workload {self.seed} {first}")
+        rng = random.Random(f"workload {self.seed} {first}")
         commands = [
-            ("read", dice.choice(chosen)) if dice.random() < share else ("write", dice.choice(chosen), first + number)
+            ("read", rng.choice(chosen)) if rng.random() < share else ("write", rng.choice(chosen), first + number)
             for number in range(1, _COMMANDS + 1)
         ]
         think = think_time(options)
         return self.load(workload_of(self, names, options, think=think, mix={"command": 1.0}, commands=commands))
 
     def _run_sections(self, workload: Workload, variables: Sequence[str]) -> Load:
-        """Start a workload of critical sections. It is ended by its limit alone, so that every lock is released."""
+        """Start a workload of critical sections. Only its operation limit ends it, so that every lock is released."""
         data, machines = workload.to_data(), len(workload.clients)
         if workload.rate is None:
-            raise ParameterError("rate", None, "operations a second, with locked=True")
+            raise ParameterError("rate", None, "operations per second, with locked=True")
         rate = units.rate(workload.rate, "rate")
         span = units.seconds(data["until"] - max(data["from"], self._world.now)) if "until" in data else math.inf
         if not 0 < (operations := min(span * rate, data.get("limit", math.inf))) < 2**62:
@@ -545,8 +548,8 @@ class Dsm(Cluster):
         rounds = math.ceil(operations / (STEPS * machines))
         variables, locks = variables or self._add_variables(), self._add_locks()
         first = len(self._world.outcomes()["called_ns"]) * _COMMANDS + 1
-        dice = random.Random(f"workload {self.seed} {first}")
-        commands = critical_sections(machines, min(rounds, _COMMANDS // machines), variables, locks, first, dice)
+        rng = random.Random(f"workload {self.seed} {first}")
+        commands = critical_sections(machines, min(rounds, _COMMANDS // machines), variables, locks, first, rng)
         limit = rounds * STEPS * machines
         return self.load(replace(workload, mix={"command": 1.0}, commands=list(commands), until=None, limit=limit))
 
@@ -555,27 +558,27 @@ class Dsm(Cluster):
         if load.get("locked"):
             load.setdefault("clients", self.nodes[:: -(-len(self.nodes) // _LOADED_MACHINES)])
             if "variables" not in load and self._is_used():
-                load["variables"] = self._add_variables()  # the results of the caller's own work stay as they are
+                load["variables"] = self._add_variables()  # do not overwrite the user's variables
         self.workload(load.pop("clients", None), **load, start=start, until=until)
 
     def _is_used(self) -> bool:
-        """Return True if a workload or an operation has been started, or code is planned."""
+        """Return True if a workload or an operation has been started, or a callback is scheduled."""
         return bool(self._loaded or self._agenda or {*self._world.history()["kinds"]} - {*AT_ONCE})
 
     def _check_results(self) -> None:
-        _complete(self)  # no consistency model holds for a memory that has lost pages
+        _check_no_pages_lost(self)  # no consistency model holds for a memory that has lost pages
 
     def _promised(self) -> str | None:
         if self.tolerance.consistent is not None:
             return self.tolerance.consistent
-        if self._lacking(self._program_records()):
+        if self._missing_operations(self._program_records()):
             return None
         if self._config["protocol"] not in WEAK:
             return "linearizable"
         return "lazy-release" if self._config["causal"] or self._has_only_sections() else None
 
     def _has_only_sections(self) -> bool:
-        """Return True if one workload with ``locked=True`` made all operations: then one lock guards them all."""
+        """Return True if all operations come from one workload with ``locked=True``, and so are guarded by one lock."""
         raw = self._world.history()
         others = {raw["kinds"][it] for it in raw["kind"][raw["load"] < 0]}
         return self._loaded == 1 and "acquire" in raw["kinds"] and others <= {*AT_ONCE}
@@ -589,26 +592,28 @@ class Dsm(Cluster):
         Parameters
         ----------
         program : callable or str
-            A generator function: it is called on each machine with a :class:`distlab.dsm.ProgramMachine` and the
-            arguments. Or one of ``"jacobi", "matmul", "tsp", "quicksort", "sum"``, which are written in Rust.
+            A generator function, which is called on each machine with a :class:`distlab.dsm.ProgramMachine` and the
+            arguments. Alternatively, one of the built-in programs ``"jacobi", "matmul", "tsp", "quicksort", "sum"``,
+            which are written in Rust.
         *arguments
             Arrays of this memory, and data such as numbers and text.
         **sizes
-            For a program by name, how much there is to do: ``rows, columns, rounds, alone`` (how long it takes one
-            machine) for ``"jacobi"``, ``size, alone`` for ``"matmul"``, ``cities, step`` for ``"tsp"``, ``count, least,
-            thousand`` for ``"quicksort"``, ``count, thousand`` for ``"sum"``.
+            The problem size and CPU cost of a built-in program: ``rows, columns, rounds, alone`` (the running time on
+            one machine) for ``"jacobi"``; ``size, alone`` for ``"matmul"``; ``cities, step`` for ``"tsp"``;
+            ``count, least, thousand`` for ``"quicksort"``; ``count, thousand`` for ``"sum"``. ``thousand`` is the time
+            for 1,000 comparisons or additions.
 
         Returns
         -------
         Run
-            What comes of it. ``dsm.run_until(run)`` runs the cluster until all machines have ended.
+            The running program. ``dsm.run_until(run)`` runs the cluster until it has ended on all machines.
 
         Notes
         -----
-        One program runs at a time. What it does may depend only on what it is given and reads, not on clocks, random
-        numbers or globals: a fork runs it again.
+        Only one program runs at a time. It must depend only on its arguments and on the values that it reads, not on
+        clocks, random numbers or globals, because a fork replays it.
         """
-        self._settle_runs()
+        self._finalize_runs()
         if self._runs and self.runs[-1]._open:
             raise ParameterError("program", program, f"none while another one runs: {self.runs[-1]}")
         before = {*self._arrays}
@@ -626,7 +631,7 @@ class Dsm(Cluster):
                 raise ParameterTypeError("program", program, "a generator function, or the name of a program")
             if sizes:
                 raise ParameterError("sizes", sorted(sizes)[0], "no options with a function: give it arguments")
-            told = given(self, arguments)
+            encoded = encode_arguments(self, arguments)
             try:
                 inspect.signature(program).bind(None, *arguments)
             except TypeError as error:
@@ -635,24 +640,24 @@ class Dsm(Cluster):
             arrays = {it.name: it.name for it in arguments if isinstance(it, Array)}
             name, kind = program.__name__, remember(program)
             self._programs = {**self._programs, program.__qualname__: program}
-            value = {"foreign": {"kind": kind, "given": told, "limit": self._config["replay_limit"]}}
+            value = {"foreign": {"kind": kind, "given": encoded, "limit": self._config["replay_limit"]}}
             self._world.call_out()
         lengths, begin = self._lengths(), self._totals()
         ops = [self.call(it, {"shared_memory": {"run": {"program": value}}}).number for it in self.nodes]
-        # A new list: forks share the old one.
+        # Replace the list instead of modifying it, because forks share it.
         kept = {"name": name, "ops": ops, "begin": begin, "end": None, "first": lengths, "lengths": None}
         self._runs = [*self._runs, {**kept, "arrays": arrays, "why": None}]
         return Run(self, len(self._runs) - 1)
 
     @property
     def runs(self) -> list[Run]:
-        """All programs that were started, in order: also those of the cluster that this one is a copy of."""
+        """All programs that were started, in order, including those started before a fork."""
         return [Run(self, index) for index in range(len(self._runs))]
 
-    def _settle_runs(self) -> None:
-        """Keeps what runs have cost that have ended, before anything else happens.
+    def _finalize_runs(self) -> None:
+        """Record the costs of the runs that have ended, before other operations add to the counters.
 
-        If a program has raised an error on one machine, it ends on the others, too.
+        A program that has raised an error on one machine is aborted on the others.
         """
         for place, kept in enumerate(self._runs):
             run = Run(self, place)
@@ -664,18 +669,18 @@ class Dsm(Cluster):
                 self._end(run)
 
     def _stop(self, run: Run, why: str) -> None:
-        """Ends a program that can never go on."""
+        """Abort a program that can never continue."""
         for number in run._open:
-            self._at_once(self._world.op(number)["node"], {"stop": {"op": number, "why": why}})
+            self._call_now(self._world.op(number)["node"], {"stop": {"op": number, "why": why}})
         self._end(run, why)
 
     def _end(self, run: Run, why: str | None = None) -> None:
-        """Keeps what a program has cost, and why it was ended."""
+        """Record the costs of a program, and the reason why it was aborted, if it was."""
         ended = {**run._kept, "end": self._totals(), "lengths": self._lengths(), "why": why}
         self._runs = [*self._runs[: run._index], ended, *self._runs[run._index + 1 :]]
 
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
-        """Explore as :meth:`distlab.Cluster.explore` does. Needs ``timeout=None``: repeated requests have no end.
+        """Model-check as :meth:`distlab.Cluster.explore` does. Needs ``timeout=None``, which disables retransmission.
 
         Examples
         --------
@@ -694,9 +699,10 @@ class Dsm(Cluster):
         return super().explore(depth, **options)
 
     def run_until(self, condition: Op | Callable[..., object], timeout: Duration = "60s") -> bool:
-        """Run until an operation is answered, a program has ended, or a condition holds; at most ``timeout``.
+        """Run until an operation completes, a program ends, or a condition holds, for at most ``timeout``.
 
-        As :meth:`distlab.Cluster.run_until`. A program that can never go on is ended: its ``reason`` says why.
+        Like :meth:`distlab.Cluster.run_until`. A deadlocked program is aborted, and its ``reason`` describes the
+        deadlock.
 
         Examples
         --------
@@ -712,44 +718,46 @@ class Dsm(Cluster):
             raise ParameterError("condition", run, "a program of this cluster, or of one it was forked from")
         deadline = self._world.now + nanoseconds(timeout, "timeout")
         run = Run(self, run._index)
-        self._settle_runs()
+        self._finalize_runs()
         while waiting := run._open:
             until = min(deadline, self._world.now + window)
             first = waiting[0]
             if self._through_agenda(until, lambda time, op=first: self._world.run_op(op, time)):  # type: ignore[misc]
                 continue
-            if why := self._stuck():
+            if why := self._deadlock():
                 self._stop(run, why)
             elif self._world.now >= deadline:
                 return False
             window *= 2
-        self._settle_runs()
+        self._finalize_runs()
         return True
 
-    def _stuck(self) -> str | None:
-        """Who waits for what, if no machine can ever go on."""
-        facts = {name: self.status(name) for name in self.nodes if self.up(name)}
-        held = {lock: name for name, it in facts.items() for lock in it["holds"]}
-        # Who waits at the barrier and is not among these has just left it, or is about to come.
-        gathered = {self.nodes[machine] for it in facts.values() for machine in it["gathered"]}
+    def _deadlock(self) -> str | None:
+        """Describe the deadlock if no machine can ever continue; otherwise return None."""
+        statuses = {name: self.status(name) for name in self.nodes if self.up(name)}
+        held = {lock: name for name, it in statuses.items() for lock in it["holds"]}
+        # A machine that waits at the barrier but is not in this set has its arrival or departure in flight.
+        gathered = {self.nodes[machine] for it in statuses.values() for machine in it["gathered"]}
         waits: dict[str, list[str]] = {}
-        for name, it in facts.items():
+        for name, it in statuses.items():
             if it["doing"] == "waits for a lock" and it["lock"] in held:
-                holder = facts[held[it["lock"]]]
+                holder = statuses[held[it["lock"]]]
                 if holder["doing"] == "idle" and it["lock"] in holder["by_hand"]:
-                    return None  # whoever had it locked can have it unlocked
+                    return None  # the user acquired the lock directly, and can still release it
                 waits[name] = [held[it["lock"]]]
             elif name in gathered:
-                waits[name] = [other for other in facts if other not in gathered]
-        if not waits or not all(name in waits or it["doing"] == "idle" for name, it in facts.items()):
+                waits[name] = [other for other in statuses if other not in gathered]
+        if not waits or not all(name in waits or it["doing"] == "idle" for name, it in statuses.items()):
             return None
         if any(not others for others in waits.values()):
-            return None  # all have met, and will hear of it
+            return None  # all have arrived, and the departures are about to be sent
         words = []
         for name, others in waits.items():
-            what = f"lock {facts[name]['lock']!r}" if facts[name]["doing"] == "waits for a lock" else "the barrier"
-            whom = ", ".join(f"{it} (has ended)" if it not in waits else it for it in others[:8])
-            words.append(f"{name} waits for {what}: {whom}")
+            what = (
+                f"lock {statuses[name]['lock']!r}" if statuses[name]["doing"] == "waits for a lock" else "the barrier"
+            )
+            blockers = ", ".join(f"{it} (has ended)" if it not in waits else it for it in others[:8])
+            words.append(f"{name} waits for {what}: {blockers}")
         return "; ".join(words)
 
 
@@ -760,8 +768,8 @@ def _lock_names(locks: Any) -> list[str]:
     return listed
 
 
-def _placed(variables: Any, page_size: int) -> tuple[list[str], dict[str, int]]:
-    """The names of the pages, and the address of each variable."""
+def _layout(variables: Any, page_size: int) -> tuple[list[str], dict[str, int]]:
+    """Return the names of the pages, and the address of each variable."""
     if variables is None:
         return [], {}
     if not isinstance(variables, Mapping):
@@ -793,22 +801,23 @@ def speed_up(
     sizes: Mapping[str, Any] | None = None,
     **options: Any,
 ) -> SpeedUp:
-    """Measure how much faster a program is on more machines.
+    """Measure the parallel speedup of a program on different numbers of machines.
 
     Parameters
     ----------
     program : callable or str
         As for :meth:`Dsm.start`.
     *arguments
-        Its arguments; arrays are made anew for each run. By default those with which the function was started last.
+        The program's arguments; arrays are recreated for each run. By default, the arguments with which the function
+        was last started.
     nodes : iterable of int
-        On how many machines to run it.
+        The numbers of machines to try.
     costs : Costs, optional
-        What takes time.
+        The cost model.
     timeout : duration
-        The most simulated time for each run.
+        The limit on the simulated time of each run.
     sizes : mapping, optional
-        For a program by name, how much there is to do.
+        The problem size of a built-in program, as for :meth:`Dsm.start`.
     **options
         As for :class:`distlab.Dsm`.
     machines
@@ -828,14 +837,14 @@ def speed_up(
     return speed.measure(Dsm, program, arguments, nodes, timeout, sizes or {}, options)
 
 
-def _complete(dsm: Dsm) -> None:
-    """Raise an error if a part of the memory is gone."""
+def _check_no_pages_lost(dsm: Dsm) -> None:
+    """Raise an error if a machine has lost its pages in a crash."""
     if lost := [name for name in dsm.nodes if dsm.status(name)["lost"] == dsm.nodes.index(name)]:
         raise dsm._complained("the memory is complete", f"the pages of {', '.join(lost)} are gone")
 
 
 def _share_variables(dsm: Dsm) -> None:
-    """All machines take locks in turn, and read and write what these guard."""
+    """Start a program in which all machines access variables under locks."""
     dsm.start(_exercise, dsm.seed)
 
 

@@ -1,4 +1,4 @@
-"""What messages, locks and barriers of a distributed shared memory cost."""
+"""The cost model of a distributed shared memory."""
 
 from __future__ import annotations
 
@@ -13,18 +13,18 @@ __all__ = ["TREADMARKS", "Costs"]
 
 @dataclass(frozen=True)
 class Costs(Setting):
-    """What takes time in a distributed shared memory, in seconds.
+    """The times that messages, locks and barriers take in a distributed shared memory, in seconds.
 
     Parameters
     ----------
     message : float
-        How long a message is under way.
+        The latency of a message.
     lock : float
-        To take a lock that comes from another machine, besides the messages.
+        The time to process a lock grant from another machine, in addition to the messages.
     client : float
-        To receive each machine at a barrier, one after the other.
+        The time for the barrier manager to process one arrival. Arrivals are processed one at a time.
     byte : float
-        To receive a byte of the memory.
+        The time to receive one byte of page data.
 
     Examples
     --------
@@ -56,5 +56,6 @@ class Costs(Setting):
 TREADMARKS = Costs(message=322e-6, lock=183e-6, client=220.3e-6, byte=0.5244e-6)
 """The costs of TreadMarks on eight DECstation-5000/240 and an ATM switch (Keleher et al. 1994).
 
-They follow from the four times of the paper: a lock takes 827 us, or 1,149 us if three machines take part, a barrier of
-eight machines 2,186 us, and to fetch a page of 4,096 bytes 2,792 us."""
+They are derived from four measurements in the paper: acquiring a lock takes 827 us, or 1,149 us if three machines are
+involved; a barrier of eight machines takes 2,186 us; and fetching a page of 4,096 bytes takes 2,792 us.
+"""

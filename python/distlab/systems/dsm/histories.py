@@ -1,4 +1,4 @@
-"""Histories of shared memory, in the terms of the consistency models."""
+"""Converts the operations on a shared memory into a history for consistency checking."""
 
 from __future__ import annotations
 
@@ -11,20 +11,20 @@ from numpy.typing import NDArray
 from ...checkers._history_columns import STATUS
 from ...checkers.history import History
 
-__all__ = ["Deeds", "judged"]
+__all__ = ["ProgramOps", "build_history"]
 
 PLAIN = ("read", "write")
 LOCKS = ("acquire", "release")
 BARRIER = "barrier"
 BEGINNING = "beginning"
 AT_ONCE = ("grow", "stop", "declare")
-"""What a machine does at once, whatever else it is doing."""
+"""The calls that a machine executes immediately, without queueing them behind its current job."""
 
 READ, WRITE, LOCK, UNLOCK, ARRIVE, DEPART = range(6)
 
 
-class Deeds(NamedTuple):
-    """What programs have done, machine by machine, each in order; and when, by what orders all events."""
+class ProgramOps(NamedTuple):
+    """The operations of programs as columns, in program order for each machine, with their global event positions."""
 
     node: NDArray[np.int64]
     kind: NDArray[np.int64]
@@ -35,8 +35,8 @@ class Deeds(NamedTuple):
     step: NDArray[np.int64]
 
     @classmethod
-    def of(cls, done: Mapping[int, Any]) -> Deeds:
-        """From what the machines have written down."""
+    def of(cls, done: Mapping[int, Any]) -> ProgramOps:
+        """Decode the records of the machines."""
         parts = [np.zeros((0, 7), np.int64)]
         for node, (rows, instants, _, _) in done.items():
             table = np.frombuffer(rows, "<i8").reshape(-1, 2)
@@ -48,7 +48,7 @@ class Deeds(NamedTuple):
         return cls(*np.concatenate(parts).T)
 
 
-def judged(
+def build_history(
     raw: Mapping[str, Any],
     weak: bool,
     initial: Mapping[str, int],
@@ -56,25 +56,28 @@ def judged(
     variables: Mapping[int, str],
     locks: Sequence[str],
 ) -> History:
-    """Return the history of reads and writes; of a weak memory also that of its locks and barriers.
+    """Return the history of reads and writes. With ``weak``, it also has the locks and barriers.
 
-    ``done`` is what programs have done on each machine, ``variables`` are their names by address.
+    ``done`` has each machine's record of program operations, and ``variables`` maps addresses to names.
     """
-    deeds = Deeds.of(done)
-    raw, moments = _in_order(raw, deeds)
+    ops = ProgramOps.of(done)
+    raw, moments = _ranked(raw, ops)
     kinds = np.array([raw["kinds"][it] for it in raw["kind"]], dtype=object)
-    raw, begun = _one_by_one(raw, ~np.isin(kinds, AT_ONCE))
+    raw, begun = _serialized(raw, ~np.isin(kinds, AT_ONCE))
     wanted = np.isin(kinds, [*PLAIN, *(LOCKS if weak else ())]) & begun
     history = History._of(_renumbered(raw), wanted)
     same = len({*initial.values()}) <= 1
     history.initial = next(iter(initial.values()), 0) if same else 0
-    if same and not len(deeds.node) and not (weak and np.any(kinds == BARRIER)):
+    if same and not len(ops.node) and not (weak and np.any(kinds == BARRIER)):
         return history
-    rows = [*_plain(raw, np.flatnonzero(wanted), history), *_done(raw["nodes"], deeds, moments, variables, locks, weak)]
+    rows = [
+        *_direct_rows(raw, np.flatnonzero(wanted), history),
+        *_program_rows(raw["nodes"], ops, moments, variables, locks, weak),
+    ]
     if not same:
-        rows += _beginning(raw["nodes"], weak, initial)
+        rows += _initial_rows(raw["nodes"], weak, initial)
     if weak:
-        rows += _barriers(raw["nodes"], _met(raw, (kinds == BARRIER) & (raw["outcome"] == 0), deeds, moments))
+        rows += _barriers(raw["nodes"], _arrivals(raw, (kinds == BARRIER) & (raw["outcome"] == 0), ops, moments))
     all_moments = {moment for row in rows for moment in (row["invoked_index"], row["completed_index"])}
     order = {moment: place for place, moment in enumerate(sorted(it for it in all_moments if it is not None))}
     for row in rows:
@@ -83,17 +86,17 @@ def judged(
     return History._from_rows(sorted(rows, key=lambda row: row["invoked_index"]), history.initial)
 
 
-def _in_order(raw: Mapping[str, Any], deeds: Deeds) -> tuple[dict[str, Any], NDArray[np.float64]]:
-    """The operations with their places among all events, and the places of what programs have done."""
-    if not len(deeds.node):
+def _ranked(raw: Mapping[str, Any], ops: ProgramOps) -> tuple[dict[str, Any], NDArray[np.float64]]:
+    """Rank direct operations and program operations in one order of events. Return both with their ranks."""
+    if not len(ops.node):
         places = {name: raw[name].astype(float) for name in ("called_index", "replied_index")}
         return {**raw, **places}, np.zeros(0)
     count, answered = len(raw["called_ns"]), np.flatnonzero(raw["replied_index"] >= 0)
-    times = np.concatenate([raw["called_ns"], raw["replied_ns"][answered], deeds.time])
+    times = np.concatenate([raw["called_ns"], raw["replied_ns"][answered], ops.time])
     events = [raw["called_event"], raw["replied_event"][answered]]
-    numbers = np.concatenate([*(it.astype(np.int64) for it in events), deeds.events])
-    # What is done after a question or an answer, and before the next one, comes by the steps of the run.
-    steps = np.concatenate([np.zeros(count + len(answered), np.int64), deeds.step])
+    numbers = np.concatenate([*(it.astype(np.int64) for it in events), ops.events])
+    # Program operations between two invocations or responses are ordered by the steps of the run.
+    steps = np.concatenate([np.zeros(count + len(answered), np.int64), ops.step])
     ranks = np.empty(len(times))
     ranks[np.lexsort((steps, numbers, times))] = np.arange(len(times))
     replied = np.full(count, -1.0)
@@ -101,8 +104,8 @@ def _in_order(raw: Mapping[str, Any], deeds: Deeds) -> tuple[dict[str, Any], NDA
     return {**raw, "called_index": ranks[:count], "replied_index": replied}, ranks[count + len(answered) :]
 
 
-def _one_by_one(raw: Mapping[str, Any], queued: Any) -> tuple[dict[str, Any], Any]:
-    """The operations as machines carry them out: each begins when the one before it has ended, or not at all."""
+def _serialized(raw: Mapping[str, Any], queued: Any) -> tuple[dict[str, Any], Any]:
+    """Delay each invocation until the machine's previous operation has ended. Also return which ones have started."""
     begun = queued.copy()
     called, called_ns = raw["called_index"].copy(), raw["called_ns"].copy()
     ended: dict[int, tuple[float, int]] = {}
@@ -113,14 +116,14 @@ def _one_by_one(raw: Mapping[str, Any], queued: Any) -> tuple[dict[str, Any], An
         begun[row] = moment < np.inf
         if begun[row] and moment > called[row]:
             called[row], called_ns[row] = moment + 0.5, time
-        # An operation that a crash has interrupted never ends: the machine executes nothing after it.
+        # An operation that a crash has interrupted never ends, so the machine executes nothing after it.
         has_ended = end >= 0 and raw["outcome"][row] != STATUS.index("info")
         ended[node] = (end, int(raw["replied_ns"][row])) if has_ended else (np.inf, 0)
     return {**raw, "called_index": called, "called_ns": called_ns, "process": np.zeros_like(raw["process"])}, begun
 
 
 def _renumbered(raw: Mapping[str, Any]) -> dict[str, Any]:
-    """The operations with whole numbers for the places of their events."""
+    """Return the operations with their event positions renumbered as consecutive integers."""
     called, replied = raw["called_index"], raw["replied_index"]
     moments = np.unique(np.concatenate([called, replied[replied >= 0]]))
     places = {
@@ -138,7 +141,7 @@ def _row(
     return {**row, "invoked": time, "completed": time, "invoked_index": begin, "completed_index": end, **more}
 
 
-def _plain(raw: Mapping[str, Any], chosen: Any, history: History) -> Iterator[dict[str, Any]]:
+def _direct_rows(raw: Mapping[str, Any], chosen: Any, history: History) -> Iterator[dict[str, Any]]:
     for row, it in zip(chosen.tolist(), history, strict=True):
         end = float(raw["replied_index"][row])
         moments = (float(raw["called_index"][row]), None if end < 0 else end)
@@ -146,35 +149,35 @@ def _plain(raw: Mapping[str, Any], chosen: Any, history: History) -> Iterator[di
         yield _row(it.process, it.kind, it.key, moments, it.invoked, **more, completed=it.completed)
 
 
-def _done(
+def _program_rows(
     nodes: Sequence[str],
-    deeds: Deeds,
+    ops: ProgramOps,
     moments: NDArray[np.float64],
     variables: Mapping[int, str],
     locks: Sequence[str],
     weak: bool,
 ) -> Iterator[dict[str, Any]]:
-    """What programs have done: each at one moment."""
-    wanted = np.flatnonzero(deeds.kind <= (UNLOCK if weak else WRITE))
-    columns = (deeds.node, deeds.kind, deeds.place, deeds.value, deeds.time, moments)
+    """Yield a history row for each program operation. Each takes effect at a single instant."""
+    wanted = np.flatnonzero(ops.kind <= (UNLOCK if weak else WRITE))
+    columns = (ops.node, ops.kind, ops.place, ops.value, ops.time, moments)
     for node, kind, place, value, time, moment in zip(*(it[wanted].tolist() for it in columns), strict=True):
         at = (moment, moment + 0.5)
         if kind in (READ, WRITE):
-            said = {"result" if kind == READ else "argument": value}
-            yield _row(nodes[node], PLAIN[kind], variables[place * 8], at, time / 1e9, **said)
+            fields = {"result" if kind == READ else "argument": value}
+            yield _row(nodes[node], PLAIN[kind], variables[place * 8], at, time / 1e9, **fields)
         else:
             yield _row(nodes[node], LOCKS[kind - LOCK], locks[place], at, time / 1e9)
 
 
 def _sections(steps: Sequence[tuple[str, str, str, Any]], after: float, time: float) -> Iterator[dict[str, Any]]:
-    """One step after the other, all of them between one event and the next."""
+    """Yield rows for consecutive steps, all placed between the event at position ``after`` and the next one."""
     for place, (process, kind, key, value) in enumerate(steps):
         moments = [after + (2 * place + it) / (2 * len(steps) + 1) for it in (1, 2)]
         yield _row(process, kind, key, moments, time, argument=value)
 
 
-def _beginning(nodes: Sequence[str], weak: bool, initial: Mapping[str, int]) -> Iterator[dict[str, Any]]:
-    """What is in the memory at first, as if somebody had written it, and all machines had heard of that."""
+def _initial_rows(nodes: Sequence[str], weak: bool, initial: Mapping[str, int]) -> Iterator[dict[str, Any]]:
+    """Yield artificial writes of the initial values, and lock operations that make them visible to all machines."""
     steps: list[tuple[str, str, str, Any]] = [(BEGINNING, "write", name, it) for name, it in initial.items()]
     if weak:
         steps = [(BEGINNING, "acquire", BEGINNING, None), *steps, (BEGINNING, "release", BEGINNING, None)]
@@ -182,21 +185,21 @@ def _beginning(nodes: Sequence[str], weak: bool, initial: Mapping[str, int]) -> 
     return _sections(steps, -2.0, 0.0)
 
 
-def _met(raw: Mapping[str, Any], met: Any, deeds: Deeds, moments: NDArray[np.float64]) -> list[list[Any]]:
-    """Of each machine the barriers that it has left, by when it had come: the moment, and the time."""
+def _arrivals(raw: Mapping[str, Any], met: Any, ops: ProgramOps, moments: NDArray[np.float64]) -> list[list[Any]]:
+    """Return, for each machine, the (position, time) of its arrival at each barrier that it has left."""
     by_node: list[list[Any]] = [[] for _ in raw["nodes"]]
     for row in np.flatnonzero(met).tolist():
         by_node[int(raw["node"][row])].append((float(raw["called_index"][row]), int(raw["called_ns"][row]) / 1e9))
     for node, own in enumerate(by_node):
-        here = deeds.node == node
-        come, left = (np.flatnonzero(here & (deeds.kind == kind)) for kind in (ARRIVE, DEPART))
-        own += [(float(moments[it]), int(deeds.time[it]) / 1e9) for it in come[: len(left)].tolist()]
+        here = ops.node == node
+        arrivals, departures = (np.flatnonzero(here & (ops.kind == kind)) for kind in (ARRIVE, DEPART))
+        own += [(float(moments[it]), int(ops.time[it]) / 1e9) for it in arrivals[: len(departures)].tolist()]
         own.sort()
     return by_node
 
 
 def _barriers(nodes: Sequence[str], by_node: Sequence[Sequence[Any]]) -> Iterator[dict[str, Any]]:
-    """What a barrier orders, as locks would: all machines take one when they come, and once more when they go."""
+    """Model each barrier as a lock that all machines acquire and release on arrival, and again on departure."""
     for together in zip(*by_node, strict=False):
         after, time = max(together)
         by_moment = sorted(range(len(nodes)), key=lambda node: together[node])

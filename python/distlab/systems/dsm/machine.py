@@ -1,4 +1,4 @@
-"""Machines that share a memory, as they are used from outside, and their operations."""
+"""Handles for invoking operations directly on the machines of a shared memory."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ class DsmOp(Op):
     status : str
         ``"pending"``, ``"ok"`` or ``"fail"``.
     result : object
-        Of ``read``, the number or the array; None for all others, and while there is none.
+        The integer or array that a ``read`` returned; None for other operations, and while pending.
     reason : str or None
-        Why it failed: ``"held"`` (locked already), ``"not-held"`` (unlocked without a lock), ``"lost"`` (a machine has
-        crashed) or ``"unknown"``.
+        The cause of a failure: ``"held"`` (the machine already holds the lock), ``"not-held"`` (it does not hold the
+        lock), ``"lost"`` (a machine has crashed) or ``"unknown"``.
     """
 
     _place: Array | None = None
@@ -55,8 +55,8 @@ class DsmOp(Op):
 class DsmMachine:
     """A machine of a distributed shared memory: ``dsm.machine("m0")``.
 
-    Every method returns an operation, which is pending until the cluster has run for long enough. A machine does one
-    after the other. In programs, ``m`` has the same methods, and ``yield`` waits for them.
+    Every method returns an operation, which is pending until the cluster has run for long enough. A machine executes
+    its operations one at a time. In programs, ``m`` has the same methods, and ``yield`` waits for their results.
 
     Examples
     --------
@@ -74,55 +74,55 @@ class DsmMachine:
         self._cluster = cluster
         self.name = name
 
-    def _ask(self, call: Any, place: Array | None = None) -> DsmOp:
-        self._cluster._settle_runs()
+    def _request(self, call: Any, place: Array | None = None) -> DsmOp:
+        self._cluster._finalize_runs()
         with units.called("", "call.shared_memory"):
             op = DsmOp(self._cluster, self._cluster.call(self.name, {"shared_memory": call}).number)
         op._place = place
         return op
 
     def read(self, place: str | Array) -> DsmOp:
-        """Read a variable, or some of an array."""
+        """Read a variable, an array, or some rows of an array."""
         if isinstance(place, Array):
             self._cluster._check_place(place)
             place._check_access()
-            return self._ask({"get": {"at": place.at, "len": place.nbytes, "name": place.name}}, place)
-        return self._ask({"read": {"key": self._cluster._variable(place)}})
+            return self._request({"get": {"at": place.at, "len": place.nbytes, "name": place.name}}, place)
+        return self._request({"read": {"key": self._cluster._variable(place)}})
 
     def write(self, place: str | Array, value: Any) -> DsmOp:
-        """Write a variable, or some of an array.
+        """Write a variable, an array, or some rows of an array.
 
         Parameters
         ----------
         place : str or Array
             The variable, or the part of an array.
         value : int or array_like
-            A whole number of 64 bits for a variable; for an array, an array of the same shape.
+            A 64-bit integer for a variable, or an array of the same shape for an array.
         """
         if isinstance(place, Array):
             self._cluster._check_place(place)
-            data = Content(place._filled(value).tobytes())
-            return self._ask({"put": {"at": place.at, "data": data, "name": place.name}}, place)
-        return self._ask({"write": {"key": self._cluster._variable(place), "value": word(value)}})
+            data = Content(place._to_bytes(value).tobytes())
+            return self._request({"put": {"at": place.at, "data": data, "name": place.name}}, place)
+        return self._request({"write": {"key": self._cluster._variable(place), "value": word(value)}})
 
     def lock(self, lock: str) -> DsmOp:
-        """Acquire a lock. It waits while another machine holds it."""
-        return self._ask({"lock": {"key": self._cluster._lock(lock)}})
+        """Acquire a lock. The operation waits while another machine holds it."""
+        return self._request({"lock": {"key": self._cluster._lock(lock)}})
 
     def unlock(self, lock: str) -> DsmOp:
         """Release a lock."""
-        return self._ask({"unlock": {"key": self._cluster._lock(lock)}})
+        return self._request({"unlock": {"key": self._cluster._lock(lock)}})
 
     def barrier(self) -> DsmOp:
-        """Wait until all machines have called this."""
-        return self._ask("barrier")
+        """Wait until all machines have arrived at the barrier."""
+        return self._request("barrier")
 
     def work(self, time: Duration) -> DsmOp:
         """Compute for some simulated time."""
-        return self._ask({"work": {"time": nanoseconds(time, "time")}})
+        return self._request({"work": {"time": nanoseconds(time, "time")}})
 
     def share(self, count: int) -> slice:
-        """Return this machine's part of ``count`` things that are divided among all machines."""
+        """Return this machine's slice of ``count`` items that are divided evenly among all machines."""
         return part(count, self._cluster.nodes.index(self.name), len(self._cluster.nodes))
 
     def __repr__(self) -> str:
@@ -130,19 +130,19 @@ class DsmMachine:
 
 
 def word(value: Any) -> int:
-    """Return a value that a variable can hold."""
+    """Return ``value`` after checking that it is a 64-bit integer."""
     return units.whole(value, "value", WORD, least=-(2**63), most=2**63 - 1)
 
 
 def part(count: int, index: int, machines: int) -> slice:
-    """Return one of ``machines`` parts of ``count`` things: the first ones are longer if it does not come out even."""
+    """Return slice ``index`` of ``count`` items divided among ``machines``. The first slices get the remainder."""
     each, more = divmod(units.count(count, "count", least=0), machines)
     first = index * each + min(index, more)
     return slice(first, first + each + (index < more))
 
 
 def known(name: Any, parameter: str, all_names: Any, kind: str) -> str:
-    """Return a name that is known."""
+    """Return ``name`` after checking that it is one of ``all_names``."""
     if isinstance(name, str) and name in all_names:
         return str(name)
     allowed = f"{kind}: {', '.join(list(all_names)[:20]) or 'there are none'}"

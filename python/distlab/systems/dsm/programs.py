@@ -1,4 +1,4 @@
-"""Programs that run on every machine: what they see of the memory, and those that come with the package."""
+"""Programs that run on every machine: the interface for Python programs, and the setup of the built-in ones."""
 
 from __future__ import annotations
 
@@ -15,28 +15,28 @@ from ... import units
 from ..._core import Request, nanoseconds
 from ...errors import ParameterError, ParameterTypeError, ProgramError
 from ...units import Duration
-from .arrays import MOST_ACCESS, Array, belongs
+from .arrays import MAX_ACCESS_BYTES, Array, belongs
 from .machine import known, part, word
 
 if TYPE_CHECKING:
     from .cluster import Dsm
 
-__all__ = ["BUILT_IN", "ProgramMachine", "begin", "given"]
+__all__ = ["BUILT_IN", "ProgramMachine", "begin", "encode_arguments"]
 
 
 class ProgramMachine:
-    """The machine that a program runs on: its first argument, ``m``.
+    """The machine on which a program runs. It is the program's first argument, usually called ``m``.
 
-    A program yields what its methods return, and is sent the result: ``x = yield m.read("x")``.
+    A program yields the requests that these methods return, and receives their results: ``x = yield m.read("x")``.
 
     Attributes
     ----------
     name : str
         The name of the machine.
     index : int
-        Its number, from 0.
+        The index of the machine, from 0.
     machines : int
-        How many machines run the program.
+        The number of machines that run the program.
 
     Examples
     --------
@@ -62,16 +62,17 @@ class ProgramMachine:
         self._places, self._locks, self._arrays = places, locks, arrays
         self._last: Request | None = None
 
-    def _ask(self, *request: Any) -> Request:
+    def _request(self, *request: Any) -> Request:
         self._check()
         self._last = Request(*request)
         return self._last
 
     def _check(self) -> None:
-        """Raises an error if the last request was made and thrown away: without a yield nothing comes of it."""
+        """Raise an error if the last request was discarded without being yielded, and so had no effect."""
         last = self._last
-        if last is not None and not last.done and getrefcount(last) <= 3:  # here, in self, and as an argument
-            raise ProgramError(f"{self.name} asks for something without yield: write yield m.write(...), and so on")
+        # The three references are this variable, self._last and the argument of getrefcount.
+        if last is not None and not last.done and getrefcount(last) <= 3:
+            raise ProgramError(f"{self.name} made a request without yield: use yield m.write(...), and so on")
 
     def _check_place(self, place: Array) -> None:
         if not belongs(place, self._arrays):
@@ -83,75 +84,75 @@ class ProgramMachine:
         return self._places[name]
 
     def read(self, place: str | Array) -> Request:
-        """Read a variable, or some of an array: the result is a number, or a numpy array."""
+        """Read a variable, an array, or some rows of an array. The result is an integer or a numpy array."""
         if isinstance(place, Array):
             self._check_place(place)
             place._check_access()
             found = np.empty(place.shape, place.dtype)
-            return self._ask(2, place.at, 0, found.reshape(-1).view(np.uint8), found)
-        return self._ask(0, self._variable(place))
+            return self._request(2, place.at, 0, found.reshape(-1).view(np.uint8), found)
+        return self._request(0, self._variable(place))
 
     def write(self, place: str | Array, value: Any) -> Request:
-        """Write a variable, or some of an array."""
+        """Write a variable, an array, or some rows of an array."""
         if isinstance(place, Array):
             self._check_place(place)
-            return self._ask(3, place.at, 0, place._filled(value))
+            return self._request(3, place.at, 0, place._to_bytes(value))
         at = self._variable(place)
         try:
-            return self._ask(1, at, value if type(value) is int else word(value))
+            return self._request(1, at, value if type(value) is int else word(value))
         except OverflowError:
-            return self._ask(1, at, word(value))
+            return self._request(1, at, word(value))
 
     def lock(self, lock: str) -> Request:
         """Acquire a lock."""
-        return self._ask(4, self._locks.index(known(lock, "lock", self._locks, "a lock")))
+        return self._request(4, self._locks.index(known(lock, "lock", self._locks, "a lock")))
 
     def unlock(self, lock: str) -> Request:
         """Release a lock."""
-        return self._ask(5, self._locks.index(known(lock, "lock", self._locks, "a lock")))
+        return self._request(5, self._locks.index(known(lock, "lock", self._locks, "a lock")))
 
     def barrier(self) -> Request:
-        """Wait until all machines have come here."""
-        return self._ask(6, 0)
+        """Wait until all machines have arrived at the barrier."""
+        return self._request(6, 0)
 
     def work(self, time: Duration) -> Request:
         """Compute for some simulated time."""
-        return self._ask(7, nanoseconds(time, "time"))
+        return self._request(7, nanoseconds(time, "time"))
 
     def share(self, count: int) -> slice:
-        """Return this machine's part of ``count`` things that are divided among all machines."""
+        """Return this machine's slice of ``count`` items that are divided evenly among all machines."""
         return part(count, self.index, self.machines)
 
     def __repr__(self) -> str:
         return f"<ProgramMachine {self.name} of {self.machines}>"
 
 
-def given(dsm: Dsm, arguments: Sequence[Any]) -> str:
-    """Return the arguments of a program, and what it must know of the memory, as text."""
-    told = []
+def encode_arguments(dsm: Dsm, arguments: Sequence[Any]) -> str:
+    """Return the arguments of a program and the layout of the memory as JSON."""
+    encoded = []
     for place, argument in enumerate(arguments):
         if isinstance(argument, Array):
             dsm._check_place(argument)
-            told.append({"array": argument._as_data()})
+            encoded.append({"array": argument._as_data()})
             continue
         try:
-            told.append({"data": json.loads(json.dumps(argument))})
+            encoded.append({"data": json.loads(json.dumps(argument))})
         except (TypeError, ValueError):
             allowed = "an array of dsm.array, or data such as numbers, text and lists of them"
             raise ParameterTypeError(f"arguments[{place}]", argument, allowed) from None
     known_names = {"places": dsm._places, "locks": dsm._declared, "arrays": dsm._arrays}
-    return json.dumps({"host": "systems.dsm.programs.begin", **known_names, "arguments": told})
+    return json.dumps({"host": "systems.dsm.programs.begin", **known_names, "arguments": encoded})
 
 
 def begin(
     function: Callable[..., Any], data: Mapping[str, Any], machine: int, machines: int
 ) -> Generator[Any, Any, Any]:
-    """Begin a program on a machine."""
+    """Start a program on one machine."""
     arguments = [Array._from_data(it["array"]) if "array" in it else it["data"] for it in data["arguments"]]
     m = ProgramMachine(machine, machines, data["places"], data["locks"], data["arrays"])
     program = function(m, *arguments)
     if not inspect.isgenerator(program):
-        raise ProgramError(f"{function.__qualname__} is no generator function: a program yields what it needs")
+        raise ProgramError(f"{function.__qualname__} is not a generator function: a program must yield its requests")
     return _checked_at_end(program, m)
 
 
@@ -161,11 +162,11 @@ def _checked_at_end(program: Generator[Any, Any, Any], m: ProgramMachine) -> Gen
     return result
 
 
-# -- those that come with the package -----------------------------------------------------------------------
+# -- built-in programs --------------------------------------------------------------------------------------
 
 
 def _array(dsm: Dsm, name: str, shape: tuple[int, ...], dtype: str, values: Any = None) -> Array:
-    """An array of this name, or with a number behind it if that is taken."""
+    """Allocate an array with this name, or with a numeric suffix if the name is taken."""
     taken, free, number = dsm._taken(), name, 1
     while free in taken:
         number += 1
@@ -175,8 +176,8 @@ def _array(dsm: Dsm, name: str, shape: tuple[int, ...], dtype: str, values: Any 
 
 def _jacobi(dsm: Dsm, rows: int = 2_000, columns: int = 1_000, rounds: int = 100, alone: Duration = 237) -> Any:
     rows, columns = units.count(rows, "rows", least=3), units.count(columns, "columns", least=3)
-    if 4 * rows * columns > MOST_ACCESS:
-        raise ParameterError("rows", rows, f"at most {MOST_ACCESS // 4:,} cells, with {columns:,} columns")
+    if 4 * rows * columns > MAX_ACCESS_BYTES:
+        raise ParameterError("rows", rows, f"at most {MAX_ACCESS_BYTES // 4:,} cells, with {columns:,} columns")
     rounds = units.count(rounds, "rounds", most=2**31)
     values = np.random.default_rng(dsm.seed).random((rows, columns), "f4")
     grid = _array(dsm, "grid", values.shape, "f4", values)
@@ -185,7 +186,7 @@ def _jacobi(dsm: Dsm, rows: int = 2_000, columns: int = 1_000, rounds: int = 100
 
 
 def _matmul(dsm: Dsm, size: int = 128, alone: Duration = 20) -> Any:
-    size = units.count(size, "size", most=math.isqrt(MOST_ACCESS // 8))
+    size = units.count(size, "size", most=math.isqrt(MAX_ACCESS_BYTES // 8))
     numbers = np.arange(size * size, dtype="i8").reshape(size, size)
     left = _array(dsm, "left", numbers.shape, "i8", numbers % 17 - 8)
     right = _array(dsm, "right", numbers.shape, "i8", numbers % 13 - 6)
@@ -211,8 +212,9 @@ def _tsp(dsm: Dsm, cities: int = 11, step: Duration = "1ms") -> Any:
 
 
 def _quicksort(dsm: Dsm, count: int = 262_144, least: int = 1_024, thousand: Duration = "0.8ms") -> Any:
-    count, least = units.count(count, "count", most=MOST_ACCESS // 8), units.count(least, "least", most=2**20)
-    numbers = np.random.default_rng(dsm.seed).integers(0, 2**31, count)  # of 32 bits: the other half never changes
+    count, least = units.count(count, "count", most=MAX_ACCESS_BYTES // 8), units.count(least, "least", most=2**20)
+    # The values have 32 bits, so the upper word of each item never appears in a diff.
+    numbers = np.random.default_rng(dsm.seed).integers(0, 2**31, count)
     stack = np.zeros(2 + 2 * (count // least + 64), "i8")
     stack[:4] = 1, 0, 0, count
     places = {
@@ -224,7 +226,7 @@ def _quicksort(dsm: Dsm, count: int = 262_144, least: int = 1_024, thousand: Dur
 
 
 def _sum(dsm: Dsm, count: int = 100_000, thousand: Duration = "1ms") -> Any:
-    count = units.count(count, "count", most=MOST_ACCESS // 8)
+    count = units.count(count, "count", most=MAX_ACCESS_BYTES // 8)
     numbers = _array(dsm, "numbers", (count,), "i8", np.arange(1, count + 1))
     sums = _array(dsm, "sums", (len(dsm.nodes),), "i8")
     return {"numbers": numbers.at, "count": count, "sums": sums.at, "work": nanoseconds(thousand, "thousand")}
@@ -237,7 +239,7 @@ BUILT_IN: Mapping[str, Callable[..., Any]] = {
     "quicksort": _quicksort,
     "sum": _sum,
 }
-"""The programs written in Rust: each function makes its arrays, and returns what it is given."""
+"""The built-in programs. Each function allocates the arrays, and returns the parameters of the Rust program."""
 
 LOCKS = ("queue", "bound")
-"""Locks that these programs use."""
+"""The locks that the built-in programs use."""

@@ -1,4 +1,4 @@
-"""Convert the access logs of machines to memory traces, and present the data races in them."""
+"""Converts the access logs of machines to memory traces, and finds the data races in them."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ EVENT = np.dtype([("at", "<u8"), ("size", "<u4"), ("kind", "<u4")])
 READ, WRITE, RELEASE, ACQUIRE, ARRIVE, DEPART = range(6)
 
 WORD = 8
-"""How many bytes an access of a trace has."""
+"""The size of each access in a memory trace, in bytes."""
 
 
 @savable
 class Race(NamedTuple):
-    """Two accesses of one place, at least one of them a write, that no lock or barrier orders.
+    """A data race: two accesses to the same bytes, at least one of them a write, that no lock or barrier orders.
 
     Attributes
     ----------
@@ -35,7 +35,7 @@ class Race(NamedTuple):
     machines : tuple of (str, str)
         The two machines.
     accesses : tuple of (str, str)
-        What each did: ``"read"`` or ``"write"``.
+        The kind of each access: ``"read"`` or ``"write"``.
     """
 
     name: str
@@ -44,10 +44,10 @@ class Race(NamedTuple):
 
 
 def events(log: tuple[bytes, bool], machine: str) -> NDArray[Any]:
-    """Return the events of a log; an error if some are missing."""
+    """Return the events of an access log. Raise an error if the log was truncated."""
     found, cut_short = log
     if cut_short:
-        raise ParameterError("machine", machine, "one with at most 4,000,000 accesses that do not follow one another")
+        raise ParameterError("machine", machine, "one with at most 4,000,000 accesses, counting adjacent ones as one")
     return np.frombuffer(found, EVENT)
 
 
@@ -82,7 +82,7 @@ def find_races(
     barriers : sequence of int, optional
         The number of arrivals of each machine before its log. Needed only if a log begins inside a barrier.
     """
-    # A program that was stopped at a barrier leaves unequal counts behind, so they are used only where they are needed.
+    # A program that was aborted at a barrier leaves unequal counts, so use them only where they are needed.
     if barriers is None or not any(map(_begins_inside_barrier, logs)):
         barriers = [0] * len(logs)
     columns = [

@@ -1,4 +1,4 @@
-"""A program that runs on all machines, and what it has cost."""
+"""The run of a program on all machines: its results, costs and data races."""
 
 from __future__ import annotations
 
@@ -27,19 +27,20 @@ class Run(Op):
     Attributes
     ----------
     status : str
-        ``"pending"``, ``"ok"``, or ``"fail"``: it could not go on, and :attr:`reason` says who waits for what.
+        ``"pending"``, ``"ok"``, or ``"fail"``, in which case :attr:`reason` gives the cause.
     time : float
         Seconds from the start until the last machine ended; nan while it runs.
     messages : int
-        Messages sent until then, without repeated ones.
+        The number of messages sent during the run, without retransmissions.
     payload : int
-        Bytes of the memory that were in them.
+        The bytes of page data in those messages.
     diffs : int
-        Diffs made until then.
+        The number of diffs made during the run.
     results : list
-        What the program returned on each machine.
+        The return value of the program on each machine.
     arrays : dict of str to Array
-        The arrays that a program by name has made, such as ``run.arrays["numbers"]``, or that a function was given.
+        The arrays that a built-in program has allocated, such as ``run.arrays["numbers"]``, or that were passed to a
+        function.
 
     Examples
     --------
@@ -66,7 +67,7 @@ class Run(Op):
 
     @property
     def _open(self) -> list[int]:
-        """The operations that are not answered, but for those of machines that have crashed."""
+        """The pending operations of the run, except those on machines that have crashed."""
         if self._kept["end"] is not None:
             return []
         return [row["id"] for row in self._rows if row["outcome"] is None and not self._is_lost(row["node"])]
@@ -82,29 +83,29 @@ class Run(Op):
             return "fail"
         if all(row["outcome"] == "ok" for row in rows):
             return "ok"
-        return "fail" if not self._open or self._cluster._stuck() else "pending"
+        return "fail" if not self._open or self._cluster._deadlock() else "pending"
 
     @property
     def reason(self) -> str | None:
-        """Why it failed: who waits for what, which machine has crashed, ..."""
+        """The cause of a failure, such as a deadlock, an exception or a crashed machine."""
         if self._kept["why"]:
             return str(self._kept["why"])
         if refused := self._refused:
             return "; ".join(f"{name}: {it['detail'] or it['reason']}" for name, it in refused.items())
         if self._open:
-            return self._cluster._stuck()
+            return self._cluster._deadlock()
         lost = [row["node"] for row in self._rows if row["outcome"] != "ok"]
         return f"{', '.join(lost)} crashed" if lost else None
 
     @property
     def _refused(self) -> dict[str, Any]:
-        """Of each machine on which it has failed: why."""
+        """The failure reply of each machine on which the program has failed."""
         failed = [row for row in self._rows if row["outcome"] == "fail" and row["reply"] is not None]
         return {row["node"]: row["reply"]["shared_memory"]["refused"] for row in failed}
 
     @property
     def _error(self) -> str | None:
-        """What it has raised, if it has."""
+        """The first exception that the program has raised, as text; None if there is none."""
         raised = [f"{name}: {it['detail']}" for name, it in self._refused.items() if it["reason"] == "raised"]
         return raised[0] if raised else None
 
@@ -122,7 +123,7 @@ class Run(Op):
 
     @property
     def result(self) -> Any:
-        """What the program returned on the first machine."""
+        """The return value of the program on the first machine."""
         return self.results[0]
 
     @property
@@ -158,7 +159,7 @@ class Run(Op):
 
     @property
     def races(self) -> list[Race]:
-        """The data races: who read or wrote what another one wrote, with no lock or barrier between them.
+        """The data races: conflicting accesses by two machines that no lock or barrier orders.
 
         Examples
         --------

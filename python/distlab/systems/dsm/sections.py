@@ -1,4 +1,4 @@
-"""A workload of critical sections: it has no data race, and makes every protocol send messages."""
+"""A race-free workload of critical sections, which makes every protocol send messages."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ STEPS = 5
 
 
 def critical_sections(
-    machines: int, rounds: int, variables: Sequence[str], locks: Sequence[str], first: int, dice: random.Random
+    machines: int, rounds: int, variables: Sequence[str], locks: Sequence[str], first: int, rng: random.Random
 ) -> Iterator[tuple[Any, ...]]:
-    """Yield the commands of one critical section for each machine and round, for machines that take turns.
+    """Yield the commands of one critical section per machine and round, interleaved for machines that take turns.
 
-    The i-th variable is guarded by lock i, counted round and round. The written values are distinct, from ``first`` on.
+    Variable i is guarded by lock i modulo the number of locks. The written values are distinct, starting at ``first``.
     """
 
     def section(value: int) -> list[tuple[Any, ...]]:
-        place = int(dice.random() * len(variables))
-        lock, guarded = locks[place % len(locks)], variables[place % len(locks) :: len(locks)]
-        own, other = variables[place], guarded[int(dice.random() * len(guarded))]
+        index = int(rng.random() * len(variables))
+        lock, guarded = locks[index % len(locks)], variables[index % len(locks) :: len(locks)]
+        own, other = variables[index], guarded[int(rng.random() * len(guarded))]
         return [("lock", lock), ("read", own), ("write", own, value), ("read", other), ("unlock", lock)]
 
     for start in range(first, first + rounds * machines, machines):

@@ -1,4 +1,4 @@
-"""How much faster a program runs on more machines."""
+"""The parallel speedup of a program on a shared memory."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .arrays import Array
 __all__ = ["SpeedUp"]
 
 last_arguments: dict[Callable[..., Any], tuple[Any, ...]] = {}
-"""With which arguments a function was started last."""
+"""The arguments with which each function was last started."""
 
 
 @dataclass(frozen=True)
@@ -32,9 +32,9 @@ class SpeedUp(Savable):
     machines : list of int
         The numbers of machines.
     times : list of float
-        The simulated time on each, in seconds.
+        The simulated running time for each number of machines, in seconds.
     messages, payload : list of int
-        The messages sent, and the bytes of memory in them.
+        The numbers of messages sent, and the bytes of page data in them.
     alone : float
         The time on one machine.
     """
@@ -48,12 +48,12 @@ class SpeedUp(Savable):
 
     @property
     def speed_ups(self) -> list[float]:
-        """How many times as fast as on one machine, for each number of machines."""
-        # In no time at all, it is as fast on any number of machines.
+        """The speedup over one machine, for each number of machines."""
+        # Equal times give 1, even if both are 0.
         return [1.0 if time == self.alone else self.alone / time if time else math.inf for time in self.times]
 
     def __getitem__(self, machines: int) -> float:
-        """The speed-up on so many machines."""
+        """Return the speedup on this number of machines."""
         if machines not in self.machines:
             raise ParameterError("machines", machines, f"one of {self.machines}")
         return self.speed_ups[self.machines.index(machines)]
@@ -92,13 +92,15 @@ def measure(
         own = [dsm.array(it.name, it.shape, it.dtype, it.values) if isinstance(it, Array) else it for it in arguments]
         run = dsm.start(program, *own, **sizes)
         if not dsm.run_until(run, timeout) or run.status != "ok":
-            raise ParameterError("program", program, f"one that ends within {timeout}", run.reason or "it still runs")
+            raise ParameterError(
+                "program", program, f"one that ends within {timeout}", run.reason or "it is still running"
+            )
         runs[count] = (run.time, run.messages, run.payload)
     name = program if isinstance(program, str) else program.__name__
     times, messages, payload = ([runs[count][it] for count in counts] for it in range(3))
     return SpeedUp(name, counts, times, messages, payload, runs[1][0])
 
 
-def as_list(values: Any) -> Any:
-    """Return a copy of an array that nobody else changes."""
+def copy_of(values: Any) -> Any:
+    """Return a private copy of an array, or None."""
     return None if values is None else np.array(values)

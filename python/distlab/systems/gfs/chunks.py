@@ -1,4 +1,4 @@
-"""What a file consists of, and what each of its regions is: seen from outside, on all replicas."""
+"""The chunks of a file, and the consistency state of its regions across all replicas."""
 
 from __future__ import annotations
 
@@ -20,15 +20,15 @@ class Chunk(NamedTuple):
     Attributes
     ----------
     handle : int
-        Its name, which no other chunk ever has. Files that share it are snapshots of each other.
+        The unique ID of the chunk. Files that share a chunk are snapshots of each other.
     version : int
-        Its version: every lease begins with a new one.
+        The chunk version, which increases with every new lease.
     primary : str or None
-        The chunkserver that has the lease, and so decides the order of writes; None if there is no lease.
+        The chunkserver that holds the lease and orders the writes; None if there is no lease.
     lease : float or None
         The simulated time, in seconds, at which the lease ends if it is not extended.
     replicas : list of str
-        The chunkservers that have it, as far as the master knows.
+        The chunkservers that have a replica, according to the master.
     """
 
     handle: int
@@ -42,8 +42,8 @@ class Chunk(NamedTuple):
 class Region(NamedTuple):
     """A region of a file, from byte ``start`` up to but not including ``end``, and its ``state``.
 
-    The state is ``"defined"`` (all replicas have what one client wrote), ``"undefined"`` (replicas agree, but writes of
-    several clients have mingled), ``"inconsistent"`` (replicas differ) or ``"unwritten"`` (padding and holes).
+    The state is ``"defined"`` (all replicas have the data of one write), ``"undefined"`` (the replicas agree, but
+    concurrent writes are interleaved), ``"inconsistent"`` (the replicas differ) or ``"unwritten"`` (padding and holes).
     """
 
     start: int
@@ -53,7 +53,7 @@ class Region(NamedTuple):
 
 @savable
 class Writer(NamedTuple):
-    """A whole write of a client."""
+    """One write of a client, which may span several chunks."""
 
     op: int
     at: int
@@ -66,18 +66,18 @@ def regions(chunks: Sequence[Sequence[Mapping[str, Any]]], chunk_size: int, bloc
     for index, replicas in enumerate(chunks):
         size = max((len(it["data"]) for it in replicas), default=0)
         size = size if index == len(chunks) - 1 else chunk_size
-        alike = all(it["data"] == replicas[0]["data"] for it in replicas[1:])
+        identical = all(it["data"] == replicas[0]["data"] for it in replicas[1:])
         marks = [_Marks(it) for it in replicas]
         for start, end in pairwise(_cuts(replicas, size, block_size)):
-            if alike or _agree(replicas, start, end):
+            if identical or _agree(replicas, start, end):
                 state, writer = _written(marks, start)
             else:
                 state, writer = "inconsistent", None
             found.append((index * chunk_size + start, index * chunk_size + end, state, writer))
-    mingled = _mingled(found)
+    interleaved = _interleaved(found)
     joined: list[Region] = []
     for start, end, state, _ in found:
-        state = "undefined" if start in mingled else state
+        state = "undefined" if start in interleaved else state
         if joined and joined[-1].state == state:
             joined[-1] = joined[-1]._replace(end=end)
         else:
@@ -86,7 +86,7 @@ def regions(chunks: Sequence[Sequence[Mapping[str, Any]]], chunk_size: int, bloc
 
 
 def _cuts(replicas: Iterable[Mapping[str, Any]], size: int, block_size: int) -> list[int]:
-    """Between these places all bytes of a replica have the same history."""
+    """Return the offsets between which all bytes of each replica have the same origin."""
     cuts = {0, size}
     for replica in replicas:
         cuts.add(len(replica["data"]))
@@ -99,7 +99,7 @@ def _cuts(replicas: Iterable[Mapping[str, Any]], size: int, block_size: int) -> 
 
 
 def _agree(replicas: Sequence[Mapping[str, Any]], start: int, end: int) -> bool:
-    """Whether replicas have the same bytes between two places."""
+    """Return True if all replicas have the same bytes from ``start`` to ``end``."""
 
     def bytes_of(replica: Mapping[str, Any]) -> Content:
         part: Content = replica["data"][start:end]
@@ -109,7 +109,7 @@ def _agree(replicas: Sequence[Mapping[str, Any]], start: int, end: int) -> bool:
 
 
 class _Marks:
-    """What was written to a replica: ranges in order, and by whom."""
+    """The written ranges of a replica in order, each with the write that produced it."""
 
     def __init__(self, replica: Mapping[str, Any]) -> None:
         marks = replica["marks"]
@@ -117,21 +117,21 @@ class _Marks:
         self.written: Sequence[Mapping[str, Any]] = [whole] if marks is None else marks["written"]
         self._begins: list[int] = [it["from"] for it in self.written]
 
-    def at(self, place: int) -> Any:
-        """The range that a byte is in; None if it was not written."""
-        before = bisect_right(self._begins, place) - 1
-        return self.written[before] if before >= 0 and place < self.written[before]["to"] else None
+    def at(self, offset: int) -> Any:
+        """Return the range that contains a byte; None if the byte was never written."""
+        before = bisect_right(self._begins, offset) - 1
+        return self.written[before] if before >= 0 and offset < self.written[before]["to"] else None
 
 
 def _written(replicas: Iterable[_Marks], start: int) -> tuple[str, Writer | None]:
-    """Whether somebody has written some bytes that replicas agree about, and who, if it was no record."""
+    """Return the state of bytes on which the replicas agree, and their write; None for records and holes."""
     marks = [mark for it in replicas if (mark := it.at(start)) is not None]
     writer = next((Writer(**it["by"]) for it in marks if it["by"] is not None), None)
     return ("defined" if marks else "unwritten"), writer
 
 
-def _mingled(found: Iterable[tuple[int, int, str, Writer | None]]) -> set[int]:
-    """Where pieces begin that several writes were to cover which no order explains: each comes before another one."""
+def _interleaved(found: Iterable[tuple[int, int, str, Writer | None]]) -> set[int]:
+    """Return the starts of the ranges whose overlapping writes fit no serial order, because they form a cycle."""
     seen = [(start, writer) for start, _, _, writer in found if writer is not None]
     waiting = sorted({writer for _, writer in seen}, key=lambda it: it.at, reverse=True)
     after: dict[Writer, set[Writer]] = {it: set() for it in waiting}
@@ -145,12 +145,12 @@ def _mingled(found: Iterable[tuple[int, int, str, Writer | None]]) -> set[int]:
         for other in here:
             if other != last:
                 after[other].add(last)
-    circle_of = _circles(after)
-    return {start for start, last, here in covers if sum(circle_of[it] == circle_of[last] for it in here) > 1}
+    component_of = _components(after)
+    return {start for start, last, here in covers if sum(component_of[it] == component_of[last] for it in here) > 1}
 
 
-def _circles(after: Mapping[Writer, set[Writer]]) -> dict[Writer, int]:
-    """Number writers, the same for those who come after each other in a circle."""
+def _components(after: Mapping[Writer, set[Writer]]) -> dict[Writer, int]:
+    """Return the strongly connected component of each write in the overwrite graph (Kosaraju's algorithm)."""
     ended, seen = list[Writer](), set[Writer]()
     for first in after:
         path = [] if first in seen else [(first, iter(after[first]))]

@@ -28,19 +28,19 @@ class GfsOp(Op):
     Attributes
     ----------
     status : str
-        ``"pending"``; ``"ok"``; ``"fail"``: it had no effect; ``"info"``: some of it may have happened.
+        ``"pending"``, ``"ok"``, ``"fail"`` (it had no effect) or ``"info"`` (it may have taken effect in part).
     result : object
-        Of ``read`` the bytes, of ``append`` the offset that the file system chose, of ``write`` how many bytes were
-        written, of ``list`` the names, of ``stat`` a dict; None for all others, and while there is none.
+        The bytes for ``read``, the chosen offset for ``append``, the number of bytes for ``write``, the names for
+        ``list``, and a dict for ``stat``. None for other operations, and while pending.
     reason : str or None
-        Why it did not succeed: ``"exists"``, ``"missing"``, ``"no-parent"``, ``"not-empty"``, ``"too-large"`` (a record
-        above the limit), ``"gap"`` (a whole chunk would be missing before it) or ``"unavailable"``.
+        The cause of a failure: ``"exists"``, ``"missing"``, ``"no-parent"``, ``"not-empty"``, ``"too-large"`` (a record
+        above the limit), ``"gap"`` (a write would skip a whole chunk) or ``"unavailable"``.
     """
 
     _cluster: Gfs
 
     def _ended(self) -> tuple[str, Any]:
-        """How it ended, and with what."""
+        """Return the kind of the reply and its payload."""
         reply = self.reply
         if reply is None:
             return "", None
@@ -49,35 +49,35 @@ class GfsOp(Op):
 
     @property
     def result(self) -> Any:
-        how, what = self._ended()
-        if how == "bytes":
-            return bytes(what["content"])
-        if how == "file":
-            return dict(what)
-        if how == "folder":
-            return {"names": what}
-        return what if how in ("names", "written", "offset") else None
+        kind, payload = self._ended()
+        if kind == "bytes":
+            return bytes(payload["content"])
+        if kind == "file":
+            return dict(payload)
+        if kind == "folder":
+            return {"names": payload}
+        return payload if kind in ("names", "written", "offset") else None
 
     @property
     def content(self) -> Content | None:
-        """What was read, as a :class:`distlab.Content`: nothing is copied, however much it is."""
-        how, what = self._ended()
-        return what["content"] if how == "bytes" else None
+        """The result of a read as a :class:`distlab.Content`, which avoids copying large data."""
+        kind, payload = self._ended()
+        return payload["content"] if kind == "bytes" else None
 
     @property
     def reason(self) -> str | None:
-        how, what = self._ended()
-        return what["reason"] if how in ("refused", "unsure") else None
+        kind, payload = self._ended()
+        return payload["reason"] if kind in ("refused", "unsure") else None
 
     @property
     def sources(self) -> list[tuple[int, int, str]]:
-        """Of a read, where the bytes came from: of each chunk the handle, the version, and the chunkserver."""
-        how, what = self._ended()
-        return [tuple(it) for it in what["from"]] if how == "bytes" else []
+        """The replicas that served a read: the handle, version and chunkserver of each chunk."""
+        kind, payload = self._ended()
+        return [tuple(it) for it in payload["from"]] if kind == "bytes" else []
 
 
 class GfsRecords(GfsOp):
-    """A read of all records in a file: the result is a list of them."""
+    """A read of all records in a file. Its result is the list of records."""
 
     @property
     def result(self) -> Any:
@@ -86,7 +86,7 @@ class GfsRecords(GfsOp):
 
 
 class GfsClient:
-    """A client of the Google File System: a node of its own.
+    """A client of the Google File System. Each client is a separate node.
 
     Every method returns an operation, which is pending until the cluster has run for long enough.
 
@@ -105,12 +105,12 @@ class GfsClient:
         self._cluster = cluster
         self.name = name
 
-    def _ask(self, call: Any) -> GfsOp:
+    def _request(self, call: Any) -> GfsOp:
         with units.called("", ".".join(("call", *self._cluster._within))):
             return GfsOp(self._cluster, self._cluster.call(self.name, self._cluster._wrapped(call)).number)
 
     def _names(self, verb: str, **paths: str) -> GfsOp:
-        return self._ask({"names": {verb: {name: checked_path(it, name) for name, it in paths.items()}}})
+        return self._request({"names": {verb: {name: checked_path(it, name) for name, it in paths.items()}}})
 
     def create(self, path: str) -> GfsOp:
         """Create an empty file."""
@@ -121,7 +121,7 @@ class GfsClient:
         return self._names("mkdir", path=path)
 
     def delete(self, path: str) -> GfsOp:
-        """Delete a file or an empty directory. For a while a file can be had back with :meth:`undelete`."""
+        """Delete a file or an empty directory. Until the trash is purged, :meth:`undelete` can restore a file."""
         return self._names("delete", path=path)
 
     def undelete(self, path: str) -> GfsOp:
@@ -142,7 +142,7 @@ class GfsClient:
         return self._names("rename", path=path, to=to)
 
     def snapshot(self, path: str, to: str) -> GfsOp:
-        """Copy a file, or a directory with all that is in it, as it is now. Chunks are shared until they change.
+        """Take a copy-on-write snapshot of a file or a directory tree. Chunks are shared until they are written.
 
         Examples
         --------
@@ -155,20 +155,20 @@ class GfsClient:
         return self._names("snapshot", path=path, to=to)
 
     def stat(self, path: str) -> GfsOp:
-        """Return the ``size`` of a file in bytes and how many ``chunks`` it has; of a directory how many ``names``."""
-        return self._ask({"stat": {"path": checked_path(path)}})
+        """Return the ``size`` in bytes and number of ``chunks`` of a file, or the count of a directory's ``names``."""
+        return self._request({"stat": {"path": checked_path(path)}})
 
     def read(self, path: str, offset: Size, length: Size, *, replica: str | None = None) -> GfsOp:
-        """Read bytes of a file; at its end there are fewer, or none.
+        """Read a byte range of a file. The result is shorter, or empty, if the range extends past the end.
 
         Parameters
         ----------
         path : str
             The file.
         offset, length : int or str
-            From which byte on, and how many.
+            The offset of the first byte, and the number of bytes.
         replica : str, optional
-            The chunkserver to read from; by default the closest. What it has may be stale.
+            The chunkserver to read from; by default the closest. Its replica may be stale.
 
         Examples
         --------
@@ -185,12 +185,12 @@ class GfsClient:
         }
         if replica is not None:
             call["replica"] = self._cluster._chunkserver(replica, "replica")
-        return self._ask({"read": call})
+        return self._request({"read": call})
 
     def write(self, path: str, offset: Size, data: Any) -> GfsOp:
-        """Write bytes at an offset. What is missing before them becomes zeros, but a whole chunk may not be missing.
+        """Write bytes at an offset. A gap before them is filled with zeros, but must not include a whole chunk.
 
-        Writes of several clients at the same place are in one order within a chunk; across chunks, they may mingle.
+        Concurrent writes are serialized within each chunk. Writes that span several chunks may be interleaved.
 
         Examples
         --------
@@ -203,20 +203,21 @@ class GfsClient:
         content = as_content(data)
         offset = units.size(offset, "offset", least=0, most=2**62 - len(content))
         self._cluster._check_size(len(content), len(content) // self._cluster._config["chunk_size"], "data")
-        return self._ask({"write": {"path": checked_path(path), "offset": offset, "data": content}})
+        return self._request({"write": {"path": checked_path(path), "offset": offset, "data": content}})
 
     @aliases(attempts="tries")
     def append(self, path: str, data: Any, *, tries: int | None = None) -> GfsOp:
-        """Append a record, at an offset that the file system chooses: the result.
+        """Append a record atomically, at an offset that the file system chooses. The result is that offset.
 
         Parameters
         ----------
         path : str
             The file.
         data : bytes
-            The record. It must not be empty, and never lies in two chunks.
+            The record, which must not be empty. It never spans two chunks.
         tries : int, optional
-            How often to try. By default until it succeeds; then the record may be in the file more than once.
+            The maximum number of attempts; unlimited by default. After a retry, the record may be in the file more than
+            once.
         attempts
             The old name of ``tries``.
 
@@ -231,18 +232,19 @@ class GfsClient:
         content = as_content(data)
         if not len(content):
             raise ParameterError("data", data, "a record of at least one byte")
-        most = None if tries is None else units.count(tries, "tries", most=2**31)
-        return self._ask({"append": {"path": checked_path(path), "data": content, "attempts": most}})
+        attempts = None if tries is None else units.count(tries, "tries", most=2**31)
+        return self._request({"append": {"path": checked_path(path), "data": content, "attempts": attempts}})
 
     def record(self, path: str, data: Any) -> GfsOp:
-        """Append a record with a number and a checksum, for :meth:`records`: these take 24 bytes more."""
+        """Append a record with a 24-byte header, whose ID and checksum let :meth:`records` deduplicate it."""
         path, content = checked_path(path), as_content(data)
         return self.append(path, framed(self._cluster._next_record(), bytes(content)))
 
     def records(self, path: str) -> GfsRecords:
         """Read all records that were appended with :meth:`record`, each exactly once.
 
-        A record that a replica has missed is appended again, further on, so a file may have it twice, or in part.
+        A failed append is retried at a later offset, so the file may contain duplicates and fragments of a record.
+        These are filtered out.
 
         Examples
         --------
@@ -257,7 +259,7 @@ class GfsClient:
         """
         return GfsRecords(self._cluster, self.read(path, 0, 2**62).number)
 
-    # Last, since it has the name of a type.
+    # Defined last, because it shadows the built-in type in annotations.
     def list(self, path: str) -> GfsOp:
         """List the names in a directory, in alphabetical order."""
         return self._names("list", path=path)
@@ -267,7 +269,7 @@ class GfsClient:
 
 
 def checked_path(path: Any, parameter: str = "path") -> str:
-    """Return an absolute path."""
+    """Return ``path`` after checking that it is a valid absolute path."""
     found = units.text(path, parameter, ALLOWED)
     if not _is_absolute(found):
         raise ParameterError(parameter, path, ALLOWED)
@@ -281,7 +283,7 @@ def _is_absolute(path: str) -> bool:
 
 
 def as_content(data: Any, parameter: str = "data") -> Content:
-    """Return bytes as a content, without copying them."""
+    """Return bytes as a ``Content``, without copying them."""
     if isinstance(data, Content):
         return data
     if isinstance(data, str | Sequence) and not isinstance(data, bytes | bytearray | memoryview):

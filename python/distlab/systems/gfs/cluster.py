@@ -33,27 +33,29 @@ __all__ = ["Gfs"]
 ADMINISTRATION = ("install", "store", "replicate", "receive", "damage", "promote", "hand_over")
 """Calls to nodes that are not operations on files."""
 
-ABOUT_FILES = (
+REQUEST_KINDS = (
     *("lookup", "located", "ask", "told", "read", "data", "push", "pushed"),
     *("commit", "apply", "applied", "done", "full"),
 )
-"""The kinds of messages that carry out what clients ask for."""
+"""The kinds of messages that serve client requests."""
 
-MOST_SERVERS = 100_000
-"""The most chunkservers. Every shadow tracks them all, so shadows times chunkservers is limited to ten times this."""
+MAX_SERVERS = 100_000
+"""The maximum number of chunkservers. Shadows times chunkservers is limited to ten times this number."""
 
-MOST_CHUNKS, MOST_REPLICAS = 2_000_000, 5_000_000
-"""The most chunks, and replicas of them, that installed files may bring a cluster to: about 1 GB of memory."""
+MOST_SERVERS = MAX_SERVERS  # the old name, which the package still resolves
 
-LONGEST_RECOVERY_NS = 365 * 86_400 * units.SECOND
-"""The most time that a fault run waits for recovery, however long the timeouts are."""
+MAX_CHUNKS, MAX_REPLICAS = 2_000_000, 5_000_000
+"""The maximum numbers of chunks and replicas after files are installed. They take about 1 GB of memory."""
 
-NOWHERE = 2**32 - 1
-"""The rack of whoever is in none."""
+MAX_RECOVERY_NS = 365 * 86_400 * units.SECOND
+"""The maximum time that a fault run waits for recovery, however long the timeouts are."""
+
+NO_RACK = 2**32 - 1
+"""The rack number of a node that is in no rack."""
 
 
 class GfsOptions(ClusterOptions, total=False):
-    """The options of :class:`distlab.Gfs`, where they are described."""
+    """The options of :class:`distlab.Gfs`, which documents them."""
 
     chunk_size: Size
     replicas: int
@@ -72,7 +74,7 @@ class GfsOptions(ClusterOptions, total=False):
     clone_rate: Bandwidth
 
 
-HURRIED: Mapping[str, Any] = {
+FAST_OPTIONS: Mapping[str, Any] = {
     "chunk_size": 64,
     "record_limit": 32,
     "block_size": 16,
@@ -81,7 +83,7 @@ HURRIED: Mapping[str, Any] = {
     "timeout": "0.1s",
     "cache": "3s",
 }
-"""Options with which much happens in little time."""
+"""Options with tiny chunks and short timeouts, for the scenarios that expose mutants."""
 
 
 class Gfs(Cluster):
@@ -92,45 +94,48 @@ class Gfs(Cluster):
     Parameters
     ----------
     nodes : int
-        How many chunkservers.
+        The number of chunkservers.
     chunk_size : int or str
         The size of a chunk, in bytes or as text such as ``"1MiB"``.
     replicas : int
-        How many chunkservers keep each chunk.
+        The replication factor: the number of chunkservers that store each chunk.
     record_limit : int or str, optional
-        The most bytes of an appended record; by default a quarter of a chunk.
+        The maximum size of an appended record in bytes; by default a quarter of a chunk.
     block_size : int or str
-        How many bytes of a chunk have a checksum of their own.
+        The number of bytes that one checksum covers.
     lease : duration
-        How long a chunkserver may decide the order of writes to a chunk before it must ask again.
+        The duration of a chunk lease, during which one replica, the primary, orders the writes.
     ack : {"all", "eager"}
-        When a write is acknowledged: once all replicas have it, or once the primary has it. Then it can be lost.
+        Whether a write is acknowledged once all replicas have it, or once the primary has it. With ``"eager"``,
+        acknowledged writes can be lost.
     racks : int or mapping of str to str, optional
-        In how many racks the chunkservers are, in turn; or the rack of each node by name, which may include clients.
-        The replicas of a chunk are never all in one rack, and data takes the way through the fewest racks.
+        The number of racks, over which the chunkservers are distributed round robin; or the rack of each node by name,
+        which may include clients. The replicas of a chunk are spread over at least two racks, and data is forwarded
+        along the path that crosses the fewest racks.
     shadows : int
-        How many shadow masters.
+        The number of shadow masters.
     log : {"shipped", "raft"}
-        Who keeps the master's log. ``"shipped"``: the master sends it to its shadows, and each has all of it before a
-        client is told of a change; while one is down, nothing changes, and :meth:`promote` replaces a lost master.
-        ``"raft"``: the master and its shadows keep it by Raft. Changes need a majority of them, which elects another
-        master if it has not heard from the old one for as long as ``timeout``: messages must take much less.
+        The replication of the master's operation log. ``"shipped"``: a change is acknowledged when all shadows have it,
+        so changes block while a shadow is down, and failover is manual with :meth:`promote`. ``"raft"``: a change needs
+        a majority of the master and its shadows, which elect a new master after ``timeout`` without a message from the
+        old one. Message latency must be far below ``timeout``.
     push : {"pipeline", "chain", "star"}
-        How data gets to the replicas: each forwards it as it arrives, or once it has all, or the client sends all.
+        The path of the data to the replicas: a chain in which each server forwards bytes as they arrive, a chain with
+        store-and-forward, or directly from the client to each replica.
     trash : duration
-        How long a deleted file can be restored.
+        The time for which a deleted file can be restored.
     cache : duration
-        How long a client relies on what it was told about the location of a chunk.
+        The time for which a client caches the location of a chunk.
     heartbeat : duration
-        The time between two heartbeats of a chunkserver. After 5 missing ones it counts as lost.
+        The heartbeat interval of the chunkservers. A chunkserver that misses 5 heartbeats counts as failed.
     timeout : duration
-        How long a node waits for an answer before it asks again; longer for large data.
+        The time after which a request is retried. It is extended for large transfers.
     clones : int, optional
-        How many chunks are cloned at the same time; by default 2 for every 5 chunkservers.
+        The maximum number of chunks that are re-replicated (cloned) at once; by default 2 for every 5 chunkservers.
     clone_rate : float or str
-        The most bytes per second for each clone, or text such as ``"6.25MB/s"``.
+        The bandwidth limit of each clone, in bytes per second or as text such as ``"6.25MB/s"``.
     mutant : str, optional
-        A rule that is broken, for mutation tests: one of ``Gfs.mutants``.
+        A deliberate bug, for mutation testing: one of ``Gfs.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     chunkservers
@@ -159,11 +164,11 @@ class Gfs(Cluster):
     """
 
     _protocol = "gfs"
-    _request_kinds = ABOUT_FILES
+    _request_kinds = REQUEST_KINDS
     _limit = Limit(("wipe",))
-    _within: ClassVar[tuple[str, ...]] = ("gfs",)  # where in a node, and in what it says, the file system is
-    _prefix: ClassVar[str] = "c"  # of the names of chunkservers
-    _others: ClassVar[tuple[str, ...]] = ()  # nodes that are neither for files nor clients
+    _within: ClassVar[tuple[str, ...]] = ("gfs",)  # the keys above the GFS data in states, calls and replies
+    _prefix: ClassVar[str] = "c"  # the prefix of the chunkservers' names
+    _others: ClassVar[tuple[str, ...]] = ()  # nodes other than masters, chunkservers and clients
     _administration: ClassVar[tuple[str, ...]] = ADMINISTRATION
     # The kinds of calls that take no simulated time.
     _instant: ClassVar[tuple[str, ...]] = ("allocate", "store", "replicate", "receive", "damage", "promote")
@@ -181,21 +186,23 @@ class Gfs(Cluster):
     )
 
     _provoked: ClassVar[Mapping[str, Provocation]] = {
-        **dict.fromkeys(mutants, Provocation(HURRIED)),
+        **dict.fromkeys(mutants, Provocation(FAST_OPTIONS)),
         "late_lease": Provocation(
-            {**HURRIED, "timeout": "0.6s", "network": Network(latency=("20ms", "60ms"))},
-            begin=lambda gfs: _send_to_sleep(gfs),
+            {**FAST_OPTIONS, "timeout": "0.6s", "network": Network(latency=("20ms", "60ms"))},
+            begin=lambda gfs: _pause_primary(gfs),
             within=(),
         ),
-        "any_version": Provocation(HURRIED, begin=lambda gfs: _scribble(gfs)),
-        "as_it_comes": Provocation(HURRIED, begin=lambda gfs: _scribble(gfs)),
-        "snapshot_under_lease": Provocation(HURRIED, begin=lambda gfs: _scribble(gfs)),
-        "unchecked_blocks": Provocation(HURRIED, begin=lambda gfs: _flip_bits(gfs), within=()),
+        "any_version": Provocation(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
+        "as_it_comes": Provocation(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
+        "snapshot_under_lease": Provocation(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
+        "unchecked_blocks": Provocation(FAST_OPTIONS, begin=lambda gfs: _flip_bits(gfs), within=()),
         "answer_first": Provocation(
-            {**HURRIED, "disk": Disk(sync=("5ms", "20ms"))}, begin=lambda gfs: _name_files(gfs), within=()
+            {**FAST_OPTIONS, "disk": Disk(sync=("5ms", "20ms"))},
+            begin=lambda gfs: _create_during_crashes(gfs),
+            within=(),
         ),
         "former_master": Provocation(
-            {**HURRIED, "shadows": 2, "log": "raft"}, begin=lambda gfs: _depose(gfs), within=()
+            {**FAST_OPTIONS, "shadows": 2, "log": "raft"}, begin=lambda gfs: _depose(gfs), within=()
         ),
     }
 
@@ -223,15 +230,15 @@ class Gfs(Cluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        count = units.count(nodes, "nodes", most=MOST_SERVERS)
+        count = units.count(nodes, "nodes", most=MAX_SERVERS)
         copies = units.count(replicas, "replicas", most=2**31)
         if copies > count:
-            raise ParameterError("replicas", replicas, f"no more than there are chunkservers ({count})")
+            raise ParameterError("replicas", replicas, f"at most the number of chunkservers ({count})")
         size = units.size(chunk_size, "chunk_size")
         limit = max(size // 4, 1) if record_limit is None else units.size(record_limit, "record_limit")
         if limit > size:
-            raise ParameterError("record_limit", record_limit, f"no more than a chunk has ({size} bytes)")
-        others = units.count(shadows, "shadows", least=0, most=min(1_000, 10 * MOST_SERVERS // count))
+            raise ParameterError("record_limit", record_limit, f"at most the chunk size ({size} bytes)")
+        others = units.count(shadows, "shadows", least=0, most=min(1_000, 10 * MAX_SERVERS // count))
         masters = ["master", *(f"shadow{i}" for i in range(others))]
         self._servers = servers = [f"{self._prefix}{i}" for i in range(count)]
         self._racks = _racks(racks, servers)
@@ -256,46 +263,46 @@ class Gfs(Cluster):
         places = [{"node": name, "rack": self._rack(name)} for name in servers]
         master = self._wrapped({"master": {"config": self._config, "servers": places}})
         states = dict.fromkeys(masters[:1], master)
-        alike = {rack: self._server_node(rack) for rack in sorted({self._rack(name) for name in servers})}
-        states |= {name: alike[self._rack(name)] for name in servers}
+        by_rack = {rack: self._server_node(rack) for rack in sorted({self._rack(name) for name in servers})}
+        states |= {name: by_rack[self._rack(name)] for name in servers}
         states |= dict.fromkeys(masters[1:], master) | self._other_nodes()
         super().__init__(states, **options)
         exempt_from_service(self, options.get("service"), self._instant)
         if (heals := self._recovery_ns()) > nanoseconds(self.tolerance.heals, "heals"):
-            self.tolerance = replace(self.tolerance, heals=units.seconds(min(heals, LONGEST_RECOVERY_NS)))
+            self.tolerance = replace(self.tolerance, heals=units.seconds(min(heals, MAX_RECOVERY_NS)))
 
     def _recovery_ns(self) -> int:
         """Return the time that recovery may take: leases expire, servers report, and requests are retried."""
         return int(2 * self._config["lease"] + 20 * self._config["beat"] + 40 * self._config["retry"])
 
-    # -- who there is ---------------------------------------------------------------------------------
+    # -- nodes ----------------------------------------------------------------------------------------
 
     def _wrapped(self, data: Any) -> Any:
-        """Something for the file system, as its node understands it."""
+        """Nest a GFS state or call under the keys that this cluster's nodes use."""
         for name in reversed(self._within):
             data = {name: data}
         return data
 
     def _setup_call(self, call: Any) -> Any:
-        """Return a call to the file system that takes no simulated time, as its node understands it."""
+        """Return a setup call, which takes no simulated time, in the form that this cluster's nodes use."""
         return self._wrapped(call)
 
     def _unwrapped(self, data: Any) -> Any:
-        """What a node says of the file system."""
+        """Extract the GFS part from a node's state or reply."""
         for name in self._within:
             data = data[name]
         return data
 
     def _server_node(self, _rack: int) -> Any:
-        """A chunkserver in a rack. All in a rack are one object, which is read once."""
+        """Return the initial state of a chunkserver. All servers of a rack share one object, which is parsed once."""
         return self._wrapped({"server": {"config": self._config}})
 
     def _other_nodes(self) -> dict[str, Any]:
-        """Nodes that are neither for files nor clients."""
+        """Return the initial states of nodes other than masters, chunkservers and clients."""
         return {}
 
     def _rack(self, node: str) -> int:
-        return self._racks.get(node, NOWHERE)
+        return self._racks.get(node, NO_RACK)
 
     @property
     def nodes(self) -> list[str]:
@@ -318,7 +325,7 @@ class Gfs(Cluster):
 
     @property
     def master(self) -> str | None:
-        """The name of the node that is the master, if there is one: after a change, of a former shadow."""
+        """The name of the current master, which is a former shadow after a failover; None if there is none."""
         leading = [
             (status["epoch"], name)
             for name in self._config["masters"]
@@ -347,39 +354,41 @@ class Gfs(Cluster):
             raise ParameterError("name", min(taken), "a name that no server has")
         if new := {*names}.difference(known):
             racks = {name: self._rack(name) for name in names if name in new}
-            alike = {it: self._wrapped({"client": {"config": self._config, "rack": it}}) for it in {*racks.values()}}
-            self._join({name: alike[rack] for name, rack in racks.items()})
+            by_rack = {it: self._wrapped({"client": {"config": self._config, "rack": it}}) for it in {*racks.values()}}
+            self._join({name: by_rack[rack] for name, rack in racks.items()})
 
     def _next_record(self) -> int:
-        """A number for a record that no other one has."""
+        """Return a new, unique record ID."""
         self._recorded_so_far += 1
         return self._recorded_so_far
 
-    # -- what there is, seen from outside -------------------------------------------------------------
+    # -- inspection -----------------------------------------------------------------------------------
 
-    def _leading(self) -> str:
-        """The master."""
+    def _require_master(self) -> str:
+        """Return the name of the master. Raise an error if there is none."""
         if (master := self.master) is not None:
             return master
         elected = self._config["log"] == "raft"
-        soon = "one that has a master: let it run until its shadows have elected one, for which a majority must be up"
-        raise ParameterError("gfs", self, soon if elected else "one whose master is up")
+        needs_election = (
+            "one that has a master: let it run until its shadows have elected one, for which a majority must be up"
+        )
+        raise ParameterError("gfs", self, needs_election if elected else "one whose master is up")
 
-    def _ask_master(self, parts: Mapping[str, Any]) -> Any:
-        """Parts of what the master knows."""
-        master = self._leading()
+    def _master_state(self, parts: Mapping[str, Any]) -> Any:
+        """Return the selected parts of the master's state."""
+        master = self._require_master()
         state, _ = self._world.state(master, {"state": self._wrapped({"master": parts})})
         return self._unwrapped(state)["master"]
 
     @property
     def files(self) -> list[str]:
         """The paths of all files, in alphabetical order."""
-        names = self._ask_master({"names": {"names": True}})["names"]["names"]
+        names = self._master_state({"names": {"names": True}})["names"]["names"]
         return [path for path, it in names.items() if it != "folder"]
 
     def _handles(self, path: str) -> list[int]:
-        """The chunks of a file."""
-        found = self._ask_master({"names": {"names": {checked_path(path): True}}})["names"]["names"].get(path)
+        """Return the chunk handles of a file."""
+        found = self._master_state({"names": {"names": {checked_path(path): True}}})["names"]["names"].get(path)
         if not isinstance(found, Mapping):
             raise ParameterError("path", path, "the path of a file")
         return list(found["file"]["chunks"])
@@ -399,7 +408,7 @@ class Gfs(Cluster):
             return []
         first, end = min(handles), max(handles) + 1
         some = slice(first, end)
-        known = self._ask_master({"names": {"chunks": some}, "places": some, "leases": True})
+        known = self._master_state({"names": {"chunks": some}, "places": some, "leases": True})
         places: list[list[str]] = [*known["places"], *([[]] * (end - first - len(known["places"])))]
         found = []
         for handle in handles:
@@ -409,13 +418,13 @@ class Gfs(Cluster):
             found.append(Chunk(handle, version, holder, until, list(places[handle - first])))
         return found
 
-    def _held(self, node: str) -> dict[int, Any]:
-        """All replicas of a chunkserver, by handle."""
+    def _replicas_on(self, node: str) -> dict[int, Any]:
+        """Return all replicas on a chunkserver's disk, by handle."""
         _, disk = self._world.state(node, {"disk": self._wrapped({"replicas": True})})
         return cast("dict[int, Any]", self._unwrapped(disk)["replicas"])
 
     def replica(self, node: str, path: str, chunk: int | None = None) -> Content | None:
-        """Return what a chunkserver has of a file on its disk, whether it is up or not.
+        """Return the bytes of a file that are on a chunkserver's disk, whether or not the server is up.
 
         Parameters
         ----------
@@ -424,7 +433,8 @@ class Gfs(Cluster):
         path : str
             The file.
         chunk : int, optional
-            Only this chunk of the file, counted from 0. By default all of them, with zeros for those that it lacks.
+            The index of one chunk of the file, from 0. By default all chunks, with zeros for those that the server
+            lacks.
 
         Returns
         -------
@@ -438,7 +448,7 @@ class Gfs(Cluster):
         >>> bytes(gfs.replica("c0", "/in")), bytes(gfs.replica("c0", "/in", 1))
         (b'abcdef', b'ef')
         """
-        held, handles = self._held(self._chunkserver(node, "node")), self._handles(path)
+        held, handles = self._replicas_on(self._chunkserver(node, "node")), self._handles(path)
         if chunk is not None:
             most = len(handles) - 1
             found = held.get(handles[units.count(chunk, "chunk", least=0, most=most)]) if handles else None
@@ -453,7 +463,7 @@ class Gfs(Cluster):
         return whole
 
     def regions(self, path: str) -> list[Region]:
-        """Return the state of each region of a file, as in table 1 of the paper, seen on all its replicas.
+        """Return the consistency state of each region of a file across its replicas, as in table 1 of the paper.
 
         Examples
         --------
@@ -468,15 +478,15 @@ class Gfs(Cluster):
         """
         found, held = self.chunks(path), dict[str, dict[int, Any]]()
         for node in {node for chunk in found for node in chunk.replicas}:
-            held[node] = self._held(node)
+            held[node] = self._replicas_on(node)
         replicas = [[held[it][chunk.handle] for it in chunk.replicas if chunk.handle in held[it]] for chunk in found]
         return regions(replicas, self._config["chunk_size"], self._config["block_size"])
 
     @staticmethod
     def locks(verb: str, *paths: str) -> list[tuple[str, str]]:
-        """Return the locks that the master takes for an operation, in order: paths, and ``"r"`` or ``"w"``.
+        """Return the namespace locks that the master takes for an operation, in order, as (path, ``"r"`` or ``"w"``).
 
-        Two operations wait for each other if both lock a path, at least one of them to write (``"w"``).
+        Two operations conflict if both lock the same path, and at least one takes a write lock (``"w"``).
 
         Examples
         --------
@@ -484,7 +494,7 @@ class Gfs(Cluster):
         >>> dl.Gfs.locks("snapshot", "/logs/web", "/save/web")
         [('/logs', 'r'), ('/save', 'r'), ('/logs/web', 'w'), ('/save/web', 'w')]
         """
-        units.choice(verb, "verb", (*CHANGES, *LOOKS))
+        units.choice(verb, "verb", (*CHANGES, *READS))
         mode, found = "w" if verb in CHANGES else "r", dict[str, str]()
         for path in paths:
             parts = checked_path(path, "paths").split("/")
@@ -507,16 +517,16 @@ class Gfs(Cluster):
         return self._told(History._of(raw, chosen, self._spec))
 
     def plot_layout(self, ax: Any = None, **options: Any) -> Any:
-        """Plot which chunkservers have which chunks: :func:`distlab.plot.chunk_layout`."""
+        """Plot the placement of chunks on chunkservers: :func:`distlab.plot.chunk_layout`."""
         from ... import plot
 
         return plot.chunk_layout(self, ax, **options)
 
     def stale_reads(self) -> list[GfsOp]:
-        """Return the reads that got something old.
+        """Return the reads that returned stale data.
 
-        Their bytes came from a replica of an old version, or from a chunk that the file did not have any more: it was
-        deleted, or written to after a snapshot.
+        A read is stale if it was served by a replica with an old version, or from a chunk that was no longer part of
+        the file because of a deletion, a rename, or a write after a snapshot.
 
         Needs a trace of level ``"summary"`` or ``"full"``.
 
@@ -529,19 +539,19 @@ class Gfs(Cluster):
         """
         return stale_reads(self, self._recorded("versions").rows("note"))
 
-    # -- what happens from outside --------------------------------------------------------------------
+    # -- setup and fault injection --------------------------------------------------------------------
 
-    def _at_once(self, node: str, call: Any) -> Any:
-        """Has a node carry out something now, in no time; returns its answer, also if that waits for the disk."""
+    def _call_now(self, node: str, call: Any) -> Any:
+        """Execute a call on a node in no simulated time, and return its reply without waiting for the disk."""
         (number,) = call_now(self, [(node, self._setup_call(call))])
         reply = self._world.op(number)["reply"]
-        return "done" if reply is None else self._unwrapped(reply)  # refusals wait for nothing
+        return "done" if reply is None else self._unwrapped(reply)  # only a successful call waits for the disk
 
     def _is_running(self, node: str) -> bool:
         return self.up(node) and not self._world.is_paused(node)
 
     def _relay(self, node: str, call: Any) -> None:
-        """Execute a call now, and then the calls that the replies ask for. All their writes are durable at once."""
+        """Execute a call now, and then the follow-up calls in its reply. All their writes are durable at once."""
         calls = [(node, call)]
         while calls := [it for it in calls if self._is_running(it[0])]:
             numbers = call_now(self, [(name, self._setup_call(it)) for name, it in calls])
@@ -553,7 +563,7 @@ class Gfs(Cluster):
 
     def _check_size(self, size: int, chunks: int, parameter: str, existing: int = 0) -> None:
         """Refuse data that would need too many chunks."""
-        most = min(MOST_CHUNKS, MOST_REPLICAS // self._config["replicas"]) - existing
+        most = min(MAX_CHUNKS, MAX_REPLICAS // self._config["replicas"]) - existing
         if chunks > most:
             allowed = f"at most {max(most, 0):,} chunks"
             problem = f"{size:,} bytes in {chunks:,} chunks: use a larger chunk_size than {self._config['chunk_size']}"
@@ -588,7 +598,7 @@ class Gfs(Cluster):
             raise ParameterTypeError("files", files, "a mapping of paths to bytes")
         given = [(checked_path(path, "files"), as_content(it, f"files[{path!r}]")) for path, it in files.items()]
         up = [name for name in self._servers if self._is_running(name)]
-        master = self._leading()
+        master = self._require_master()
         if not self._is_running(master):
             raise ParameterError("gfs", self, "one whose master is not paused")
         sizes = [len(content) for _, content in given]
@@ -602,7 +612,7 @@ class Gfs(Cluster):
         for folder in {path.rpartition("/")[0] for path in paths}:
             parts = folder.split("/")
             above |= {"/".join(parts[:end]) for end in range(2, len(parts) + 1)}
-        known = self._ask_master({"names": {"names": dict.fromkeys(paths | above, True)}})["names"]["names"]
+        known = self._master_state({"names": {"names": dict.fromkeys(paths | above, True)}})["names"]["names"]
         if taken := sorted(paths & {*known, "/"}):
             raise ParameterError("files", taken, "paths that do not exist yet")
         if blocked := sorted(above & (paths | {path for path, it in known.items() if it != "folder"})):
@@ -615,16 +625,16 @@ class Gfs(Cluster):
 
     @journaled
     def damage(self, path: str, offset: Size, node: str | None = None) -> Gfs:
-        """Flip a bit of a file on the disk of one chunkserver, which does not notice. Returns the cluster.
+        """Corrupt one replica silently, by flipping a bit on a chunkserver's disk. Returns the cluster.
 
         Parameters
         ----------
         path : str
             The file.
         offset : int or str
-            In which byte.
+            The offset of the byte in the file.
         node : str, optional
-            The chunkserver; by default the primary of the chunk, or the first that has it.
+            The chunkserver; by default the primary of the chunk, or else its first replica.
 
         Examples
         --------
@@ -632,36 +642,36 @@ class Gfs(Cluster):
         >>> gfs = dl.Gfs(3, seed=1).install({"/in": b"text"})
         >>> bytes(gfs.damage("/in", 0, "c0").replica("c0", "/in")) == b"text"
         False
-        >>> op = gfs.client("ann").read("/in", 0, 4)  # checksums notice, and another replica answers
+        >>> op = gfs.client("ann").read("/in", 0, 4)  # the checksum fails, and another replica is read
         >>> gfs.run_until(op), op.result
         (True, b'text')
         """
         place, at = divmod(units.size(offset, "offset", least=0), self._config["chunk_size"])
         found = self.chunks(path)
         if place >= len(found):
-            raise ParameterError("offset", offset, "the place of a byte in the file")
+            raise ParameterError("offset", offset, "the offset of a byte in the file")
         chunk = found[place]
         if node is None:
             node = chunk.primary or next(iter(chunk.replicas), None)
         name = self._chunkserver(node, "node")
         if not self._is_running(name):
             raise ParameterError("node", name, "a chunkserver that is up and not paused")
-        if self._at_once(name, {"damage": {"handle": chunk.handle, "at": at}}) != "done":
-            raise ParameterError("offset", offset, f"the place of a byte that {name} has")
+        if self._call_now(name, {"damage": {"handle": chunk.handle, "at": at}}) != "done":
+            raise ParameterError("offset", offset, f"the offset of a byte that {name} stores")
         return self
 
     @journaled
     def promote(self, shadow: str) -> Gfs:
-        """Make a shadow the master, as when its name is given to another machine. Returns the cluster.
+        """Fail over to a shadow, which becomes the master. Returns the cluster.
 
-        Chunkservers obey only the latest master, so the old one can do no harm if it is still up; it becomes a shadow.
-        With ``log="raft"`` the master hands its office over, which takes a few messages, and stays if the shadow does
-        not answer; if it is down, its shadows elect another one by themselves.
+        Chunkservers reject messages from earlier masters, so the old master is harmless if it is still up; it becomes a
+        shadow. With ``log="raft"``, this is a leadership transfer: it takes a few messages, and the master keeps its
+        role if the shadow does not respond. If a Raft master is down, the shadows elect a new one by themselves.
 
         Raises
         ------
         ParameterError
-            If the shadow is down, or lacks changes that clients know of; with ``log="raft"``, also if no master is up.
+            If the shadow is down or lacks acknowledged changes; with ``log="raft"``, also if no master is up.
 
         Examples
         --------
@@ -683,12 +693,12 @@ class Gfs(Cluster):
         latest = max(logs, key=lambda it: it["epoch"])
         if not self.up(shadow) or shadow not in latest["shadows"]:
             raise ParameterError("shadow", shadow, "a shadow that is up and has the whole log")
-        self._at_once(shadow, "promote")
+        self._call_now(shadow, "promote")
         return self
 
     def _hand_over(self, shadow: str) -> Gfs:
-        """Has the master make another one the master."""
-        master = self._leading()
+        """Start a Raft leadership transfer to a shadow."""
+        master = self._require_master()
         if master == shadow:
             return self
         if not self.up(shadow):
@@ -709,13 +719,13 @@ class Gfs(Cluster):
         Parameters
         ----------
         clients : int or list of str
-            How many clients (``user0, user1, ...``), or their names.
+            The number of clients (``user0, user1, ...``), or their names.
         **options
             As for :class:`distlab.Workload`.
         commands : sequence of tuples, optional
-            What they do, in turn and then from the first again: ``("read", path, offset, length)``, ``("append", path,
-            text)``, ``("write", path, offset, text)``, ``("snapshot", path, to)``, ... By default they append to
-            ``/load``, and read it.
+            The operations, which are issued in order and then repeated: ``("read", path, offset, length)``,
+            ``("append", path, text)``, ``("write", path, offset, text)``, ``("snapshot", path, to)``, and so on. By
+            default, the clients append to ``/load`` and read it.
 
         Examples
         --------
@@ -726,11 +736,11 @@ class Gfs(Cluster):
         (10.0, 200)
         """
         names = units.names(1 if clients is None else clients, "clients", "user")
-        if len(names) > MOST_SERVERS:
-            raise ParameterError("clients", len(names), f"at most {MOST_SERVERS:,}")
+        if len(names) > MAX_SERVERS:
+            raise ParameterError("clients", len(names), f"at most {MAX_SERVERS:,}")
         self._add_clients(names)
         if commands is None:
-            if not self._ask_master({"names": {"names": {"/load": True}}})["names"]["names"]:
+            if not self._master_state({"names": {"names": {"/load": True}}})["names"]["names"]:
                 self.install({"/load": b""})
             texts = (f"record {number};" for number in range(40))
             commands = [it for text in texts for it in (("append", "/load", text), ("read", "/load", 0, 1_000))]
@@ -739,12 +749,12 @@ class Gfs(Cluster):
         return self.load(workload_of(self, names, options, mix={"command": 1.0}, commands=chosen))
 
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
-        """Explore as :meth:`distlab.Cluster.explore` does, with clocks that stand still: no lease ends."""
+        """Model-check as :meth:`distlab.Cluster.explore` does, with frozen clocks, so that no lease expires."""
         return super().explore(depth, **{"clock": "frozen", **options})
 
 
-def _scribble(gfs: Gfs) -> None:
-    """Clients that write over each other, and take snapshots of that."""
+def _overlap_writes(gfs: Gfs) -> None:
+    """Start clients that issue overlapping writes and snapshots."""
     gfs.install({"/file": b"text", "/load": b""})
     writes = [("write", "/file", number % 7, str(number) * 9) for number in range(20)]
     copies = [("snapshot", "/file", f"/copy{number}") for number in range(20)]
@@ -753,8 +763,8 @@ def _scribble(gfs: Gfs) -> None:
     )
 
 
-def _send_to_sleep(gfs: Gfs) -> None:
-    """A primary sleeps for longer than its lease lasts, perhaps while it is being told that it may lead for longer."""
+def _pause_primary(gfs: Gfs) -> None:
+    """Pause a primary for longer than its lease, possibly while a lease extension is in flight."""
     gfs.install({"/file": b"text"})
     gfs.workload(3, rate=20, until="9s", commands=[("write", "/file", at % 7, str(at) * 9) for at in range(20)])
 
@@ -771,7 +781,7 @@ def _send_to_sleep(gfs: Gfs) -> None:
 
 
 def _flip_bits(gfs: Gfs) -> None:
-    """A bit of what was written last flips on one disk, again and again."""
+    """Repeatedly corrupt one replica of the last chunk."""
     gfs.workload(3, rate=60, until="9s")
 
     def damage(cluster: Any) -> None:
@@ -783,15 +793,15 @@ def _flip_bits(gfs: Gfs) -> None:
         gfs.at(number).do(damage)
 
 
-def _name_files(gfs: Gfs) -> None:
-    """Clients make files while the master loses power again and again."""
+def _create_during_crashes(gfs: Gfs) -> None:
+    """Let clients create files while the master crashes repeatedly."""
     gfs.workload(3, rate=200, until="9s", commands=[("create", f"/file{number}") for number in range(2_000)])
     for number in range(1, 9):
         gfs.at(number).crash("master").at(number + 0.1).recover("master")
 
 
 def _depose(gfs: Gfs) -> None:
-    """The master sleeps until there is another one, and then hears from a primary that knows of none."""
+    """Pause the master until it is replaced, and resume it with a primary that has missed the failover."""
     gfs.install({"/file": b"text"})
     first = 1 + gfs.seed % 100 * 0.01
 
@@ -811,14 +821,14 @@ def _depose(gfs: Gfs) -> None:
 
 
 CHANGES = ("create", "mkdir", "delete", "undelete", "rename", "snapshot")
-"""Operations that lock their paths to write."""
+"""The operations that take a write lock on their paths."""
 
-LOOKS = ("list", "stat", "read", "write", "append")
-"""Operations that lock their paths to read: where a chunk is does not change a name."""
+READS = ("list", "stat", "read", "write", "append")
+"""The operations that take a read lock on their paths, because they do not change the namespace."""
 
 
 def _racks(racks: Any, servers: Sequence[str]) -> dict[str, int]:
-    """The number of the rack of each node that is in one."""
+    """Return the rack number of each node that is in a rack."""
     if racks is None:
         return {}
     if isinstance(racks, Mapping):
@@ -830,7 +840,7 @@ def _racks(racks: Any, servers: Sequence[str]) -> dict[str, int]:
 
 
 def _command(command: Any, parameter: str) -> tuple[Any, ...]:
-    """A command of a workload."""
+    """Validate a workload command, and return it in normalized form."""
     allowed = "the name of a method of a client and its arguments, such as ('append', path, text)"
     if not isinstance(command, tuple | list) or not command:
         raise ParameterTypeError(parameter, command, allowed)

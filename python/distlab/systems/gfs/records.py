@@ -1,4 +1,4 @@
-"""Records that readers find exactly once, although the file system may append them several times, or in part."""
+"""Record framing, with which readers skip the duplicates and fragments that retried appends leave behind."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from hashlib import blake2b
 __all__ = ["framed", "unframed"]
 
 HEAD = struct.Struct("<4sIQ8s")
-"""A mark, how many bytes the record has, its number, and a checksum."""
+"""The record header: a magic number, the length in bytes, the record ID and a checksum."""
 
 MARK = b"\xfdrec"
 
 
 def framed(number: int, data: bytes) -> bytes:
-    """Return a record with what readers need to know it by."""
+    """Return a record with its header."""
     return HEAD.pack(MARK, len(data), number, _checksum(number, data)) + data
 
 

@@ -1,4 +1,4 @@
-"""Collect the input of the search for stale reads from a run of the file system."""
+"""Collects the input of the stale-read checker from a run of the file system."""
 
 from __future__ import annotations
 
@@ -20,10 +20,11 @@ __all__ = ["stale_reads"]
 
 
 def stale_reads(gfs: Gfs, notes: Iterable[Mapping[str, Any]]) -> list[GfsOp]:
-    """Return the reads that got an old version of a chunk, or a chunk that was not a part of the file any more."""
+    """Return the reads that got an old version of a chunk, or a chunk that was no longer part of the file."""
     changes: dict[str, list[tuple[int, int, float]]] = {"version": [], "copied": []}
     for row in notes:
-        if row["label"] in changes:  # The id is a chunk handle, followed by its version or by the handle it replaces.
+        if row["label"] in changes:
+            # The id packs a chunk handle with its version, or with the handle that it replaces.
             changes[row["label"]].append((row["id"] >> 32, row["id"] & 0xFFFFFFFF, row["time"]))
     raw = gfs._world.history()
     ops, reads, moves = [], [], []
@@ -41,6 +42,6 @@ def stale_reads(gfs: Gfs, notes: Iterable[Mapping[str, Any]]) -> list[GfsOp]:
 
 def _files(gfs: Gfs, paths: list[str]) -> list[tuple[str, float, list[int]]]:
     """Return the path, the time of deletion and the chunks of the files at these paths, and of those in the trash."""
-    names = gfs._ask_master({"names": {"names": dict.fromkeys(paths, True), "trash": True}})["names"]
+    names = gfs._master_state({"names": {"names": dict.fromkeys(paths, True), "trash": True}})["names"]
     files = [(path, math.inf, it["file"]["chunks"]) for path, it in names["names"].items() if isinstance(it, Mapping)]
     return files + [(it["path"], units.seconds(it["at"]), it["file"]["chunks"]) for it in names["trash"]]

@@ -21,23 +21,23 @@ from ...errors import ParameterError, ParameterTypeError
 from ...mapreduce import Job
 from ...mapreduce.inputs import FORMATS, File, Split, check_input_size, given_pairs, splits_of
 from ...mapreduce.job import checked_executor, partitions
-from ...mapreduce.memo import recalled
+from ...mapreduce.memo import memoized
 from ...mapreduce.plan import Plan
 from ...units import Bandwidth, Duration
 from ..gfs.client import checked_path
-from ..gfs.cluster import ADMINISTRATION, MOST_SERVERS, NOWHERE, Gfs, GfsOptions
+from ..gfs.cluster import ADMINISTRATION, MAX_SERVERS, NO_RACK, Gfs, GfsOptions
 from .fault_runs import check_jobs, plan_jobs
 from .run import JobOp
 
 __all__ = ["MapReduce"]
 
-KNOWN = 2**16
-"""Texts with fewer letters are remembered with their bytes."""
+MAX_CACHED_TEXT = 2**16
+"""The encoded bytes of texts shorter than this are cached."""
 
 
 @dataclass
 class Submitted:
-    """A job that was submitted, with its input: the paths of files, pairs, or the number of another job."""
+    """A submitted job with its input: file paths, pairs, or the number of another job."""
 
     job: Job
     data: Any
@@ -46,40 +46,40 @@ class Submitted:
 
 
 class MapReduce(Gfs):
-    """Machines that keep the files of a Google File System, and run MapReduce jobs on them.
+    """A cluster whose machines store the files of a Google File System, and run MapReduce jobs on them.
 
-    The nodes are called ``master``, ``m0, m1, ...`` and ``coordinator``. Everything that :class:`distlab.Gfs` offers is
-    here too: clients, files, racks, shadows.
+    The nodes are called ``master``, ``m0, m1, ...`` and ``coordinator``. All features of :class:`distlab.Gfs` are
+    available too, including clients, files, racks and shadows.
 
     Parameters
     ----------
     nodes : int
-        How many machines. Each is a chunkserver, and runs tasks.
+        The number of machines. Each is a chunkserver and a worker.
     map_slots, reduce_slots : int
-        How many map tasks and reduce tasks a machine runs at the same time.
+        The numbers of map tasks and of reduce tasks that a machine runs concurrently.
     launch : duration
-        How long it takes to start a task.
+        The time to launch a task.
     record : duration
-        How long a function takes for each record.
+        The CPU time of a map or reduce function per record.
     sort, write : float or str, optional
-        How many bytes per second a reduce task sorts, and how many it writes to the file system. None: no limit.
+        The rates at which a reduce task sorts and writes its output, in bytes per second. None means no limit.
     startup : duration
-        How long it takes until all machines work on a job: more and more of them begin each second.
+        The time until all machines work on a new job. They join gradually, at an increasing rate.
     disk_speed, backbone : float or str, optional
-        How many bytes per second each disk reads or writes, and how many the network transfers in all. None: as
-        ``disk`` and ``network`` say.
+        The bandwidth of each disk and the total bandwidth of the network, in bytes per second. With None, the ``disk``
+        and ``network`` options apply.
     latency : duration, optional
-        How long each message takes. None: as ``network`` says.
+        The latency of each message. With None, the ``network`` option applies.
     slow_disks : int, optional
-        How many machines have a disk that is slow; by default none.
+        The number of machines with a slow disk (stragglers); none by default.
     slow_speed : float or str, optional
-        How many bytes per second these read or write; needs ``disk_speed`` and ``slow_disks``.
+        The bandwidth of the slow disks, in bytes per second. Needs ``disk_speed`` and ``slow_disks``.
     heartbeat : duration
-        The time between two heartbeats of a machine. After 5 missing ones it counts as lost.
+        The heartbeat interval of the machines. A machine that misses 5 heartbeats counts as failed.
     checkpoint : duration, optional
-        How often the coordinator saves its progress. None: if it crashes, its jobs fail.
+        The interval between the coordinator's checkpoints. With None, a coordinator crash fails its jobs.
     mutant : str, optional
-        A rule that is broken, for mutation tests: one of ``MapReduce.mutants``.
+        A deliberate bug, for mutation testing: one of ``MapReduce.mutants``.
     **options
         As for :class:`distlab.Gfs`.
     machines
@@ -139,8 +139,8 @@ class MapReduce(Gfs):
         **options: Unpack[GfsOptions],
     ) -> None:
         self._jobs: dict[int, Submitted] = {}
-        self._saved_jobs: dict[int, Any] = {}  # what a saved cluster remembers of them
-        count = units.count(nodes, "nodes", most=MOST_SERVERS)
+        self._saved_jobs: dict[int, Any] = {}  # the jobs as plain data, for saving
+        count = units.count(nodes, "nodes", most=MAX_SERVERS)
         options.setdefault("replicas", min(3, count))
 
         def rate(value: Any, name: str) -> int | None:
@@ -156,9 +156,9 @@ class MapReduce(Gfs):
                 units.count(reduce_slots, "reduce_slots", most=1_000),
             ),
             "costs": {
-                "startup": _single(startup, "startup"),
-                "launch": _single(launch, "launch"),
-                "record": _single(record, "record"),
+                "startup": _fixed_duration(startup, "startup"),
+                "launch": _fixed_duration(launch, "launch"),
+                "record": _fixed_duration(record, "record"),
                 "sort": rate(sort, "sort"),
                 "write": rate(write, "write"),
             },
@@ -168,21 +168,23 @@ class MapReduce(Gfs):
         speed, slow = rate(disk_speed, "disk_speed"), rate(slow_speed, "slow_speed")
         for name, values in (("disk", (disk_speed,)), ("network", (backbone, latency))):
             if any(it is not None for it in values) and options.get(name) is not None:
-                raise ParameterError(name, options.get(name), "nothing, if its speed is given by itself")
+                raise ParameterError(name, options.get(name), "None, if disk_speed, backbone or latency sets it")
         if speed is not None:
             options["disk"] = Disk(speed=speed)
         if latency is not None or backbone is not None:
             given: dict[str, Any] = {} if latency is None else {"latency": latency}
             options["network"] = Network(backbone=rate(backbone, "backbone"), **given)
         if slow is not None and slow_disks is None:
-            raise ParameterError("slow_speed", slow_speed, "None without slow_disks, which says how many are slow")
-        few = 0 if slow_disks is None else units.count(slow_disks, "slow_disks", least=0, most=count)
-        if few and (speed is None or slow is None):
+            raise ParameterError(
+                "slow_speed", slow_speed, "None without slow_disks, which sets the number of slow disks"
+            )
+        slow_count = 0 if slow_disks is None else units.count(slow_disks, "slow_disks", least=0, most=count)
+        if slow_count and (speed is None or slow is None):
             raise ParameterError("slow_disks", slow_disks, "given together with disk_speed and slow_speed")
         super().__init__(count, heartbeat=heartbeat, **options)
         factor = (speed or 1) / (slow or 1)
-        for place in range(few):
-            self.disk_slow(self._servers[(2 * place + 1) * count // (2 * few)], factor=factor)
+        for place in range(slow_count):
+            self.disk_slow(self._servers[(2 * place + 1) * count // (2 * slow_count)], factor=factor)
         self._deeds.clear()
 
     def _restore(self) -> None:
@@ -201,7 +203,7 @@ class MapReduce(Gfs):
         plan_jobs(self, start, until)
 
     def _submit_planned(self, saved: Mapping[str, Any], spec: Any) -> None:
-        """Submit a job of a fault run. The journal does not record it: replaying the fault run submits it again."""
+        """Submit a job of a fault run. The journal omits the call, because replaying the fault run repeats it."""
         if self.up("coordinator"):
             number = self._world.call("coordinator", {"map_reduce": {"submit": spec}})
             self._saved_jobs = {**self._saved_jobs, number: {**saved, "planned": True}}
@@ -209,7 +211,7 @@ class MapReduce(Gfs):
     def _check_results(self) -> None:
         check_jobs(self)
 
-    # -- who there is ---------------------------------------------------------------------------------
+    # -- nodes ----------------------------------------------------------------------------------------
 
     def _setup_call(self, call: Any) -> Any:
         return {"map_reduce": {"set_up": {"call": call}}}
@@ -221,7 +223,7 @@ class MapReduce(Gfs):
 
     def _other_nodes(self) -> dict[str, Any]:
         racks = [self._rack(name) for name in self._servers]
-        client = {"client": {"config": self._config, "rack": NOWHERE}}
+        client = {"client": {"config": self._config, "rack": NO_RACK}}
         return {
             "coordinator": {"map_reduce": {"coordinator": {"config": self._setup, "racks": racks, "client": client}}}
         }
@@ -254,25 +256,25 @@ class MapReduce(Gfs):
         format: str | None = None,  # noqa: A002
         executor: Any = None,
     ) -> JobOp:
-        """Submit a job. Its functions are called now, once for each task; the cluster then runs the tasks.
+        """Submit a job. Its functions are called immediately, once per task; the cluster then simulates the tasks.
 
         Parameters
         ----------
         job : Job
             The job.
         input : str, list of str, list of pairs, or JobOp
-            Paths of files, in which ``*``, ``?`` and ``[ab]`` stand for any part of a name, but not for the dot that
-            hidden ones begin with; pairs (key, value), with a map task for each; or another job, whose output is the
+            File paths, which may contain the wildcards ``*``, ``?`` and ``[ab]`` (these do not match the leading dot of
+            a hidden name); or (key, value) pairs, with one map task for each; or another job, whose output is the
             input.
         output : str
             The directory for the output, which must not exist yet. It gets a file for each reduce task.
         after : JobOp, optional
-            A job that must be done before. Its output is the input if there is no other one: then a single path is
-            that of the output. If its functions are not deterministic, it must be done already.
+            A job that must finish first. Without other input, its output is the input, and a single path argument is
+            taken as ``output``. If its functions are nondeterministic, it must already be done.
         format : {"lines", "file", "pairs"}, optional
-            What the records of files are, if not as the job says.
+            Overrides the job's input format.
         executor : concurrent.futures.Executor, optional
-            Runs the map functions on other cores.
+            An executor that runs the map functions in parallel.
 
         Returns
         -------
@@ -282,9 +284,9 @@ class MapReduce(Gfs):
         Raises
         ------
         ParameterError
-            If there is no such file, the output exists, keys cannot be ordered, the coordinator is down, ...
+            If an input file is missing, the output exists, keys cannot be ordered, or the coordinator is down.
         Exception
-            Whatever a function raises, with a note that says in which task and at which record.
+            Any exception that a function raises, with a note that names the task and the record.
 
         Examples
         --------
@@ -305,7 +307,7 @@ class MapReduce(Gfs):
             if output is None and isinstance(input, str):
                 input, output = None, input  # noqa: A001
         if not self.up("coordinator"):
-            raise ParameterError("job", job, "", "expected a coordinator that is up, to submit a job to")
+            raise ParameterError("job", job, "", "expected a coordinator that is up, but it is down")
         form = None if format is None else units.choice(format, "format", FORMATS)
         if job.model is not None:
             for name, it in (("format", format), ("executor", executor)):
@@ -315,11 +317,11 @@ class MapReduce(Gfs):
         if executor is not None:
             checked_executor(executor)
         folder = self._free_folder(output)
-        data = self._output_of(after) if input is None and after is not None else self._given(input)
+        data = self._output_of(after) if input is None and after is not None else self._resolve_input(input)
         if form not in (None, "pairs") and (isinstance(data, int) or not all(isinstance(it, str) for it in data)):
-            raise ParameterError("format", format, '"pairs", if the input is no files')
+            raise ParameterError("format", format, '"pairs", if the input does not consist of files')
         submitted = self._planned_job(job, data, form, executor)
-        return self._entered(submitted, self._spec_with_output(submitted, folder, after))
+        return self._send_job(submitted, self._spec_with_output(submitted, folder, after))
 
     def _planned_job(self, job: Job, data: Any, form: str | None = None, executor: Any = None) -> Submitted:
         """Return a job with its input and the results of its tasks."""
@@ -339,7 +341,7 @@ class MapReduce(Gfs):
         }
 
     def _output_of(self, after: JobOp) -> int:
-        """The number of a job whose output can be the input of another one."""
+        """Return the number of a job after checking that its output can be used as input."""
         before = self._submitted(after.number).job
         if before.model is not None:
             raise ParameterError("after", after, "a job with data, if there is no other input")
@@ -347,24 +349,24 @@ class MapReduce(Gfs):
             raise ParameterError("after", after, "a job that is done, if its functions are not deterministic")
         return after.number
 
-    def _entered(self, submitted: Submitted, spec: Any) -> JobOp:
-        """Gives a job to the coordinator."""
+    def _send_job(self, submitted: Submitted, spec: Any) -> JobOp:
+        """Send a job to the coordinator, and record it."""
         saved, spec = self._as_data(submitted, spec)
         number = self.call("coordinator", {"map_reduce": {"submit": spec}}).number
-        # New dicts: forks have the old ones.
+        # Replace the dicts instead of modifying them, because forks share them.
         self._jobs = {**self._jobs, number: submitted}
         self._saved_jobs = {**self._saved_jobs, number: saved}
         return JobOp(self, number)
 
     @staticmethod
     def _as_data(submitted: Submitted, spec: Any) -> tuple[dict[str, Any], dict[str, Any]]:
-        """Return what a saved cluster keeps of a job, and the coordinator's complete description of it."""
+        """Return the saved form of a job, and its complete description for the coordinator."""
         job, folder = submitted.job, spec["output"].get("files", {}).get("folder")
         saved = {"job": job._to_data(), "data": submitted.data, "form": submitted.form, "folder": folder}
         return saved, {"reduces": job.reduces, "backups": job.backups, "exact": job.exact, **spec}
 
     def _submit_model(self, job: Job, data: Any, output: Any, after: JobOp | None) -> JobOp:
-        """A job of which only sizes are known: its input is pseudorandom bytes, and its output is not kept."""
+        """Submit a job without data. Its input is pseudorandom bytes, and its output is discarded."""
         if data is not None or output is not None:
             raise ParameterError("input", data or output, "no files, for a job without data")
         assert job.model is not None
@@ -381,7 +383,7 @@ class MapReduce(Gfs):
             "after": None if after is None else after.number,
             "delays": delays,
         }
-        return self._entered(Submitted(job, None, None), spec)
+        return self._send_job(Submitted(job, None, None), spec)
 
     @property
     def jobs(self) -> list[JobOp]:
@@ -389,7 +391,7 @@ class MapReduce(Gfs):
         return [JobOp(self, number) for number in self._saved_jobs]
 
     def _submitted(self, number: int) -> Submitted:
-        """A job by its number. That of a loaded cluster is made again of what was saved."""
+        """Return a job by its number. In a loaded cluster, the job is rebuilt from its saved form."""
         if number not in self._jobs:
             saved = self._saved_jobs[number]
             found = Submitted(Job._from_data(saved["job"]), saved["data"], saved["form"])
@@ -404,48 +406,46 @@ class MapReduce(Gfs):
             sums = [[(it.digest, len(it)) for it in contents] for contents in (made, plan.contents)]
             if sums[0] != sums[1] and not submitted.job.exact:
                 allowed = "the functions and the input that it had when the cluster was saved"
-                raise ParameterError(
-                    "job", submitted.job, allowed, f"expected {allowed}: now its output is another one"
-                )
+                raise ParameterError("job", submitted.job, allowed, f"expected {allowed}: its output is different now")
             submitted.plan = plan
         return submitted.plan
 
-    def _maker(self, path: str) -> Any:
-        """What is remembered of the last job that has a file in its output; None if there is none."""
+    def _producer(self, path: str) -> Any:
+        """Return the saved form of the last job whose output includes this path; None if there is none."""
         folder, _, name = path.rpartition("/")
-        makers = (it for it in reversed(self._saved_jobs.values()) if it.get("folder") == folder)
-        return next(makers, None) if name.startswith("part-") else None
+        producers = (it for it in reversed(self._saved_jobs.values()) if it.get("folder") == folder)
+        return next(producers, None) if name.startswith("part-") else None
 
     def _lacks_input(self, number: int) -> bool:
-        """Whether a job has yet to read a file of which some part is on no machine that is up."""
+        """Return True if a job still has map tasks to run, and some chunk of its input has no replica that is up."""
         paths = self._saved_jobs[number]["data"]
         if not isinstance(paths, list) or not paths or not all(isinstance(it, str) for it in paths):
             return False
         if self.master is None or not self.up("coordinator") or not self.status("coordinator")["maps left"]:
             return False
-        known = self._ask_master({"names": {"names": dict.fromkeys(paths, True)}, "places": True})
+        known = self._master_state({"names": {"names": dict.fromkeys(paths, True)}, "places": True})
         handles = (handle for it in known["names"]["names"].values() for handle in it["file"]["chunks"])
         places: list[list[str]] = known["places"]
         return any(handle >= len(places) or not any(map(self.up, places[handle])) for handle in handles)
 
     def _progress(self, number: int) -> Any:
-        """What the coordinator knows of the attempts of a job that is not over; None if it does not."""
+        """Return the coordinator's statistics of an active job; None if they are not available."""
         if not self.up("coordinator"):
             return None
         parts = {"state": {"map_reduce": {"coordinator": {"state": {"jobs": True}}}}}
         state, _ = self._world.state("coordinator", parts)
-        course = state["map_reduce"]["coordinator"]["state"]["jobs"].get(number)
-        if course is None:
+        job_state = state["map_reduce"]["coordinator"]["state"]["jobs"].get(number)
+        if job_state is None:
             return None
-        return {"attempts": course["rows"], "read": course["read"], "moved": course["moved"][0]}
+        return {"attempts": job_state["rows"], "read": job_state["read"], "moved": job_state["moved"][0]}
 
     # -- input and output -----------------------------------------------------------------------------
 
     def _free_folder(self, output: Any) -> str:
-        """The path of a directory that can be made."""
+        """Return the output path after checking that the directory can be created."""
         folder = checked_path(output, "output")
         parent = folder.rpartition("/")[0]
-        names = self._ask_master({"names": {"names": {folder: True, parent: True}}})["names"]["names"]
+        names = self._master_state({"names": {"names": {folder: True, parent: True}}})["names"]["names"]
         if folder == "/" or folder in names:
             raise ParameterError("output", output, "the path of a directory that does not exist yet")
         if parent and names.get(parent) != "folder":
@@ -455,8 +455,8 @@ class MapReduce(Gfs):
             raise ParameterError("output", output, "the path of a directory that no other job is going to make")
         return folder
 
-    def _given(self, data: Any) -> Any:
-        """The paths of the files of the input, or its pairs."""
+    def _resolve_input(self, data: Any) -> Any:
+        """Return the input as a list of file paths, with wildcards expanded, or as a list of pairs."""
         if data is None:
             raise ParameterError("input", data, "paths of files, pairs, or a job")
         patterns = [data] if isinstance(data, str) else units.listed(data, "input", "paths of files, pairs, or a job")
@@ -465,12 +465,12 @@ class MapReduce(Gfs):
         files, found = dict.fromkeys(self.files), dict[str, None]()
         for pattern in patterns:
             checked_path(pattern, "input")
-            fits = [pattern] if pattern in files else [it for it in files if _fits(it, pattern)]
-            if not fits:
+            matches = [pattern] if pattern in files else [it for it in files if _matches(it, pattern)]
+            if not matches:
                 raise ParameterError("input", pattern, "the path of a file that exists, or of several")
-            found |= dict.fromkeys(fits)
+            found |= dict.fromkeys(matches)
         for path in found:
-            if (maker := self._maker(path)) is not None and not maker["job"]["options"]["deterministic"]:
+            if (producer := self._producer(path)) is not None and not producer["job"]["options"]["deterministic"]:
                 allowed = (
                     "the job itself, as after=job: its functions are not deterministic, and no file has its output"
                 )
@@ -478,7 +478,7 @@ class MapReduce(Gfs):
         return list(found)
 
     def _computed(self, submitted: Submitted, executor: Any) -> Plan:
-        """What the tasks of a job make. It is computed once for the same functions and input, in whatever cluster."""
+        """Return the results of a job's tasks. They are memoized across clusters by the functions and the input."""
         job, data = submitted.job, submitted.data
         program = job.program
         functions = (program.map, program.reduce, program.combine, program.partition)
@@ -487,11 +487,11 @@ class MapReduce(Gfs):
         output: list[list[Any]] = []
         if isinstance(data, int):
             before = self._plan_of(data)
-            output = self._made_by(data)
+            output = self._output_pairs(data)
             given = (id(before), before, repr(output) if self._submitted(data).job.exact else None)
         elif all(isinstance(it, str) for it in data):
             contents = self._contents(data)
-            form = submitted.form or job.format or ("pairs" if all(map(self._maker, data)) else "lines")
+            form = submitted.form or job.format or ("pairs" if all(map(self._producer, data)) else "lines")
             given = (
                 form,
                 self._config["chunk_size"],
@@ -511,37 +511,37 @@ class MapReduce(Gfs):
 
         if not job.deterministic:
             return Plan(job, splits(), executor, self.seed)
-        return recalled(functions, (settings, given), lambda: Plan(job, splits(), executor))
+        return memoized(functions, (settings, given), lambda: Plan(job, splits(), executor))
 
-    def _made_by(self, number: int) -> list[list[Any]]:
-        """The output of a job: if its functions are not deterministic, that of the attempts that count."""
+    def _output_pairs(self, number: int) -> list[list[Any]]:
+        """Return the output of a job. With nondeterministic functions, this is the output of the winning attempts."""
         if self._submitted(number).job.exact:
             return JobOp(self, number).output or []
         return self._plan_of(number).output
 
     def _contents(self, paths: Sequence[str]) -> dict[str, Content]:
-        """What files hold, each chunk from the first machine that has it."""
-        known = self._ask_master({"names": {"names": dict.fromkeys(paths, True)}, "places": True})
+        """Return the contents of files, reading each chunk from its first replica."""
+        known = self._master_state({"names": {"names": dict.fromkeys(paths, True)}, "places": True})
         held: dict[str, dict[int, Any]] = {}
         size, found = self._config["chunk_size"], dict[str, Content]()
         for path in paths:
             if path not in known["names"]["names"]:
-                raise ParameterError("input", path, "a file that is still there")
+                raise ParameterError("input", path, "a file that still exists")
             handles, whole = known["names"]["names"][path]["file"]["chunks"], Content()
             for place, handle in enumerate(handles):
                 places = known["places"][handle] if handle < len(known["places"]) else []
                 if not places:
-                    raise ParameterError("input", path, "a file all of whose chunks some machine has")
-                data = held.setdefault(places[0], self._held(places[0]) if places[0] not in held else {})[handle][
-                    "data"
-                ]
+                    raise ParameterError("input", path, "a file with at least one replica of every chunk")
+                data = held.setdefault(places[0], self._replicas_on(places[0]) if places[0] not in held else {})[
+                    handle
+                ]["data"]
                 last = place == len(handles) - 1
                 whole = whole + data if last else whole + data + Content.zeros(size - len(data))
             found[path] = whole
         return found
 
     def _spec_of(self, plan: Plan, submitted: Submitted) -> dict[str, Any]:
-        """The input of the map tasks, and what they make, as the cluster knows it: places and sizes."""
+        """Return the locations and sizes of a job's splits and pieces, in the simulator's format."""
         if isinstance(submitted.data, int):
             return {"input": {"splits": self._parts_of(submitted.data)}, "pieces": {"table": plan.sizes}}
         if plan.known is None:
@@ -560,12 +560,12 @@ class MapReduce(Gfs):
         return {"input": {"splits": plan.known}, "pieces": {"table": plan.sizes}}
 
     def _parts_of(self, number: int) -> list[dict[str, Any]]:
-        """The files that another job writes, as input."""
+        """Return the output files of another job as input splits."""
         before, folder = (
             self._plan_of(number),
             self._world.op(number)["call"]["map_reduce"]["submit"]["output"]["files"]["folder"],
         )
-        exact, output = self._submitted(number).job.exact, self._made_by(number)
+        exact, output = self._submitted(number).job.exact, self._output_pairs(number)
         return [
             {
                 "path": f"{folder}/part-{at:05}",
@@ -579,38 +579,38 @@ class MapReduce(Gfs):
 
 
 def _bytes_of(text: str, parameter: str) -> Content:
-    """The bytes of a text. Of short ones they are made once, for all clusters that are given the same."""
+    """Encode a text. Short texts are cached, so that clusters with the same input share the bytes."""
     try:
-        return _known_bytes_of(text) if len(text) < KNOWN else Content(text.encode())
+        return _cached_bytes_of(text) if len(text) < MAX_CACHED_TEXT else Content(text.encode())
     except UnicodeEncodeError:
-        return Content(units.text(text, parameter).encode())  # refuses it by name
+        return Content(units.text(text, parameter).encode())  # raises an error that names the parameter
 
 
 @lru_cache(maxsize=256)
-def _known_bytes_of(text: str) -> Content:
+def _cached_bytes_of(text: str) -> Content:
     return Content(text.encode())
 
 
-def _single(value: Any, parameter: str) -> int:
-    """A duration in nanoseconds, which is always the same."""
+def _fixed_duration(value: Any, parameter: str) -> int:
+    """Return a fixed duration in nanoseconds. Raise an error for a range."""
     if isinstance(value, tuple | list):
         raise ParameterTypeError(parameter, value, "one duration, not a range")
     return units.span(value, parameter)["min"]
 
 
 @lru_cache(maxsize=4_096)
-def _fits(path: str, pattern: str) -> bool:
-    """Whether a path fits a pattern, name by name; or is that of a file in the directory that a plain path names."""
-    names, signs = path.split("/"), pattern.split("/")
-    if len(names) != len(signs) and (len(names) != len(signs) + 1 or set(signs[-1]) & set("*?[")):
+def _matches(path: str, pattern: str) -> bool:
+    """Return True if a path matches a pattern component by component, or is directly in the directory that it names."""
+    names, parts = path.split("/"), pattern.split("/")
+    if len(names) != len(parts) and (len(names) != len(parts) + 1 or set(parts[-1]) & set("*?[")):
         return False
-    if any(it.startswith(".") and not sign.startswith(".") for it, sign in zip_longest(names, signs, fillvalue="")):
-        return False  # hidden
-    return all(it == sign or fnmatchcase(it, sign) for it, sign in zip(names, signs, strict=False))
+    if any(it.startswith(".") and not part.startswith(".") for it, part in zip_longest(names, parts, fillvalue="")):
+        return False  # a hidden name
+    return all(it == part or fnmatchcase(it, part) for it, part in zip(names, parts, strict=False))
 
 
 _BOOKS = {f"/in/{number}": f"to be or not to be {number} " * 3 for number in range(14)}
-_HURRIED: Mapping[str, Any] = {
+_FAST_OPTIONS: Mapping[str, Any] = {
     "nodes": 6,
     "chunk_size": 64,
     "record_limit": 32,
@@ -624,8 +624,8 @@ _HURRIED: Mapping[str, Any] = {
 
 
 def _count_words(mr: MapReduce) -> None:
-    """A job with many short tasks."""
+    """Submit a job with many short tasks."""
     mr.install(_BOOKS).submit(Job("word_count", reduces=4, backups=0.3), "/in/*", "/out")
 
 
-MapReduce._provoked = dict.fromkeys(MapReduce.mutants, Provocation(_HURRIED, begin=_count_words))
+MapReduce._provoked = dict.fromkeys(MapReduce.mutants, Provocation(_FAST_OPTIONS, begin=_count_words))

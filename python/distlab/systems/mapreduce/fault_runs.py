@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from ... import units
 from ...cluster.faults import Call
 from ...mapreduce import Job
-from ...mapreduce.plan import written
+from ...mapreduce.plan import encode_pairs
 from .run import JobOp
 
 if TYPE_CHECKING:
@@ -18,29 +18,29 @@ if TYPE_CHECKING:
 __all__ = ["check_jobs", "plan_jobs"]
 
 PREFIX = "/load-"
-"""The start of the paths of their input and output."""
+"""The path prefix of the jobs' input and output."""
 
 TEXTS = ("to be or not to be", "that is the question", "to sleep to dream", "or not to dream at all")
-"""The input, with a map task for each."""
+"""The input texts, with one map task for each."""
 
-MOST_JOBS = 6
-"""The most jobs that are submitted while there are faults."""
+MAX_JOBS = 6
+"""The maximum number of jobs that are submitted while faults are active."""
 
-LEAST_GAP_NS = 2 * units.SECOND
-"""The shortest time between two of these."""
+MIN_GAP_NS = 2 * units.SECOND
+"""The minimum time between two of those jobs."""
 
 
 def plan_jobs(mr: MapReduce, start: float, until: float) -> None:
-    """Plan word counts from ``start`` on, and a last one half a second before ``until``, after the repair.
+    """Schedule word counts from ``start`` on, and a last one after the repair, half a second before ``until``.
 
-    A cluster that has a pending job of its own gets only the last one.
+    If the user has a job pending on the cluster, only the last word count is scheduled.
     """
     taken = {it.split("/")[1].partition(".")[0] for it in mr.files}
     base = next(it for number in count() if (it := f"{PREFIX}{number}")[1:] not in taken)
     inputs = {f"{base}/{number}": text for number, text in enumerate(TEXTS)}
     mr.install(inputs)
     first, last = round(start * units.SECOND), round(until * units.SECOND) - units.SECOND // 2
-    times = range(first, last - units.SECOND // 2, max(LEAST_GAP_NS, -(-(last - first) // MOST_JOBS)))
+    times = range(first, last - units.SECOND // 2, max(MIN_GAP_NS, -(-(last - first) // MAX_JOBS)))
     has_work = any(it.status == "pending" for it in mr.jobs)
     submitted = mr._planned_job(Job("word_count", reduces=2, format="file"), list(inputs))
     for number, time in enumerate([*(() if has_work else times), last]):
@@ -74,17 +74,17 @@ def _check_output(mr: MapReduce, job: JobOp, folder: str) -> None:
         raise mr._complained("correct output", f"the job that writes {folder} counted {found}, not {expected}")
     for number, pairs in enumerate(output):
         path = f"{folder}/part-{number:05}"
-        if (stored := _stored(mr, path)) != written(pairs):
-            raise mr._complained("correct output", f"{path} contains {stored!r}, not {written(pairs)!r}")
+        if (stored := _stored(mr, path)) != encode_pairs(pairs):
+            raise mr._complained("correct output", f"{path} contains {stored!r}, not {encode_pairs(pairs)!r}")
 
 
 def _stored(mr: MapReduce, path: str) -> bytes | None:
-    """Return a file as the machines' disks have it, from the latest version of each chunk; None if it is missing."""
+    """Return a file from the disks, using the latest version of each chunk; None if the file does not exist."""
     if path not in mr.files:
         return None
     parts = []
     for chunk in mr.chunks(path):
-        # A master that has just started may not know the locations yet.
-        held = (mr._held(node).get(chunk.handle) for node in chunk.replicas or mr.machines)
+        # A master that has just restarted may not have the replica locations yet.
+        held = (mr._replicas_on(node).get(chunk.handle) for node in chunk.replicas or mr.machines)
         parts.append(next((bytes(it["data"]) for it in held if it and it["version"] >= chunk.version), b""))
     return b"".join(parts)

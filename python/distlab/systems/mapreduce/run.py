@@ -22,23 +22,23 @@ __all__ = ["JobOp", "Rates", "Tasks"]
 
 
 class Tasks(Columns):
-    """Every attempt to do a task: a dict of columns, for pandas and polars.
+    """The attempts of a job's tasks, as a dict of columns for pandas and polars.
 
-    The columns are ``kind`` (``"map"`` or ``"reduce"``), ``task``, ``attempt`` (counted from 1), ``node``, ``start``
-    and ``end`` in seconds (nan: it still runs), ``how`` it ended and whether it was a ``backup``. It ends ``"done"``;
-    ``"beaten"`` by another attempt; ``"lost"`` with its machine; ``"undone"``: done, and then its machine was lost with
-    all that it had made; or ``"failed"``.
+    The columns are ``kind`` (``"map"`` or ``"reduce"``), ``task``, ``attempt`` (from 1), ``node``, ``start`` and
+    ``end`` in seconds (nan while it runs), ``how`` and ``backup``. ``how`` is the outcome: ``"done"``; ``"beaten"``
+    (another attempt finished first); ``"lost"`` (its machine failed while it ran); ``"undone"`` (its output was lost
+    after it had finished); ``"failed"``; or ``"running"``.
     """
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
-        """Plot who did what when: :func:`distlab.plot.job_tasks`."""
+        """Plot a timeline of the tasks on each machine: :func:`distlab.plot.job_tasks`."""
         from ... import plot
 
         return plot.job_tasks(self, ax, **options)
 
 
 class Rates(Columns):
-    """How much a job has moved, in bytes per second: a dict of the columns ``time``, ``input, shuffle, output``."""
+    """The transfer rates of a job in bytes per second: a dict of the columns ``time, input, shuffle, output``."""
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the rates over time, as figure 3 of the paper does: :func:`distlab.plot.job_rates`."""
@@ -69,7 +69,7 @@ class JobOp(Op):
     """
 
     _cluster: MapReduce
-    _end: Any = None  # how it ended: that does not change any more
+    _end: Any = None  # the cached final reply
 
     @property
     def _ended(self) -> Any:
@@ -79,7 +79,7 @@ class JobOp(Op):
 
     @property
     def _summary(self) -> Any:
-        """What has become of it; None if it is not done."""
+        """The summary of a successful job; None otherwise."""
         return self._ended[1] if self._ended is not None and self._ended[0] == "finished" else None
 
     @property
@@ -88,7 +88,7 @@ class JobOp(Op):
 
     @property
     def output(self) -> list[list[Pair]] | None:
-        """For each partition its pairs (key, value), in order. None while it is not done, and if it has no data."""
+        """The (key, value) pairs of each partition, in order. None until the job succeeds, or if it has no data."""
         if self._summary is None or self.job.model is not None:
             return None
         return self._cluster._plan_of(self.number).pairs(self._summary)
@@ -99,31 +99,31 @@ class JobOp(Op):
 
     @property
     def counters(self) -> dict[str, int] | None:
-        """The counters that are not 0, the job's own ones too; None while it is not done."""
+        """The built-in and user-defined counters that are not 0; None until the job succeeds."""
         if self._summary is None:
             return None
         return {} if self.job.model is not None else self._cluster._plan_of(self.number).counters(self._summary)
 
     @property
     def records(self) -> list[int]:
-        """How many records each map task has read."""
+        """The number of input records of each map task."""
         return (
             [] if self.job.model is not None else [len(it.records) for it in self._cluster._plan_of(self.number).splits]
         )
 
     @property
     def bytes_read(self) -> dict[str, int]:
-        """How many bytes of input were read on the ``"same machine"``, in the ``"same rack"``, and ``"elsewhere"``."""
-        summary = self._told()
+        """The input bytes read from the ``"same machine"``, the ``"same rack"``, and ``"elsewhere"``."""
+        summary = self._statistics()
         return dict(zip(("same machine", "same rack", "elsewhere"), summary["read"], strict=True))
 
     @property
     def reason(self) -> str | None:
-        """Why it failed, or cannot go on, in a word.
+        """The reason why the job has failed or is blocked, in one word.
 
-        The file system refused something (``"exists"``, ``"missing"``, ...), the input was ``"changed"``, the
-        coordinator has ``"forgotten"`` the job, or the job ``"before"`` it failed. While it is pending,
-        ``"unavailable"`` says that some of its input is on no machine that is up.
+        It is an error of the file system (``"exists"``, ``"missing"``, ...), ``"changed"`` (the input was modified),
+        ``"forgotten"`` (the coordinator crashed without checkpoints) or ``"before"`` (the preceding job
+        failed). For a pending job, ``"unavailable"`` means that some input chunk has no replica that is up.
         """
         if self._ended is None:
             return "unavailable" if self._cluster._lacks_input(self.number) else None
@@ -132,22 +132,22 @@ class JobOp(Op):
         why = self._ended[1]["reason"]
         return next(iter(why.values())) if isinstance(why, dict) else str(why)
 
-    def _told(self) -> Any:
-        """What is known of its tasks, also while it runs."""
+    def _statistics(self) -> Any:
+        """Return the statistics of the job's tasks, also while it runs."""
         if self._summary is not None:
             return self._summary
         pending = self._ended is None
         summary = self._cluster._progress(self.number) if pending else self._ended[1]["summary"]
         if summary is None and pending and self._cluster.up("coordinator"):
-            return {"attempts": [], "read": [0, 0, 0], "moved": []}  # it has not heard of it yet
+            return {"attempts": [], "read": [0, 0, 0], "moved": []}  # the coordinator has not received the job yet
         if summary is None:
-            raise ParameterError("job", self, "a job that its coordinator has not forgotten")
+            raise ParameterError("job", self, "a job that was not lost in a coordinator crash")
         return summary
 
     @property
     def tasks(self) -> Tasks:
-        """Every attempt to do a task, in the order in which they began. Also while the job runs."""
-        rows = self._told()["attempts"]
+        """All attempts of the job's tasks, in the order in which they started. Also available while the job runs."""
+        rows = self._statistics()["attempts"]
         names = self._cluster._world.names
 
         def column(name: str) -> list[Any]:
@@ -166,14 +166,14 @@ class JobOp(Op):
         )
 
     def rates(self, every: Duration | None = None) -> Rates:
-        """Return how many bytes per second were read, fetched by reduce tasks, and written, over time.
+        """Return the input, shuffle and output rates over time, in bytes per second.
 
         Parameters
         ----------
         every : duration, optional
             The interval to average over, in whole seconds; by default a hundredth of the job's time.
         """
-        moved = np.array(self._told()["moved"], dtype=float).reshape(-1, 3)
+        moved = np.array(self._statistics()["moved"], dtype=float).reshape(-1, 3)
         seconds = max(1, -(-len(moved) // 100))
         if every is not None:
             seconds, rest = divmod(units.positive(every, "every"), units.SECOND)
@@ -187,17 +187,17 @@ class JobOp(Op):
         return Rates(time=time, input=sums[:, 0], shuffle=sums[:, 1], output=sums[:, 2])
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
-        """Plot who did what when: :func:`distlab.plot.job_tasks`."""
+        """Plot a timeline of the tasks on each machine: :func:`distlab.plot.job_tasks`."""
         return self.tasks.plot(ax, **options)
 
     def local(self) -> LocalRun:
-        """Run the job on the same input in this process, for a debugger or to compare."""
+        """Run the job on the same input in this process, for debugging or as a reference result."""
         if self.job.model is not None:
-            raise ParameterError("job", self.job, "a job with data: of this one only sizes are known")
+            raise ParameterError("job", self.job, "a job with data, not one from Job.modelled")
         return self.job._run(self._cluster._plan_of(self.number).splits)
 
     def _in(self, cluster: MapReduce) -> JobOp:
-        """The same job in a cluster that repeats the run."""
+        """Return the corresponding job of a cluster that replays this run."""
         return JobOp(cluster, self.number)
 
     def _as_code(self, _listed: Any) -> str:

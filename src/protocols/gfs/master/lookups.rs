@@ -299,7 +299,7 @@ impl Master {
     }
 }
 
-/// How a client's request about names is remembered.
+/// The session under which a client's namespace request is deduplicated.
 fn session(client: NodeId, tag: Tag) -> Session {
     Session { client, lane: tag.lane, seq: tag.seq }
 }

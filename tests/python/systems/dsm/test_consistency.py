@@ -1,4 +1,4 @@
-"""Distributed shared memory: what operations, programs and workloads have done, before the judges of consistency."""
+"""Consistency checking of the histories of direct operations, programs and workloads on a shared memory."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ OPTIONS: dict[str, Any] = {"variables": {"x": ("P", 0), "y": ("P", 1), "z": ("Q"
 
 
 def guarded(m: Any, seed: int) -> Any:
-    """x and y are guarded by A, z by B; a barrier now and then."""
+    """A race-free program: lock A guards x and y, lock B guards z, and there are occasional barriers."""
     dice = np.random.default_rng([seed, m.index])
     for turn in range(12):
         if turn % 4 == 3:
@@ -61,7 +61,7 @@ def test_programs_without_races_are_sequential(protocol: Any) -> None:
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_programs_with_races_keep_what_their_protocol_promises(protocol: Any) -> None:
+def test_programs_with_races_satisfy_the_model_of_their_protocol(protocol: Any) -> None:
     model = "lazy-release" if protocol in PROTOCOLS[3:] else "linearizable"
     kept = []
     for seed in range(6):
@@ -75,7 +75,7 @@ def test_programs_with_races_keep_what_their_protocol_promises(protocol: Any) ->
     assert all(kept) is (model == "linearizable")
 
 
-def test_a_broken_rule_shows_in_the_history_of_a_program() -> None:
+def test_a_mutant_is_visible_in_the_history_of_a_program() -> None:
     def passes_on(m: Any) -> Any:
         yield m.work(f"{m.index + 1}s")
         yield m.lock("A")
@@ -90,10 +90,10 @@ def test_a_broken_rule_shows_in_the_history_of_a_program() -> None:
         dsm = dl.Dsm(3, mutant=mutant, **OPTIONS)
         assert dsm.run_until(dsm.start(passes_on))
         verdicts += [dsm.history.check(model).ok for model in ("lazy-release", "sequential", "linearizable")]
-    assert verdicts == [True, True, True, False, True, False]  # without real time the last one may have come first
+    assert verdicts == [True, True, True, False, True, False]  # sequential consistency may order the last read first
 
 
-def test_what_a_lost_machine_has_done_is_lacking() -> None:
+def test_the_history_reports_the_missing_operations_of_a_crashed_machine() -> None:
     dsm = dl.Dsm(2, **OPTIONS)
     assert dsm.run_until(dsm.start(unguarded, 1))
     for _ in range(2):
@@ -114,7 +114,7 @@ def test_a_copy_has_the_same_history() -> None:
         assert copy.history == dsm.history
 
 
-def test_locks_beside_keys() -> None:
+def test_histories_with_both_locks_and_variables() -> None:
     right = dl.History.parse(
         "a: L(m)@[0,1] W(x,1)@[2,3] U(m)@[4,5] | b: L(m)@[6,7] R(x,1)@[8,9] U(m)@[10,11]", initial=0
     )

@@ -1,4 +1,4 @@
-"""Distributed shared memory: worked examples, programs, races, what is refused, and published figures."""
+"""Distributed shared memory: worked examples, programs, data races, deadlocks and invalid input."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def made(case: dict[str, Any], **options: Any) -> dl.Dsm:
     return dl.Dsm(**{"network": dl.Network(latency="1ms"), **given, **options})
 
 
-def ask(dsm: dl.Dsm, step: list[Any]) -> dl.DsmOp:
+def invoke(dsm: dl.Dsm, step: list[Any]) -> dl.DsmOp:
     machine, verb, *rest = step
     if verb == "write":
         rest = [rest[0], int(rest[1])]
@@ -34,7 +34,7 @@ def test_dsm_cases(case: dict[str, Any]) -> None:
     dsm, met = made(case, machines=case["machines"], check_invariants=True), 0
     for number, step in enumerate(case["steps"]):
         sent = dsm.metrics["sent"]
-        op = ask(dsm, step["do"])
+        op = invoke(dsm, step["do"])
         if step["do"][1] == "barrier":
             met += 1
             if met % case["machines"]:
@@ -53,7 +53,7 @@ def test_dsm_cases(case: dict[str, Any]) -> None:
 
 
 def orders(dsm: dl.Dsm, programs: list[list[Any]], read: list[list[int]], found: set[tuple[int, ...]]) -> None:
-    """Carries out the steps in every order; who waits for a lock lets others go first."""
+    """Run the steps in every interleaving. A machine that is blocked on a lock lets the others go first."""
     if not any(programs):
         found.add(tuple(it for own in read for it in own))
     for machine, steps in enumerate(programs):
@@ -62,7 +62,7 @@ def orders(dsm: dl.Dsm, programs: list[list[Any]], read: list[list[int]], found:
         copy = dsm.fork()
         if steps[0][0] == "lock" and any(steps[0][1] in copy.status(name)["holds"] for name in copy.nodes):
             continue
-        op = ask(copy, [f"m{machine}", *steps[0]])
+        op = invoke(copy, [f"m{machine}", *steps[0]])
         assert copy.run_until(op)
         left, seen = [list(it) for it in programs], [list(it) for it in read]
         left[machine].pop(0)
@@ -81,13 +81,13 @@ def test_dsm_litmus_cases(case: dict[str, Any]) -> None:
         assert sorted(map(list, found)) == sorted(expected), protocol
 
 
-def test_each_broken_rule_is_caught_by_its_case() -> None:
+def test_each_mutant_fails_its_case() -> None:
     assert len(dl.Dsm.mutants) == 6
     for mutant in dl.Dsm.mutants:
         case = next(it for it in CASES["programs"] if it["name"] == f"order_{mutant}")
         dsm, right = made(case, machines=case["machines"], mutant=mutant), True
         for step in case["steps"]:
-            op = ask(dsm, step["do"])
+            op = invoke(dsm, step["do"])
             dsm.run_until(op)
             right &= op.result == step.get("ok", op.result)
         assert not right, mutant
@@ -118,7 +118,7 @@ def share(m: Any, locked: bool) -> Any:
         ("eager", "lazy-release"),
     ],
 )
-def test_histories_keep_what_each_protocol_promises(protocol: Any, model: str) -> None:
+def test_histories_satisfy_the_model_of_each_protocol(protocol: Any, model: str) -> None:
     for seed in range(8):
         options = {"variables": {"x": ("P", 0), "y": ("P", 1)}, "locks": ["A"], "initial": {"x": 5}}
         dsm = dl.Dsm(3, protocol=protocol, seed=seed, **options)
@@ -135,14 +135,14 @@ def test_histories_keep_what_each_protocol_promises(protocol: Any, model: str) -
         verdict = dsm.history.check(model)
         assert verdict.ok, verdict.reason
     only = [row for row, op in enumerate(dsm.history) if op.kind in ("read", "write")]
-    assert len(dsm.history.select(only)) == 2 + 3 * 12 * 4  # and the two that are there at first
+    assert len(dsm.history.select(only)) == 2 + 3 * 12 * 4  # the 2 are the writes of the initial values
     assert {"acquire", "release"} <= {op.kind for op in dsm.history} or model == "linearizable"
 
 
-def test_without_vectors_a_history_is_found_wrong() -> None:
+def test_without_causality_a_history_fails_the_check() -> None:
     case = next(it for it in CASES["programs"] if it["name"] == "example_8_1_without_vectors")
     dsm = made(case, machines=3)
-    assert all(dsm.run_until(ask(dsm, step["do"])) for step in case["steps"])
+    assert all(dsm.run_until(invoke(dsm, step["do"])) for step in case["steps"])
     assert dsm.history.check("lazy-release").ok is False
 
 
@@ -167,7 +167,7 @@ def jacobi(m: Any, grid: Any, rounds: int) -> Any:
         yield m.barrier()
 
 
-def test_a_python_program_settles_a_grid_as_numpy_does_also_in_a_fork_and_from_a_file() -> None:
+def test_python_jacobi_matches_numpy_also_after_fork_and_load() -> None:
     start = np.zeros((24, 40), "f4")
     start[0] = 1
     dsm = dl.Dsm(machines=4, costs=dl.dsm.TREADMARKS, page_size=512)
@@ -234,7 +234,7 @@ def test_two_machines_write_half_a_page_each() -> None:
     assert (run.results, run.messages, run.payload) == ([[19, 20]] * 2, 6, 8)
 
 
-def test_programs_written_in_rust_do_what_they_should() -> None:
+def test_built_in_programs_compute_correct_results() -> None:
     for protocol in ("swap", "ivy", "single_writer", "treadmarks", "eager"):
         dsm = dl.Dsm(3, protocol=protocol, seed=1)
         run = dsm.start("quicksort", count=5_000, least=300)
@@ -268,10 +268,10 @@ def test_accesses_can_be_replayed() -> None:
     assert trace.writes.sum() == 1
 
 
-# -- what can never go on, and what is refused --------------------------------------------------------------
+# -- deadlocks and invalid input ----------------------------------------------------------------------------
 
 
-def test_who_can_never_go_on_is_told_who_waits_for_what() -> None:
+def test_a_deadlock_is_reported_with_its_wait_for_graph() -> None:
     def crossed(m: Any) -> Any:
         names = "AB" if m.index else "BA"
         yield m.lock(names[0])
@@ -309,7 +309,7 @@ def test_a_crash_ends_a_run() -> None:
     assert again.status == "fail"
 
 
-def test_a_program_that_only_looks_is_ended() -> None:
+def test_a_program_that_only_polls_is_aborted() -> None:
     def looks(m: Any) -> Any:
         while m.index and not (yield m.read("x")):
             pass
@@ -320,7 +320,7 @@ def test_a_program_that_only_looks_is_ended() -> None:
         dsm.run_until(run, timeout="1h")
 
 
-def test_what_others_told_a_program_has_a_limit() -> None:
+def test_replay_limit_bounds_the_recorded_changes() -> None:
     dsm = dl.Dsm(2, replay_limit=64)
     grid = dsm.array("grid", (8, 100), "f4", np.random.default_rng(1).random((8, 100)))
     dsm.start(jacobi, grid, 50)
@@ -388,14 +388,14 @@ BAD: dict[str, tuple[Any, type[Exception], str]] = {
 
 
 @pytest.mark.parametrize("name", BAD)
-def test_what_makes_no_sense_is_refused_by_name(name: str) -> None:
+def test_invalid_input_is_rejected_with_the_parameter_name(name: str) -> None:
     wrong, error, words = BAD[name]
     dsm = dl.Dsm(2, variables={"x": ("P", 0)}, locks=["A"])
     with pytest.raises(error, match=words):
         wrong(dsm)
 
 
-def test_locks_are_given_back_by_who_holds_them() -> None:
+def test_only_the_holder_can_release_a_lock() -> None:
     dsm = dl.Dsm(2, locks=["A"])
     m0 = dsm.machine("m0")
     ops = [m0.unlock("A"), m0.lock("A"), m0.lock("A")]
@@ -406,7 +406,7 @@ def test_locks_are_given_back_by_who_holds_them() -> None:
     assert run.reason == "m1: unlocks A, which it does not hold"
 
 
-def test_a_run_can_be_written_down() -> None:
+def test_a_run_can_be_saved_and_replayed() -> None:
     dsm = dl.Dsm(2, variables={"x": ("P", 0)}, locks=["A"], seed=3)
     assert dsm.run_until(dsm.machine("m1").write("x", 1))
     again = dl.load(dsm.save())
@@ -423,7 +423,7 @@ def test_a_function_is_measured_with_the_arguments_that_it_was_started_with() ->
     assert dsm.run_until(dsm.start(jacobi, grid, 3))
     found = dl.dsm.speed_up(jacobi, machines=[1, 2])
     assert found.speed_ups[0] == 1
-    assert found[2] == pytest.approx(1, abs=0.1)  # each machine works for as long as one alone
+    assert found[2] == pytest.approx(1, abs=0.1)  # each machine computes for as long as a single one would
     assert found.plot().get_xlabel() == "machines"
 
 
@@ -447,11 +447,11 @@ def test_pages_cost_as_many_messages_as_roles_take_part(protocol: Any, steps: li
     dsm = dl.Dsm(4, variables={"x": ("P", 0)}, protocol=protocol, seed=1)
     for machine, verb, messages in steps:
         sent = dsm.metrics["sent"]
-        assert dsm.run_until(ask(dsm, [machine, verb, "x", 5][: 3 + (verb == "write")]))
+        assert dsm.run_until(invoke(dsm, [machine, verb, "x", 5][: 3 + (verb == "write")]))
         assert dsm.metrics["sent"] - sent == messages, (machine, verb)
 
 
-def test_eager_tells_all_copies_before_a_lock_goes_on() -> None:
+def test_eager_updates_all_copies_before_passing_a_lock() -> None:
     dsm = dl.Dsm(4, variables={"x": ("P", 0)}, locks=["A"], protocol="eager")
     steps = [
         ["m1", "lock", "A"],
@@ -462,13 +462,13 @@ def test_eager_tells_all_copies_before_a_lock_goes_on() -> None:
     ]
     sent = [0]
     for step in steps:
-        op = ask(dsm, step)
+        op = invoke(dsm, step)
         assert dsm.run_until(op)
         sent.append(dsm.metrics["sent"])
     assert (np.diff(sent).tolist(), op.result) == ([2, 0, 6, 3, 0], 5)
 
 
-def test_races_are_found_whatever_came_before() -> None:
+def test_races_are_found_after_earlier_runs() -> None:
     def careful(m: Any) -> Any:
         yield m.lock("A")
         yield m.write("x", 1 + (yield m.read("x")))
@@ -491,13 +491,13 @@ def test_races_are_found_whatever_came_before() -> None:
     assert len(dsm.runs[-1].accesses("m0")) == 3
 
 
-def test_a_forgotten_yield_is_told() -> None:
+def test_a_forgotten_yield_is_an_error() -> None:
     def forgets(m: Any) -> Any:
         m.write("x", 1)
         yield m.barrier()
 
     def forgets_last(m: Any) -> Any:
-        first, second = m.read("x"), m.read("y")  # kept for later, and so nothing is forgotten
+        first, second = m.read("x"), m.read("y")  # the requests are kept and yielded later
         yield second
         yield first
         m.write("x", 1)
@@ -508,7 +508,7 @@ def test_a_forgotten_yield_is_told() -> None:
             dsm.run_until(dsm.start(program))
 
 
-def test_a_machine_that_comes_back_has_lost_its_pages() -> None:
+def test_a_restarted_machine_has_lost_its_pages() -> None:
     dsm = dl.Dsm(2, variables={"x": ("P", 0)})
     dsm.array("grid", 4)
     dsm.crash("m1").run_for("1s").recover("m1").run_for("1s")
@@ -535,7 +535,7 @@ def test_neighbours_smaller_than_a_word_are_not_overwritten(protocol: Any) -> No
 
 
 def polls(m: Any, work: str, locked: bool) -> Any:
-    """All but the last machine wait until it has written a flag."""
+    """All machines but the last poll a flag until the last one has set it."""
     if m.index < m.machines - 1:
         while True:
             if locked:
@@ -564,7 +564,7 @@ def test_a_program_may_wait_for_a_flag(protocol: Any, locked: bool, work: str) -
     assert run.time == pytest.approx(float(work.strip("ms")) / (1_000 if "ms" in work else 1), abs=2e-4)
 
 
-def test_what_asks_for_nothing_new_takes_no_time() -> None:
+def test_repeated_local_reads_take_no_time() -> None:
     def reads(m: Any) -> Any:
         for _ in range(120_000):
             yield m.read("x")
@@ -575,7 +575,7 @@ def test_what_asks_for_nothing_new_takes_no_time() -> None:
     assert run.time == 0
 
 
-def test_who_is_about_to_leave_a_barrier_does_not_wait_for_it() -> None:
+def test_a_machine_that_is_leaving_a_barrier_is_not_deadlocked() -> None:
     def hold(m: Any) -> Any:
         if m.index == 1:
             yield m.lock("A")
@@ -595,7 +595,7 @@ def test_who_is_about_to_leave_a_barrier_does_not_wait_for_it() -> None:
         assert (run.status, run.reason) == ("ok", None)
 
 
-def test_a_lock_that_was_taken_by_hand_can_be_given_back() -> None:
+def test_a_directly_acquired_lock_can_still_be_released() -> None:
     def takes(m: Any) -> Any:
         if m.index == 0:
             yield m.lock("A")
@@ -631,7 +631,10 @@ def test_an_error_ends_a_program_on_all_machines(late: bool) -> None:
         assert dsm.run_until(run)
     again = dsm.start(counts)
     assert dsm.run_until(again)
-    assert (again.status, "m0 has crashed" in str(again.reason)) == ("fail", True)  # as after an error in any handler
+    assert (again.status, "m0 has crashed" in str(again.reason)) == (
+        "fail",
+        True,
+    )  # an exception in a handler crashes its node
 
 
 @pytest.mark.parametrize(
@@ -643,7 +646,7 @@ def test_an_error_ends_a_program_on_all_machines(late: bool) -> None:
         (["x"], 1, dl.ParameterTypeError, ("place", ["x"])),
     ],
 )
-def test_programs_are_told_what_cannot_be_written(place: Any, value: Any, error: Any, told: tuple[str, Any]) -> None:
+def test_invalid_writes_in_programs_raise_errors(place: Any, value: Any, error: Any, told: tuple[str, Any]) -> None:
     dsm = dl.Dsm(1, variables={"x": ("P", 0)})
     run = dsm.start(yields(lambda m: m.write(place, value)))
     with pytest.raises(error) as found:
@@ -651,7 +654,7 @@ def test_programs_are_told_what_cannot_be_written(place: Any, value: Any, error:
     assert (found.value.parameter, found.value.value) == told
 
 
-def test_a_crash_ends_a_program_that_needs_nobody() -> None:
+def test_a_crash_ends_a_program_that_does_not_communicate() -> None:
     dsm = dl.Dsm(3)
     run = dsm.start(yields(lambda m: m.work("10s")))
     dsm.at("2s").crash("m1")
@@ -679,7 +682,7 @@ def test_stale_reads_of_programs_are_seen() -> None:
         dsm.run_until(dsm.start(passes_on))
 
 
-def test_numbers_that_fit_are_taken() -> None:
+def test_numbers_that_fit_the_type_are_accepted() -> None:
     dsm = dl.Dsm(1)
     for kind, values in [("u1", [1, 255]), ("u8", [0, 2**63]), ("bool", [0, 1]), ("f4", [0.1, 2]), ("i4", [1.0, 2.0])]:
         op = dsm.machine("m0").read(dsm.array(kind, 2, kind, values))
@@ -687,7 +690,7 @@ def test_numbers_that_fit_are_taken() -> None:
         np.testing.assert_array_equal(op.result, np.array(values, kind))
 
 
-def test_programs_by_name_can_be_started_again_and_show_their_arrays() -> None:
+def test_built_in_programs_can_be_restarted_and_expose_their_arrays() -> None:
     dsm = dl.Dsm(2)
     dsm.array("numbers", 3)
     for count in (100, 200):
@@ -716,13 +719,13 @@ def test_fewer_rows_than_machines_are_shared_too() -> None:
     assert op.result.shape == (0, 2)
 
 
-def test_what_takes_no_time_has_a_speed_up_too() -> None:
+def test_speed_up_is_defined_for_zero_running_time() -> None:
     found = dl.dsm.speed_up(yields(lambda m: m.barrier()), machines=[1, 2])
     assert found.speed_ups == [1, 0]
     assert "2: 0.00" in repr(found)
 
 
-def test_each_broken_rule_is_found_by_the_scorecard() -> None:
+def test_the_scorecard_detects_every_mutant() -> None:
     card = dl.scorecard(dl.Dsm, runs=20)
     found = {score.mutant: score.found for score in card.scores}
     assert found == dict.fromkeys(dl.Dsm.mutants, "NoStaleAfterAcquire") | {"open_acquire": "VectorsGrow"}

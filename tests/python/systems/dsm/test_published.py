@@ -1,4 +1,4 @@
-"""Distributed shared memory: what was published of TreadMarks, beside what comes out here."""
+"""Distributed shared memory: comparisons with the published measurements of TreadMarks."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import distlab as dl
 from support.tiers import slow
 
 
-def test_locks_barriers_and_pages_take_what_was_published() -> None:
+def test_lock_barrier_and_page_latencies_match_the_paper() -> None:
     def latencies(dsm: dl.Dsm, steps: list[list[str]]) -> list[float]:
         found = []
         for step in steps:
@@ -34,13 +34,13 @@ def test_locks_barriers_and_pages_take_what_was_published() -> None:
 PUBLISHED: dict[str, Any] = {
     "jacobi": ({"sizes": {"rounds": 20, "alone": 237 / 5}}, 7.4, 5.5),
     "tsp": ({}, 7.2, 6.5),
-    "quicksort": ({"start": "first"}, 6.3, 4.2),  # one machine has the numbers, and the others wait for their parts
+    "quicksort": ({"start": "first"}, 6.3, 4.2),  # one machine starts with all the data
 }
-"""How it is run, and how many times as fast eight machines were: with links of their own, and on an Ethernet."""
+"""The options of each program, and its published speedups on eight machines: on a switch, and on an Ethernet."""
 
 
 @pytest.mark.parametrize("name", [it if it == "tsp" else slow(it) for it in PUBLISHED])
-def test_eight_machines_are_as_much_faster_as_published(name: str) -> None:
+def test_speedups_on_eight_machines_match_the_paper(name: str) -> None:
     options, atm, ethernet = PUBLISHED[name]
     for published, backbone in (atm, None), (ethernet, 1.25e6):
         found = dl.dsm.speed_up(name, machines=[8], backbone=backbone, **options)
@@ -56,11 +56,12 @@ def test_the_costs_of_jacobi_add_up() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("start", ["divided", "everywhere", "first"])
 def test_lazy_makes_fewer_diffs_than_eager(start: Any) -> None:
-    """Row 40, on the paper's grid: published are a quarter fewer.
+    """On the paper's grid, lazy release consistency makes a quarter fewer diffs (row 40).
 
-    With ``"divided"`` each machine keeps its part, and others have copies of the edges. In each round both protocols make the
-    same diffs, but nobody asks for those of the last one: that is a quarter of three rounds, and less of more. Where copies
-    are that nobody looks at any more, eager makes far more.
+    With ``"divided"``, each machine has its own block, and its neighbors have copies of the edges. Both protocols make
+    the same diffs in each round, but the lazy one never makes those of the last round. With three rounds that saves a
+    quarter, and less with more rounds. If there are copies that are never read again, the eager protocol makes far more
+    diffs.
     """
     diffs = {}
     for protocol in ("treadmarks", "eager"):
@@ -76,7 +77,7 @@ MOLECULES = 343
 
 
 def water(m: Any, places: Any, forces: Any, work: float) -> Any:
-    """A step of Water: each machine moves its molecules, and adds the forces on them and on half of all others."""
+    """One step of Water: each machine moves its molecules, and updates the forces on them and on half of the others."""
     own = m.share(MOLECULES)
     yield m.write(places[own], np.full((own.stop - own.start, *places.shape[1:]), m.index + 1.0))
     yield m.barrier()
@@ -91,7 +92,7 @@ def water(m: Any, places: Any, forces: Any, work: float) -> Any:
 
 
 def test_water_needs_far_fewer_messages_lazily() -> None:
-    """Row 40, and row 39's rates: 582.4 locks and 2,238 messages a second, in 15.0 s and 5 steps on 8 machines."""
+    """The paper reports 582.4 locks and 2,238 messages per second, for 15.0 s and 5 steps on 8 machines."""
     messages = {}
     for protocol in ("treadmarks", "eager"):
         locks = [f"M{it}" for it in range(MOLECULES)]
@@ -108,7 +109,7 @@ def test_water_needs_far_fewer_messages_lazily() -> None:
 
 
 def at_rate(m: Any, rounds: int, work: float, *parts: Any) -> Any:
-    """Each machine changes its part, meets the others, and reads what its neighbour has changed."""
+    """Each machine writes its part, passes a barrier, and reads the part of its neighbor."""
     for number in range(rounds):
         yield m.write(parts[m.index], np.full(parts[0].shape, number + 1))
         yield m.barrier()
@@ -122,8 +123,10 @@ def at_rate(m: Any, rounds: int, work: float, *parts: Any) -> Any:
     [(415, 7.4, 5.6, 5.5), (121, 7.2, 6.6, 6.5), (788, 6.3, 3.9, 4.2), (164, 5.7, 5.0, 5.1), (798, 4.0, 2.4, 2.1)],
     ids=["Jacobi", "TSP", "Quicksort", "ILINK", "Water"],
 )
-def test_on_an_ethernet_every_byte_waits_its_turn(rate: int, atm: float, expected: float, published: float) -> None:
-    """Programs that send as many kilobytes a second as the paper's did on eight machines."""
+def test_a_shared_ethernet_slows_programs_as_published(
+    rate: int, atm: float, expected: float, published: float
+) -> None:
+    """Use programs with the same data rate as those of the paper on eight machines."""
 
     def seconds(work: float, backbone: float | None) -> float:
         dsm = dl.Dsm(8, costs=dl.dsm.TREADMARKS, backbone=backbone, page_size=16_384)

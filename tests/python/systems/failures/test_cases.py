@@ -1,4 +1,4 @@
-"""Failures against cases with known numbers: tests/cases/failures.json says what each kind of case means."""
+"""Failure detectors and Byzantine agreement against the known answers in tests/cases/failures.json."""
 
 import itertools
 import json
@@ -15,7 +15,7 @@ from support.tiers import scaled
 CASES = CASE_FILES / "failures.json"
 DELAY = dl.Network(latency="1ms")
 MOMENT = 1e-6
-"""Just before, and just after."""
+"""A tiny time offset, for testing just before and just after an instant."""
 
 
 def close(found: float, expected: float, digits: int = 8) -> bool:
@@ -23,7 +23,7 @@ def close(found: float, expected: float, digits: int = 8) -> bool:
 
 
 def within_errors(values: Any, expected: float) -> None:
-    """The mean of a sample is no more than four standard errors off."""
+    """Assert that the mean of a sample is within four standard errors of the expected value."""
     error = np.std(values, ddof=1) / len(values) ** 0.5
     assert abs(np.mean(values) - expected) < 4 * error, (float(np.mean(values)), expected, float(error))
 
@@ -40,7 +40,7 @@ def phi(given: Any, expect: Any) -> None:
     at = expect["suspected_at_phi_8_ms"]
     assert close(detector.timeout(intervals) * 1_000, at)
 
-    # The same by the protocol, which counts every interval here, however long it is.
+    # Check the protocol too. The mutant makes it record every interval, however long.
     silent = dl.Network(loss=1.0)
     beats = dl.Heartbeats(2, detector=detector, every="1s", mutant="count_pauses", network=silent)
     for interval in [1.0, *intervals]:
@@ -56,14 +56,14 @@ def phi_deviations(given: Any, expect: Any) -> None:
         assert close(dl.Phi(threshold).deviations, deviations, 9)
 
 
-def beating(given: Any) -> dl.Heartbeats:
-    """n0, which n1 watches."""
+def watched_pair(given: Any) -> dl.Heartbeats:
+    """Return two nodes, of which n1 watches n0."""
     detector = dl.Timeout(given["timeout_ms"] / 1_000, every=given["interval_ms"] / 1_000)
     return dl.Heartbeats(2, detector=detector, network=dl.Network(latency=given["latency_ms"] / 1_000))
 
 
 def heartbeat(given: Any, expect: Any) -> None:
-    beats, crash = beating(given), given["crash_at_ms"] / 1_000
+    beats, crash = watched_pair(given), given["crash_at_ms"] / 1_000
     beats.strike({"clock_drift": {"node": "n1", "ppb": 1_000 * given["observer_drift_ppm"]}})
     beats.at(crash).crash("n0").run(until=crash + 10 * given["timeout_ms"] / 1_000)
     assert close(beats.quality().detection * 1_000, expect["suspected_after_ms"])
@@ -71,7 +71,7 @@ def heartbeat(given: Any, expect: Any) -> None:
 
 def pause(given: Any, expect: Any) -> None:
     begin, end = (it / 1_000 for it in given["paused_ms"])
-    beats = beating(given)
+    beats = watched_pair(given)
     beats.at(begin).pause("n0").at(end).resume("n0").run(until=end + 10 * given["timeout_ms"] / 1_000)
     found = beats.quality().suspicions
     seen = found["observer"] == "n1"
@@ -82,7 +82,7 @@ def pause(given: Any, expect: Any) -> None:
 
 
 def lost_in_a_row(given: Any, expect: Any) -> None:
-    """The same again and again, since every heartbeat that arrives begins it anew."""
+    """Each heartbeat that arrives restarts the timeout, so the trials repeat independently."""
     detector = dl.Timeout(given["losses_to_suspect"] + 0.5, every=1)
     network = dl.Network(latency="1ms", loss=given["loss"])
     beats = dl.Heartbeats(20, detector=detector, network=network, seed=1)
@@ -117,13 +117,13 @@ def first_detection(given: Any, expect: Any) -> None:
 
 
 @pytest.mark.slow
-def test_fifty_members_find_a_dead_one_as_soon_as_ten() -> None:
+def test_swim_detection_time_does_not_grow_with_the_group() -> None:
     """Das et al. (2002): 1/(1 - (1 - 1/(n-1))^(n-1)) periods, which is 1.573 for 50 and e/(e-1) for any number."""
     first_detection({"members": 50, "targets": "random"}, {"mean_periods": 1.573, "one_prober_at_most": None})
 
 
 def longest_wait(members: int) -> int:
-    """The most periods from one question of a member to another one until the next."""
+    """Return the maximum number of periods between two pings from one member to the same target."""
     swim = dl.Swim(members, network=DELAY, trace="full").run(until=100.0 * members)
     asked: dict[Any, float] = {}
     waits = []
@@ -175,7 +175,7 @@ def knowledge(given: Any, expect: Any) -> None:
             assert swim.members("n0")["n2"] == (expect["state"], tuple(expect["incarnation"]))
 
 
-# -- agreement among liars --------------------------------------------------------------------------------
+# -- Byzantine agreement ----------------------------------------------------------------------------------
 
 
 def oral(given: Any, expect: Any) -> None:
@@ -221,7 +221,7 @@ def pbft_two_faced_primary(given: Any, expect: Any) -> None:
     assert {"ways_to_lie": len(ways), "split": split} == expect
 
 
-# -- plans, and what nobody can tell --------------------------------------------------------------------
+# -- fault plans, and indistinguishable faults ----------------------------------------------------------
 
 
 def availability(given: Any, expect: Any) -> None:
@@ -251,7 +251,7 @@ def shrink(given: Any, expect: Any) -> None:
 
 
 class Keeper(dl.Node):
-    """Keeps all it knows on disk, and answers with it."""
+    """A node that stores its whole state on disk, and replies with it."""
 
     def on_message(self, cx: dl.Context, sender: str, msg: Any) -> None:
         cx.write([*(cx.disk or []), msg])
@@ -259,7 +259,7 @@ class Keeper(dl.Node):
 
 
 class Asker(dl.Node):
-    """Says something every 10 ms, from some time on."""
+    """A node that sends a message every 10 ms, from a given time on."""
 
     def __init__(self, first: float) -> None:
         self.first, self.count = first, 0
@@ -268,7 +268,7 @@ class Asker(dl.Node):
         cx.arm("ask", self.first)
 
     def on_message(self, cx: dl.Context, sender: str, msg: Any) -> None:
-        """What it hears is part of what it can tell."""
+        """Accept replies, so that they become part of this node's observations."""
 
     def on_timer(self, cx: dl.Context, name: str) -> None:
         self.count += 1
@@ -277,7 +277,7 @@ class Asker(dl.Node):
 
 
 def as_plan(words: list[str], node: str, at: float) -> dl.Plan:
-    """Faults of a node that are said in words, such as ``omit receive=1, for 2 ms``."""
+    """Parse textual descriptions of a node's faults, such as ``omit receive=1, for 2 ms``."""
     plan = dl.Plan()
     for said in words:
         what, _, lasts = said.partition(", for ")
@@ -298,7 +298,7 @@ def as_plan(words: list[str], node: str, at: float) -> dl.Plan:
 
 def imitate(given: Any, expect: Any) -> None:
     at, alike = given["from_s"], True
-    for seed in range(30):  # a difference may need a message that is just under way
+    for seed in range(30):  # some differences need a message that is in flight
         if found := re.match(r"Raft of (\d+) under load", given["cluster"]):
             cluster: Any = dl.Raft(int(found[1]), seed=seed)
             cluster.workload(clients=3, rate=100, until=at + 2)

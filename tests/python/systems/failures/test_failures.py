@@ -1,4 +1,4 @@
-"""Detectors of failures, and agreement among liars: what they promise, and what breaks them."""
+"""Failure detectors and Byzantine agreement: their guarantees, and the faults that break them."""
 
 import itertools
 import math
@@ -16,15 +16,15 @@ DELAY = dl.Network(latency="1ms")
 SYSTEMS = [dl.Heartbeats, dl.Swim, dl.Generals, dl.Pbft]
 
 
-# -- all of them ----------------------------------------------------------------------------------------
+# -- all systems ----------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("system", SYSTEMS)
-def test_what_is_promised_holds_under_random_faults(system):
+def test_guarantees_hold_under_random_faults(system):
     dl.swarm(lambda seed: system(seed=seed), runs=scaled(6, 30)).raise_if_bad()
 
 
-def test_faults_that_hit_nothing_are_counted():
+def test_faults_without_effect_are_counted():
     found = dl.swarm(lambda seed: dl.Raft(3, seed=seed).crash("n1"), 10, within=["crash"], until="5s")
     assert found.ok and found.coverage["node crashed that was down"] > 0
 
@@ -32,7 +32,7 @@ def test_faults_that_hit_nothing_are_counted():
 BROKEN_BEYOND = {
     "ActiveReplication": "OnePrimary",
     "Bank": "money is kept",
-    "Berkeley": None,  # it promises no bound, and begins anew each round
+    "Berkeley": None,  # it guarantees no bound, and keeps no state between rounds
     "Chain": "OnePrimary",
     "Cristian": "ErrorBound",
     "Dsm": "the memory is complete",
@@ -55,7 +55,7 @@ BROKEN_BEYOND = {
     "TrueTime": "ErrorBound",
     "TwoPhaseCommit": "CommitValid",
 }
-"""What breaks first in each system under one kind of fault more than it tolerates."""
+"""The first guarantee that each system violates under one kind of fault beyond its fault model."""
 
 
 LONG = (dl.Transactions, dl.TwoPhaseCommit, dl.ThreePhaseCommit, dl.Spanner, dl.Dynamo, dl.Pbft, dl.Gfs)
@@ -65,14 +65,14 @@ LONG = (dl.Transactions, dl.TwoPhaseCommit, dl.ThreePhaseCommit, dl.Spanner, dl.
 @pytest.mark.parametrize(
     "system", [slow(it) if it in LONG else it for it in every_system()], ids=lambda it: it.__name__
 )
-def test_a_promise_holds_and_one_more_kind_of_fault_breaks_it(system):
-    assert system._limit is not None, "say what is one too many for it"
+def test_a_guarantee_holds_until_the_fault_model_is_exceeded(system):
+    assert system._limit is not None, "the system must declare its fault limit"
     (promise,) = dl.promises(system).promises
     assert promise.holds and promise.survives
     assert (promise.failure and promise.failure.broken) == BROKEN_BEYOND[system.__name__]
 
 
-def test_promises_are_shown_and_asked_for_by_system():
+def test_promises_can_be_displayed_and_looked_up_by_system():
     found = dl.promises(dl.Generals, dl.Berkeley, runs=2)
     head, generals, berkeley = repr(found).splitlines()
     assert head.split("  ")[0] == "system" and "LoyalObeyed" in generals and "nothing" in berkeley
@@ -82,13 +82,13 @@ def test_promises_are_shown_and_asked_for_by_system():
             dl.promises(wrong)
 
 
-def test_what_few_runs_do_not_find_is_not_called_nothing() -> None:
+def test_too_few_runs_do_not_report_that_nothing_breaks() -> None:
     found = dl.promises(dl.Raft, runs=1, until="1s")
     assert found.promises[0].failure is None and "not found" in repr(found)
 
 
-def test_a_liar_may_name_somebody_who_does_not_exist():
-    """In the run with seed 249 there is news of an eleventh of ten members, who then never answers."""
+def test_a_byzantine_member_may_invent_a_member():
+    """With seed 249, a forged update adds an eleventh member to the ten, and that member never responds."""
     found = dl.swarm(lambda seed: dl.Swim(seed=seed), 1, seed=249, within=[], beyond=["lie"], until="5s")
     assert [it.broken for it in found.failures] == ["comes to rest"]
 
@@ -113,7 +113,7 @@ FOUND_BY = {
 
 
 @pytest.mark.parametrize("system", SYSTEMS)
-def test_every_mutant_breaks_what_its_rule_guards(system):
+def test_every_mutant_violates_its_invariant(system):
     assert {it.mutant: it.found for it in dl.scorecard(system, runs=100).scores} == FOUND_BY[system]
 
 
@@ -154,7 +154,7 @@ def test_a_run_is_the_same_forked_and_saved(system):
         (lambda: dl.Heartbeats(3, trace="off").quality(), "trace"),
     ],
 )
-def test_nonsense_is_refused_by_name(make, parameter):
+def test_invalid_options_are_rejected_with_the_parameter_name(make, parameter):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as found:
         make()
     assert found.value.parameter == parameter
@@ -163,16 +163,16 @@ def test_nonsense_is_refused_by_name(make, parameter):
 # -- detectors ------------------------------------------------------------------------------------------
 
 
-def test_quality_is_compared_with_the_truth():
+def test_quality_compares_suspicions_with_actual_crashes():
     beats = dl.Heartbeats(3, detector=dl.Timeout("3.5s", every="1s"), network=dl.Network(latency="10ms"))
     beats.at("10.25s").crash("n0").at("30s").recover("n0").at("40.5s").isolate("n1").at("50.5s").heal()
     quality = beats.run(until="60s").quality()
     table = pd.DataFrame(quality).set_index(["observer", "subject"])
     assert table.loc[("n1", "n0"), "detection"] == pytest.approx(3.26)
     assert math.isnan(table.loc[("n0", "n1"), "detection"])
-    assert table["mistakes"].tolist() == [1, 0, 1, 1, 0, 1]  # n1 and everybody else lose each other
+    assert table["mistakes"].tolist() == [1, 0, 1, 1, 0, 1]  # n1 and all other nodes suspect each other
     assert table.loc[("n0", "n1"), "mistaken"] == pytest.approx(51.01 - 43.51)
-    late = 3.26 + 0.01  # the crash is not known yet; then the return
+    late = 3.26 + 0.01  # the delays in detecting the crash and then the restart
     wrong = [late + 7.5, late]
     assert [1 - table.loc[("n1", "n0"), "right"], 1 - table.loc[("n2", "n0"), "right"]] == pytest.approx(
         [it / 60 for it in wrong]
@@ -181,14 +181,14 @@ def test_quality_is_compared_with_the_truth():
     assert repr(again) == repr(quality) and (again["mistakes"] == quality["mistakes"]).all()
 
 
-def test_a_crash_that_nobody_notices_is_missed():
+def test_an_undetected_crash_counts_as_missed():
     beats = dl.Heartbeats(3, detector=dl.Timeout("3.5s", every="1s"), network=DELAY)
     quality = beats.at("5s").crash("n0").at("6s").recover("n0").at("20s").crash("n1").run(until="40s").quality()
     assert (quality.missed, quality["missed"].tolist()) == (2, [0, 0, 1, 0, 1, 0])
     assert "2 missed" in repr(quality) and quality.mistakes == 0
 
 
-def test_who_is_told_is_never_wrong_and_never_late():
+def test_the_perfect_detector_is_accurate_and_punctual():
     beats = dl.Heartbeats(5, detector=dl.Told("10ms"), seed=3, check_invariants=True)
     beats.nemesis("crash", "partition", "lossy", until="60s", most_down=1)
     quality = beats.run(until="70s").quality()
@@ -201,13 +201,13 @@ def after_a_pause(mutant=None):
     return beats.quality().detection
 
 
-def test_one_pause_does_not_blind_it():
+def test_one_pause_does_not_inflate_the_phi_timeout():
     assert after_a_pause() == pytest.approx(1.56, abs=0.01)
     assert after_a_pause("count_pauses") > 5
 
 
 @pytest.mark.parametrize("model", ["normal", "exponential"])
-def test_a_copy_of_a_heartbeat_is_no_interval(model):
+def test_a_duplicated_heartbeat_is_ignored(model):
     beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8, model=model), network=DELAY, check_invariants=True)
     assert beats.fates("n0", "n1", ["twice"]).run(until="300s").quality().mistakes == 0
     doubled = dl.Network(latency="10ms", duplicate=0.2)
@@ -218,12 +218,12 @@ def test_a_copy_of_a_heartbeat_is_no_interval(model):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("model", ["normal", "exponential"])
-def test_phi_trusts_everybody_again_after_random_faults(model):
+def test_phi_suspicions_end_after_random_faults(model):
     dl.swarm(lambda seed: dl.Heartbeats(seed=seed, detector=dl.Phi(8, model=model)), 100).raise_if_bad()
 
 
-def test_a_late_heartbeat_says_nothing_new():
-    """The sixth arrives after the seventh, which has said more: the interval after that is not short."""
+def test_a_reordered_heartbeat_is_ignored():
+    """The sixth heartbeat arrives after the seventh and is ignored, so it does not shorten the next interval."""
     beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8, pause="1s"), network=DELAY)
     beats.fates("n0", "n1", [*["ok"] * 4, "1001ms"]).at("30.5s").crash("n0")
     (found,) = beats.run(until="60s").quality().suspicions["start"]
@@ -231,7 +231,7 @@ def test_a_late_heartbeat_says_nothing_new():
     assert found == pytest.approx(30.001 + dl.Phi(8, pause="1s").timeout(intervals), abs=1e-3)
 
 
-def test_who_comes_up_again_is_heard_whatever_number_its_heartbeats_have():
+def test_heartbeats_of_a_restarted_node_are_accepted():
     beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8), network=DELAY, check_invariants=True)
     beats.at("50.5s").crash("n0").at("60.5s").recover("n0").run(until="62s")
     assert beats.suspected("n1") == []
@@ -250,16 +250,16 @@ def test_phi_follows_a_node_that_becomes_slower(regular, mistakes):
 
 
 def test_two_outages_in_a_row_count_as_the_shorter_one():
-    """Two heartbeats among three outages: of those, only a sender that has become slow would send all."""
+    """Two outages that are separated by a single heartbeat look like a sender that has become slow."""
     beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8), network=DELAY, check_invariants=True)
-    # The first heartbeat has left already.
+    # The first heartbeat has already been sent.
     beats.fates("n0", "n1", [*["ok"] * 10, *["lost"] * 2, "ok", *["lost"] * 100, *["ok"] * 20, *["lost"] * 99])
     found = beats.run(until="150s").quality().suspicions
     last = found["start"][found["observer"] == "n1"][-1]
     assert last - 133.001 == pytest.approx(dl.Phi(8).timeout(["1s"] * 5 + ["3s"] + ["1s"] * 19), abs=1e-3)
 
 
-def test_a_pause_that_is_allowed_for_is_no_suspicion():
+def test_an_acceptable_pause_causes_no_suspicion():
     for pause, mistakes in ((0, 1), ("1s", 0)):
         beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8, pause=pause), network=DELAY)
         beats.at("9.9s").pause("n0").at("10.6s").resume("n0").run(until="20s")
@@ -268,7 +268,7 @@ def test_a_pause_that_is_allowed_for_is_no_suspicion():
 
 
 def test_phi_is_not_the_usual_approximation():
-    """The logistic one that is copied from Akka reads 8 where the truth is 7.06."""
+    """The logistic approximation used by Akka gives 8 where the exact value is 7.06."""
 
     def approximate(y):
         power = math.exp(-y * (1.5976 + 0.070566 * y * y))
@@ -281,8 +281,8 @@ def test_phi_is_not_the_usual_approximation():
     assert 10 ** (8 - found) == pytest.approx(8.7, abs=0.1), "so many more false alarms"
 
 
-def test_phi_expects_a_heartbeat_in_time_before_it_knows_any_interval():
-    """As if intervals had a mean of `every` and a quarter of that as deviation; later 0.1 s is the least deviation."""
+def test_phi_has_a_timeout_before_the_first_interval():
+    """The mean starts as the heartbeat interval and the deviation as a quarter of it; later the 0.1 s floor applies."""
     for crash, last, timeout in ((0, 0, 1 + 5.612 * 0.25), (0.5, 0.001, 1 + 5.612 * 0.25), (1.5, 1.001, 1.5612)):
         beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8), network=DELAY)
         (suspected,) = beats.at(crash).crash("n0").run(until="20s").quality().suspicions["start"]
@@ -296,7 +296,7 @@ def test_phi_is_set_up_as_documented():
     assert detector.timeout(["1s"] * 10) == detector.timeout(["1s"]), "no interval is off by a rounding"
 
 
-def test_phi_grows_without_end_and_its_timeout_is_its_inverse():
+def test_phi_is_unbounded_and_its_timeout_is_its_inverse():
     silences = np.linspace(0, 30, 301)
     values = [dl.Phi().phi(it, ["1s", "1.1s", "0.9s"]) for it in silences]
     assert values == sorted(values) and 0 <= values[0] < 1e-9 and 1e4 < values[-1] < math.inf
@@ -307,25 +307,25 @@ def test_phi_grows_without_end_and_its_timeout_is_its_inverse():
             assert detector.phi(silence, ["1s", "2s"]) == pytest.approx(threshold, rel=1e-6)
 
 
-def test_a_report_that_comes_after_the_return_is_late_and_not_wrong():
+def test_a_crash_report_after_the_restart_is_not_a_mistake():
     beats = dl.Heartbeats(3, detector=dl.Told("10ms"), network=dl.Network(latency="50ms"), check_invariants=True)
     quality = beats.at("5s").crash("n0").at("5.005s").recover("n0").run(until="20s").quality()
     assert (quality.mistakes, quality.missed, quality.detection) == (0, 0, pytest.approx(0.01))
     assert quality.suspicions["end"].tolist() == pytest.approx([5.055] * 2) and quality.right < 1
-    # Who hears first that it is back never knows that it was away.
+    # A node that learns of the restart before the crash never suspects the restarted node.
     beats = dl.Heartbeats(3, detector=dl.Told("10ms"), network=DELAY, check_invariants=True)
     quality = beats.at("5s").crash("n0").at("5.005s").recover("n0").run(until="20s").quality()
     assert (quality.mistakes, quality.missed) == (0, 2)
 
 
-def test_quality_says_what_it_costs_in_messages():
+def test_quality_reports_the_message_rate():
     beats = dl.Heartbeats(10, detector=dl.Timeout("4s", every="1s"), network=DELAY).run(until="9.5s")
     swim = dl.Swim(10, network=DELAY).run(until="100s")
     assert beats.quality().messages == pytest.approx(9 * 10 / 9.5), "to each of the others"
     assert swim.quality().messages == pytest.approx(2, rel=0.02)
 
 
-def test_others_have_the_same_detectors():
+def test_other_systems_accept_the_same_detectors():
     pair = dl.PrimaryBackup(3, detector=dl.Phi(8, every="10ms", least="5ms"), reads="lease", seed=2)
     op = pair.crash("n0").client("ann").put("x", 1)
     assert pair.run_until(op) and pair.primary == "n1"
@@ -348,14 +348,14 @@ def standings(swim, about):
     return {swim.members(name)[about][0] for name in swim.nodes if name != about and swim.up(name)}
 
 
-def test_who_comes_up_again_outranks_all_rumours():
+def test_a_restart_overrides_all_earlier_updates():
     swim = dl.Swim(8, seed=1, check_invariants=True).at("5s").crash("n1").run(until="60s")
     assert standings(swim, "n1") == {"dead"}
     swim.recover("n1").run(until="70s")
     assert standings(swim, "n1") == {"alive"} and swim.members("n0")["n1"] == ("alive", (2, 0))
 
 
-def test_halves_of_a_cut_network_find_each_other_again():
+def test_the_sides_of_a_healed_partition_rejoin():
     swim = dl.Swim(6, seed=2, alpha=1, beta=1, check_invariants=True)
     swim.partition(["n0", "n1", "n2"], ["n3", "n4", "n5"]).run(until="30s")
     assert standings(swim, "n0") == {"alive", "dead"}
@@ -364,7 +364,7 @@ def test_halves_of_a_cut_network_find_each_other_again():
 
 
 @pytest.mark.parametrize(("members", "lasts"), [(2, 30), (3, 17.5), (4, 10.188)])
-def test_a_suspicion_lasts_as_long_as_the_others_that_can_confirm_it_make_it(members, lasts):
+def test_the_suspicion_timeout_depends_on_the_possible_confirmations(members, lasts):
     swim = dl.Swim(members, network=DELAY, seed=3, patience=0).at("5.5s").crash("n0").run(until="80s")
     times = {label: [row["time"] for row in swim.trace.rows("note", label)] for label in ("suspects", "declares dead")}
     assert min(times["declares dead"]) - min(times["suspects"]) == pytest.approx(lasts, abs=0.003)
@@ -378,11 +378,11 @@ def test_confirmations_make_a_suspicion_short():
     assert declared(3) < declared(8) < 35
 
 
-def test_who_is_suspected_hears_of_it_from_whoever_asks_it_next():
-    """Lifeguard: the ping itself says so, also when the news is too old to be told to anybody else."""
+def test_a_suspect_learns_of_the_suspicion_from_the_next_ping():
+    """Lifeguard: the ping carries the suspicion, even after the update has stopped being piggybacked to others."""
     swim = dl.Swim(3, manual=True)
     for _ in range(40):
-        swim.fire("n0", {"swim": "period"})  # nobody answers, so it suspects both
+        swim.fire("n0", {"swim": "period"})  # no ack is delivered, so it suspects both
     latest = {it["dst"]: it for it in swim.pending(src="n0", label="ping")}
     assert sorted(latest) == ["n1", "n2"]
     for name, ping in latest.items():
@@ -392,8 +392,8 @@ def test_who_is_suspected_hears_of_it_from_whoever_asks_it_next():
     assert [row["node"] for row in swim.trace.rows("note", "refutes")] == list(latest)
 
 
-def test_who_is_slow_itself_accuses_fewer_others():
-    """All answers to one member take longer than it waits: it is at fault, and should find out."""
+def test_local_health_reduces_the_suspicions_of_a_slow_member():
+    """All acks to one member arrive after its timeout, so it should conclude that it is slow itself."""
 
     def accused(patience):
         swim = dl.Swim(10, seed=5, patience=patience, helpers=3).weather("n0", delay="600ms")
@@ -403,16 +403,16 @@ def test_who_is_slow_itself_accuses_fewer_others():
     assert accused(8) < accused(0)
 
 
-# -- agreement among liars --------------------------------------------------------------------------------
+# -- Byzantine agreement ----------------------------------------------------------------------------------
 
 
-def test_three_generals_cannot_and_four_can():
+def test_one_traitor_needs_four_generals():
     assert [dl.Generals(n, rounds=1).explore().ok for n in (3, 4)] == [False, True]
     found = dl.Generals(3).explore().violation
     assert found.property in ("SameOrder", "LoyalObeyed")
 
 
-def test_signatures_save_three_generals():
+def test_signed_messages_let_three_generals_agree():
     assert dl.Generals(3, signed=True).explore().ok
     generals = dl.Generals(4, rounds=2, traitors=["g0", "g3"], signed=True, seed=1).run()
     assert generals.agree and generals.obeyed is None
@@ -426,7 +426,7 @@ def test_silence_is_an_order_to_retreat():
     for signed in (False, True):
         generals = dl.Generals(4, rounds=0, order="attack", traitors=[], signed=signed).cut("g0", "g1").run()
         assert generals.decisions == {"g1": "retreat", "g2": "attack", "g3": "attack"}
-        assert (generals.agree, generals.obeyed) == (False, False), "nobody passes the order on"
+        assert (generals.agree, generals.obeyed) == (False, False), "no lieutenant relays the order"
 
 
 @pytest.mark.parametrize("rounds", [0, 1, 2])
@@ -440,12 +440,12 @@ def test_without_a_commander_all_retreat(rounds, signed):
     assert generals.decisions["g1"] == "retreat" and generals.obeyed is None, "it comes too late to command"
 
 
-def test_a_primary_that_is_down_is_none():
+def test_primary_is_none_while_it_is_down():
     pbft = dl.Pbft(4)
     assert pbft.primary == "n0" and pbft.crash("n0").primary is None
 
 
-def test_a_two_faced_primary_is_replaced():
+def test_an_equivocating_primary_is_replaced():
     pbft = dl.Pbft(4, two_faced=["n1"], network=DELAY, check_invariants=True)
     ops = [pbft.client(name).put("x", name) for name in ("ann", "bob")]
     pbft.run(until="5s")
@@ -455,7 +455,7 @@ def test_a_two_faced_primary_is_replaced():
 
 @pytest.mark.parametrize(("replicas", "down", "latency"), [(4, 1, 0.756), (7, 2, 1.756), (10, 3, 3.756)])
 def test_each_primary_that_fails_doubles_the_wait_for_the_next(replicas, down, latency):
-    """250 ms until the client asks all, then 0.5 s, 1 s, 2 s, ..., and six delays."""
+    """The client broadcasts after 250 ms, the view changes take 0.5 s, 1 s, 2 s, ..., and there are six delays."""
     pbft = dl.Pbft(replicas, network=DELAY, check_invariants=True)
     for number in range(down):
         pbft.crash(f"n{number}")
@@ -464,15 +464,15 @@ def test_each_primary_that_fails_doubles_the_wait_for_the_next(replicas, down, l
     assert (pbft.view, pbft.primary) == (down, f"n{down}")
 
 
-def test_a_small_quorum_lets_a_two_faced_primary_split_the_others():
+def test_a_small_quorum_lets_an_equivocating_primary_split_the_backups():
     pbft = dl.Pbft(5, quorum=3, two_faced=["n1", "n2"], network=DELAY, check_invariants=True)
     pbft.client("ann").put("x", 1), pbft.client("bob").put("x", 2)
     with pytest.raises(dl.InvariantViolation, match="SameRequests"):
         pbft.run(until="50ms")
 
 
-def test_nobody_changes_the_primary_without_need():
-    """It would hide other mistakes: a view that goes on repairs them."""
+def test_no_view_change_happens_without_faults():
+    """An unnecessary view change would hide other bugs, because it repairs their effects."""
     pbft = dl.Pbft(4, seed=1, check_invariants=True, checkpoint=20)
     load = pbft.workload(clients=5, rate=200, until="5s")
     pbft.run(until="10s")
@@ -481,7 +481,7 @@ def test_nobody_changes_the_primary_without_need():
     assert "view_change" not in pbft.message_counts(all_kinds=True)
 
 
-def test_who_was_away_for_long_gets_the_state():
+def test_a_lagging_replica_gets_a_state_transfer():
     pbft = dl.Pbft(4, seed=1, check_invariants=True, checkpoint=20, machine="counter")
     pbft.workload(clients=3, rate=100, reads=0, until="10s")
     pbft.at("1s").isolate("n2").at("5s").heal().at("6s").wipe("n3").at("8s").recover("n3").run(until="20s")
@@ -490,7 +490,7 @@ def test_who_was_away_for_long_gets_the_state():
 
 @pytest.mark.parametrize("number", [2**32 - 1, 2**64 - 1])
 @pytest.mark.parametrize("liars", [["n3"], ["n2", "n3"]])
-def test_no_number_is_too_large_for_a_liar(liars, number):
+def test_extreme_numbers_from_byzantine_replicas_are_harmless(liars, number):
     pbft = dl.Pbft(4, seed=1, timeout="100ms")
     fields = {"fetch": "executed", "checkpoint": "number", "commit": "number", "view_change": "change.view"}
     for liar in liars:
@@ -500,7 +500,7 @@ def test_no_number_is_too_large_for_a_liar(liars, number):
     pbft.at("1s").crash("n3").at("1.5s").recover("n3").at("2s").crash("n0").at("3s").recover("n0").run(until="5s")
 
 
-def test_who_was_cut_off_catches_up_though_clients_fall_silent():
+def test_a_partitioned_replica_catches_up_without_new_requests():
     for seed in range(5):
         pbft = dl.Pbft(4, seed=seed)
         pbft.workload(clients=3, rate=100, until="4s")
@@ -508,7 +508,7 @@ def test_who_was_cut_off_catches_up_though_clients_fall_silent():
         assert len({pbft.status(node)["applied"] for node in pbft.nodes}) == 1, seed
 
 
-def test_who_missed_only_checkpoints_agrees_on_new_requests():
+def test_a_replica_that_missed_only_checkpoints_commits_new_requests():
     pbft = dl.Pbft(4, seed=1, network=DELAY, check_invariants=True)
     for node in ("n0", "n2"):
         pbft.omit(node, receive=1, kind="checkpoint")
@@ -527,7 +527,7 @@ def test_replicas_serve_again_though_some_missed_checkpoints(seed):
 
 
 def test_four_of_five_replicas_cannot_be_split():
-    """Three can, by 6 of 16 ways to lie: see the cases."""
+    """With a quorum of three, 6 of the 16 equivocations split the replicas; see the cases."""
     backups = [f"n{number}" for number in range(1, 5)]
     for told in (it for size in range(5) for it in itertools.combinations(backups, size)):
         pbft = dl.Pbft(5, two_faced=told, network=DELAY, check_invariants=True)
@@ -537,7 +537,7 @@ def test_four_of_five_replicas_cannot_be_split():
         assert len({str(pbft.requests(it)[0]) for it in backups if pbft.requests(it)}) <= 1, told
 
 
-def test_clients_see_one_copy_though_a_replica_lies():
+def test_the_history_is_linearizable_with_a_byzantine_replica():
     for seed in range(5):
         pbft = dl.Pbft(4, seed=seed, check_invariants=True)
         pbft.workload(clients=3, rate=50, until="5s")

@@ -1,4 +1,4 @@
-"""The Google File System: exact answers, what its paper measured, and what it survives."""
+"""The Google File System: known answers, the measurements of its paper, and fault tolerance."""
 
 import json
 import random
@@ -18,14 +18,14 @@ DELAY = dl.Network(latency="1ms")
 
 
 def plain(value: Any) -> Any:
-    """A value of a case: text stands for bytes, and so does a length."""
+    """Decode a value of a case, in which a dict with ``fill`` and ``len`` stands for repeated bytes."""
     if isinstance(value, dict) and set(value) == {"fill", "len"}:
         return value["fill"].encode() * value["len"]
     return value
 
 
-class Story:
-    """A file system, and what is done with it one after the other."""
+class CaseRunner:
+    """Runs the steps of one case on a file system, and collects the mismatches."""
 
     def __init__(self, case: dict[str, Any]) -> None:
         self.case, self.wrong = case, list[str]()
@@ -36,13 +36,13 @@ class Story:
         self.ops: dict[int, dl.GfsOp] = {}
         self.deaf: list[str] = []
 
-    def tell(self) -> list[str]:
+    def run_steps(self) -> list[str]:
         for number, step in enumerate(self.case["steps"]):
             for earlier in step.get("until", ()):
                 self.gfs.run_until(self.ops[earlier], timeout="1h")
             if not (asked := step.get("do") or step.get("start")):
                 continue
-            op = self.ask(*asked, once=step.get("once", False))
+            op = self.invoke(*asked, once=step.get("once", False))
             if op is not None:
                 self.ops[number] = op
                 if "do" in step:
@@ -50,7 +50,7 @@ class Story:
         for number, op in self.ops.items():
             self.compare(f"step {number}", self.case["steps"][number], op)
         for path, expected in self.case.get("files", {}).items():
-            self.see_file(path, expected)
+            self.check_file(path, expected)
         for one, other, expected in self.case.get("shared", ()):
             chunks = zip(self.gfs.chunks(one), self.gfs.chunks(other), strict=False)
             self.same(f"{one} and {other}", [a.handle == b.handle for a, b in chunks], expected)
@@ -60,7 +60,7 @@ class Story:
         if found != expected:
             self.wrong.append(f"{self.case['name']}: {what}: {found!r}, not {expected!r}")
 
-    def ask(self, who: str, verb: str, *given: Any, once: bool) -> dl.GfsOp | None:
+    def invoke(self, who: str, verb: str, *given: Any, once: bool) -> dl.GfsOp | None:
         gfs, arguments = self.gfs, [plain(it) for it in given]
         if verb == "deafen":
             self.deaf.append(self.node(f"secondary:{arguments[0]}"))
@@ -83,7 +83,7 @@ class Story:
         return None
 
     def node(self, name: str) -> str:
-        """`primary:/log` is whoever leads the last chunk, `secondary:/log` another one that has it."""
+        """Resolve a node name: `primary:/log` is the primary of the last chunk, and `secondary:/log` another replica."""
         role, colon, path = name.partition(":")
         if not colon:
             return name
@@ -102,7 +102,7 @@ class Story:
         if "status" in step:
             self.same(what, op.status, step["status"])
 
-    def see_file(self, path: str, expected: dict[str, Any]) -> None:
+    def check_file(self, path: str, expected: dict[str, Any]) -> None:
         gfs, chunks = self.gfs, self.gfs.chunks(path)
         size = gfs._config["chunk_size"]
         columns = [
@@ -123,21 +123,21 @@ class Story:
             self.same(f"{path}: {name}", found[name], ordered)
 
 
-def wait(one: list[Any], other: list[Any]) -> bool:
-    """Whether two operations take locks that exclude each other."""
+def conflict(one: list[Any], other: list[Any]) -> bool:
+    """Return True if the locks of two operations conflict."""
     return any(a == b and "w" in (m, n) for a, m in one for b, n in other)
 
 
 def test_gfs_cases() -> None:
-    wrong = [it for case in CASES["files"] for it in Story(case).tell()]
+    wrong = [it for case in CASES["files"] for it in CaseRunner(case).run_steps()]
     for case in CASES["locks"]:
         found = [[list(it) for it in dl.Gfs.locks(*case[name])] for name in ("one", "other")]
-        if (found, wait(*found)) != (case["locks"], case["wait"]):
+        if (found, conflict(*found)) != (case["locks"], case["wait"]):
             wrong.append(f"locks of {case['one']} and {case['other']}: {found}")
     assert not wrong, "\n".join(wrong)
 
 
-# -- numbers that must come out ---------------------------------------------------------------------------
+# -- message counts and published measurements ------------------------------------------------------------
 
 
 def ms(op: dl.GfsOp) -> float:
@@ -165,7 +165,7 @@ def test_messages_and_delays_of_a_write(replicas: int, ack: Any) -> None:
 
 
 def test_messages_and_delays_of_a_read() -> None:
-    """Figure 2.56: four messages, and two where the chunk is known to be."""
+    """Figure 2.56: four messages, or two if the chunk location is cached."""
     gfs = dl.Gfs(network=DELAY).install({"/f": b"text"})
     ann = gfs.client("ann")
     for messages in (4, 2):
@@ -191,7 +191,7 @@ def test_200_mib_are_four_chunks_and_eight_replicas() -> None:
 
 
 def read_rate(clients: int) -> float:
-    """Megabytes a second that clients read together, 4 MB at a time from random places: figure 3 (a) of the paper."""
+    """Return the total rate in MB/s of clients that read 4 MB at random offsets, as in figure 3a of the paper."""
     network = dl.Network(
         latency="0.1ms", interface=12.5e6, backbone=125e6,
         places=[0] * 17 + [1] * clients, between=[[0.0, 0.0], [0.0, 0.0]],
@@ -206,14 +206,14 @@ def read_rate(clients: int) -> float:
 
 
 def test_read_rates_of_the_paper() -> None:
-    """The limits are exact; with disks that take 80 ms for 4 MB, all are within a tenth of what was measured."""
+    """The network limits hold exactly. With disks that take 80 ms for 4 MB, the rates are within 10 % of the paper's."""
     for clients, published in CASES["published"]["read_rate_MB_per_s"].items():
         found = read_rate(int(clients))
         assert found <= min(12.5 * int(clients), 125) and found == pytest.approx(published, rel=0.1), clients
 
 
-def test_how_long_until_everything_has_its_replicas_again() -> None:
-    """600 GB at 91 clones of 6.25 MB/s take at least 18.0 min, and took 23.2: here a tenth of the servers, and of the data."""
+def test_re_replication_time_matches_the_paper() -> None:
+    """In the paper, 600 GB took 23.2 min; 91 clones of 6.25 MB/s need at least 18.0. This test has a tenth of the size."""
     gfs = dl.Gfs(23, clones=9, chunk_size="40MB", trace="off").install({"/f": dl.Generated("460GB")})
     lost = max(gfs.chunkservers, key=lambda it: gfs.status(it)["replicas"])
     data = gfs.status(lost)["replicas"] * 40e6
@@ -227,19 +227,19 @@ def test_how_long_until_everything_has_its_replicas_again() -> None:
 
 
 @pytest.mark.slow
-def test_two_servers_have_as_many_chunks_in_common_as_chance_has_it() -> None:
-    """With 16,000 chunks on each of 227 servers 142; the paper found 266. Here a tenth."""
+def test_two_servers_share_as_many_chunks_as_random_placement_predicts() -> None:
+    """With 16,000 chunks on each of 227 servers, 142 are expected; the paper found 266. This test has a tenth as many."""
     gfs = dl.Gfs(227, chunk_size="1MB", trace="off").install({"/f": dl.Generated("121GB")})
-    held = [set(gfs._held(name)) for name in gfs.chunkservers[:40]]
+    held = [set(gfs._replicas_on(name)) for name in gfs.chunkservers[:40]]
     common = [len(a & b) for place, a in enumerate(held) for b in held[:place]]
     assert sum(common) / len(common) == pytest.approx(2 * len(held[0]) / 226, rel=0.05)
 
 
-# -- what people do with it -------------------------------------------------------------------------------
+# -- scenarios --------------------------------------------------------------------------------------------
 
 
 def two_writers(seed: int) -> set[str]:
-    """What comes of two writes at the same time across a chunk border."""
+    """Return the region states after two concurrent writes across a chunk boundary."""
     gfs = dl.Gfs(chunk_size=16, seed=seed).install({"/f": bytes(32)})
     ops = [gfs.client(name).write("/f", 8, name.encode() * 16) for name in "AB"]
     for op in ops:
@@ -247,7 +247,7 @@ def two_writers(seed: int) -> set[str]:
     return {it.state for it in gfs.regions("/f")}
 
 
-def test_writes_across_chunks_mingle_and_nothing_is_inconsistent_without_a_fault() -> None:
+def test_writes_across_chunks_interleave_but_stay_consistent() -> None:
     found = [two_writers(seed) for seed in range(40)]
     assert any("undefined" in it for it in found) and not all("undefined" in it for it in found)
     assert not any("inconsistent" in it for it in found)
@@ -271,8 +271,8 @@ def test_a_stale_read_is_seen() -> None:
 
 
 @pytest.mark.parametrize("later", ["nothing", "rename", "delete"])
-def test_who_reads_what_a_file_was_before_a_snapshot_reads_something_stale(later: str) -> None:
-    """The client believes for a minute that the file still has the chunk that is the snapshot's alone by now."""
+def test_a_cached_chunk_from_before_a_snapshot_gives_a_stale_read(later: str) -> None:
+    """For a minute, the client's cache still maps the file to a chunk that now belongs only to the snapshot."""
     gfs = dl.Gfs(3, seed=1, network=DELAY).install({"/f": b"old"})
     ann, bob = gfs.client("ann"), gfs.client("bob")
     done(gfs, bob.read("/f", 0, 3))
@@ -307,10 +307,10 @@ def test_records_are_read_exactly_once() -> None:
         found = done(gfs, writers[1].records("/log")).result
         assert sorted(found) == sorted(texts)
         twice += done(gfs, writers[1].read("/log", 0, 10_000)).result.count(MARK) > len(texts)
-    assert twice > 3  # there was something to leave out
+    assert twice > 3  # the file did contain duplicates
 
 
-def test_whatever_bytes_there_are_is_read() -> None:
+def test_record_parsing_accepts_arbitrary_bytes() -> None:
     dice = random.Random(5)
     records = [framed(number, dice.randbytes(dice.randrange(30))) for number in range(6)]
     for _ in range(3_000):
@@ -323,7 +323,7 @@ def test_whatever_bytes_there_are_is_read() -> None:
             assert set(unframed(bytes(content))) <= set(whole)
 
 
-def test_files_are_installed_and_damaged_whatever_disks_take() -> None:
+def test_install_and_damage_work_with_slow_disks() -> None:
     gfs = dl.Gfs(3, seed=1, disk=dl.Disk(sync="5ms")).install({"/f": b"text"})
     ann = gfs.run_for("1s").client("ann")
     assert done(gfs, ann.read("/f", 0, 9)).result == b"text"
@@ -334,7 +334,7 @@ def test_files_are_installed_and_damaged_whatever_disks_take() -> None:
         gfs.damage("/f", 4, "c0")
 
 
-def test_the_scorecard_finds_every_broken_rule() -> None:
+def test_the_scorecard_detects_every_mutant() -> None:
     found = {score.mutant: score.found for score in dl.scorecard(dl.Gfs, runs=60).scores}
     assert found == {
         "same_version": "VersionsGrow",
@@ -349,7 +349,7 @@ def test_the_scorecard_finds_every_broken_rule() -> None:
     }
 
 
-def test_no_model_judges_files() -> None:
+def test_no_consistency_model_applies_to_files() -> None:
     gfs = dl.Gfs(3, seed=1).install({"/f": b"text"})
     done(gfs, gfs.client("ann").append("/f", b"more"))
     for judge in (gfs.history.check, gfs.history.classify, lambda: dl.check(gfs.history, "causal")):
@@ -357,7 +357,7 @@ def test_no_model_judges_files() -> None:
             judge()
 
 
-def test_a_saved_file_system_goes_on() -> None:
+def test_a_saved_file_system_continues() -> None:
     gfs = dl.Gfs(seed=2, shadows=1, racks=2)
     gfs.workload(clients=3, rate=30, until="3s")
     gfs.at("1s").crash("c0").at("1.5s").recover("c0").run(until="1.2s")
@@ -367,12 +367,12 @@ def test_a_saved_file_system_goes_on() -> None:
     assert again.run(until="4s").fingerprint == gfs.run(until="4s").fingerprint == gfs.fork().fingerprint
 
 
-def test_whatever_is_promised_is_survived() -> None:
+def test_gfs_survives_its_fault_model() -> None:
     found = dl.swarm(lambda seed: dl.Gfs(seed=seed, lease="5s", retry="0.2s", heartbeat="0.5s"), runs=6)
     assert not found.failures, found.failures[0]
 
 
-def test_who_has_lost_most_is_cloned_first_and_deleted_files_last() -> None:
+def test_chunks_with_fewest_replicas_are_cloned_first_and_deleted_files_last() -> None:
     options = {"clones": 1, "chunk_size": "1MB", "clone_rate": "2MB", "heartbeat": "0.5s", "seed": 1}
     gfs = dl.Gfs(9, **options).install({"/f": dl.Generated("60MB"), "/gone": dl.Generated("30MB")})
     holders = {it.handle: set(it.replicas) for path in ("/f", "/gone") for it in gfs.chunks(path)}
@@ -392,7 +392,7 @@ def test_who_has_lost_most_is_cloned_first_and_deleted_files_last() -> None:
     assert means == sorted(means), groups
 
 
-def test_a_chunk_that_a_client_waits_for_is_cloned_before_all() -> None:
+def test_a_chunk_that_blocks_a_client_is_cloned_first() -> None:
     options = {"clones": 1, "chunk_size": "1MB", "clone_rate": "1MB", "heartbeat": "0.5s", "seed": 1}
     gfs = dl.Gfs(9, **options).install({"/f": dl.Generated("90MB")})
     gfs.run_for("5s").crash("c0").crash("c1")
@@ -404,7 +404,7 @@ def test_a_chunk_that_a_client_waits_for_is_cloned_before_all() -> None:
 
 
 def test_constants_of_the_paper() -> None:
-    """Row 34: chunks of 64 MB, leases of 60 s, and a master that works again 30 to 60 s after a crash, at the latest."""
+    """The paper has chunks of 64 MB, leases of 60 s, and a master that recovers within 30 to 60 s of a crash."""
     gfs = dl.Gfs(20, seed=1).install({"/f": dl.Generated("64GB"), "/log": b""})
     assert len(gfs.chunks("/f")) == -(-64 * 10**9 // 2**26)
     done(gfs, gfs.client("ann").append("/log", b"one"))
@@ -431,7 +431,7 @@ def test_shadows_answer_reads_and_one_takes_over() -> None:
     assert done(gfs, bob.read("/log", 0, 6)).result == b"onetwo"
 
 
-def test_a_deleted_file_can_be_had_back_for_a_while() -> None:
+def test_a_deleted_file_can_be_restored_until_it_is_purged() -> None:
     gfs = dl.Gfs(3, trash="30s", heartbeat="1s", seed=1).install({"/a": b"a", "/b": b"b"})
     ann = gfs.client("ann")
     done(gfs, ann.delete("/a"))
@@ -460,7 +460,7 @@ def test_no_chunk_is_in_one_rack_only() -> None:
     assert apart()
 
 
-def test_a_master_goes_on_from_its_last_checkpoint() -> None:
+def test_a_master_recovers_from_its_last_checkpoint() -> None:
     gfs = dl.Gfs(3, seed=1, trace="off")
     ann = gfs.client("ann")
     ops = [ann.create(f"/{number}") for number in range(4_500)]
@@ -478,7 +478,7 @@ def test_the_layout_is_drawn() -> None:
     assert {"c0", "c1", "c2", "c3"} <= set(names)
 
 
-def test_a_lost_rack_takes_no_file_with_it() -> None:
+def test_a_rack_failure_loses_no_file() -> None:
     racks = {f"c{number}": "left" if number < 6 else "right" for number in range(9)}
     gfs = dl.Gfs(9, chunk_size="1MB", racks=racks, seed=1).install({"/f": dl.Generated("100MB")})
     for name, rack in racks.items():
@@ -504,7 +504,7 @@ def test_a_lost_rack_takes_no_file_with_it() -> None:
         ({"mutant": "none"}, "mutant"),
     ],
 )
-def test_what_makes_no_sense_is_refused_by_name(given: Any, parameter: str) -> None:
+def test_invalid_options_are_rejected_with_the_parameter_name(given: Any, parameter: str) -> None:
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as refused:
         dl.Gfs(**given)
     assert refused.value.parameter == parameter
@@ -527,14 +527,14 @@ def test_what_makes_no_sense_is_refused_by_name(given: Any, parameter: str) -> N
         (lambda it: it.read("/a", 0.5, 1), "offset"),
     ],
 )
-def test_clients_are_refused_at_once(call: Any, parameter: str) -> None:
+def test_invalid_client_calls_raise_immediately(call: Any, parameter: str) -> None:
     gfs = dl.Gfs()
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as refused:
         call(gfs.client("ann"))
     assert refused.value.parameter == parameter
 
 
-def test_what_is_not_there_is_refused() -> None:
+def test_unknown_names_are_rejected() -> None:
     gfs = dl.Gfs(shadows=1).install({"/f": b"text"})
     with pytest.raises(dl.UnknownNode):
         gfs.client("ann").read("/f", 0, 1, replica="c9")
@@ -553,18 +553,18 @@ def test_what_is_not_there_is_refused() -> None:
         gfs.client("c0")
 
 
-def test_records_go_to_the_end_whatever_chunk_a_client_knows() -> None:
+def test_appends_go_to_the_last_chunk_despite_a_stale_cache() -> None:
     gfs = dl.Gfs(3, seed=1, chunk_size="1KB").run_for("1s")
     ann, bob = gfs.client("ann"), gfs.client("bob")
     done(gfs, ann.create("/f"))
     done(gfs, ann.write("/f", 0, b"ann"))
-    done(gfs, bob.write("/f", 0, b"bob"))  # he knows the first chunk, which has room
+    done(gfs, bob.write("/f", 0, b"bob"))  # bob caches the first chunk, which has room
     done(gfs, ann.write("/f", 1000, bytes(20)))
     assert done(gfs, bob.append("/f", b"a record")).result >= 1020
 
 
-def extended_beside_another(drift):
-    """Whether two servers lead a chunk at once where clocks run so many hundredths apart from the true time."""
+def has_two_primaries(drift):
+    """Return True if two servers are primary of a chunk at once, when clocks drift by this many percent."""
     gfs = dl.Gfs(
         4, seed=0, check_invariants=True, network=dl.Network(latency="1ms"), lease="60s", retry="0.1s", heartbeat="0.2s"
     )
@@ -585,9 +585,9 @@ def extended_beside_another(drift):
     return None
 
 
-def test_leases_allow_for_clocks_that_are_a_hundredth_wrong() -> None:
-    assert extended_beside_another(1) is None
-    assert extended_beside_another(2) == "OnePrimary"
+def test_leases_tolerate_one_percent_of_clock_drift() -> None:
+    assert has_two_primaries(1) is None
+    assert has_two_primaries(2) == "OnePrimary"
 
 
 def test_clients_read_from_their_rack_and_data_crosses_racks_once() -> None:

@@ -28,8 +28,8 @@ def test_install_takes_no_time_and_survives_a_power_failure(system, masters, env
         gfs.crash(node)
     for path, replicas in placed.items():
         assert len(replicas) == 9
-        assert b"".join(bytes(gfs._held(node)[handle]["data"]) for node, handle in replicas[::3]) == FILES[path]
-        assert all(handle in gfs._held(node) for node, handle in replicas)
+        assert b"".join(bytes(gfs._replicas_on(node)[handle]["data"]) for node, handle in replicas[::3]) == FILES[path]
+        assert all(handle in gfs._replicas_on(node) for node, handle in replicas)
     for node in gfs.nodes:
         gfs.recover(node)
     assert gfs.run_until(lambda: gfs.master is not None, "10min")

@@ -1,4 +1,4 @@
-"""Shadows of a shipped log answer only from records that all of them have."""
+"""With log shipping, shadows respond only from records that all of them have."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""MapReduce on a cluster: the same results as without one, whatever goes wrong."""
+"""MapReduce on a cluster gives the same results as a local run, also under faults."""
 
 import random
 from typing import Any
@@ -18,7 +18,7 @@ def cluster(seed: int = 0, **options: Any) -> dl.MapReduce:
 
 
 def submitted(mr: dl.MapReduce, case: dict[str, Any]) -> list[dl.JobOp]:
-    """All rounds of a case, one after the other."""
+    """Submit all rounds of a case as a chain of jobs."""
     jobs: list[dl.JobOp] = []
     for number, stage in enumerate(case["rounds"]):
         job = job_of(stage, stage.get("skip", False))
@@ -47,7 +47,7 @@ def test_mapreduce_cases_on_a_cluster():
             assert (job.output, job.counters) == (job.local().output, job.local().counters)
 
 
-def test_cases_whatever_goes_wrong():
+def test_cases_under_random_faults():
     for seed in range(66):
         case = CASES["jobs"][seed % len(CASES["jobs"])]
         mr = cluster(seed, **size_of(case), check_invariants=True, checkpoint="0.5s")
@@ -71,7 +71,7 @@ def test_the_output_is_in_files():
         op = user.read(f"/out/part-0000{number}", 0, 10_000)
         assert mr.run_until(op)
         assert op.result.decode() == "".join(f'["{word}", {count}]\n' for word, count in part)
-    # They can be the input of another job, also by their names.
+    # The output files can also be passed to another job by path.
     again = mr.submit(dl.Job("identity"), "/out/*", "/again")
     assert mr.run_until(again)
     assert again.output == [sorted(pair for part in job.output for pair in part)]
@@ -104,7 +104,7 @@ def test_functions_are_called_once():
     assert len(calls) == 36 + 3, "three lines in each file, and one file again to see whether it gives the same"
 
 
-def test_functions_that_refer_to_something_else_are_others():
+def test_functions_with_different_closures_are_cached_separately():
     least, found = 1, []
     for least in (1, 2):
 
@@ -118,8 +118,8 @@ def test_functions_that_refer_to_something_else_are_others():
     assert found == [["bb", "ccc"], ["ccc"]]
 
 
-def test_chance_hangs_on_the_attempt():
-    """As the paper warns: what one reduce task has may be of another execution than what the next one has."""
+def test_random_numbers_depend_on_the_attempt():
+    """As the paper warns, two reduce tasks may get their pieces from different executions of a map task."""
 
     def drawn(at, line):
         number = random.random()
@@ -140,8 +140,8 @@ def test_chance_hangs_on_the_attempt():
     assert 0 < differ < 20
 
 
-def test_attempts_whose_functions_fail_are_done_again():
-    """On the cluster as in this process: a failed attempt is a row, and takes its time."""
+def test_failed_attempts_are_retried():
+    """As in a local run, a failed attempt is retried. It appears in the task table, and takes simulated time."""
 
     def flaky(at, line):
         if random.random() < 0.4:
@@ -223,12 +223,12 @@ def refusals() -> list[Any]:
         (lambda mr: dl.mapreduce.OSDI04.scaled(0), dl.ParameterError, "share"),
         (lambda mr: dl.Job.modelled(-1, 2, "1MB"), dl.ParameterError, "maps"),
         (lambda mr: dl.Job("sort"), dl.ParameterError, "map: .*word_count"),
-        (lambda mr: model.local({"a": ""}), dl.ParameterError, "only sizes are known"),
+        (lambda mr: model.local({"a": ""}), dl.ParameterError, "not one from Job.modelled"),
     ]
 
 
 @pytest.mark.parametrize("number", range(len(refusals())))
-def test_clusters_refuse(number):
+def test_invalid_submissions_are_rejected(number):
     call, kind, text = refusals()[number]
     mr = cluster().install({"/a": "text"})
     before = mr.fingerprint
@@ -270,7 +270,7 @@ def test_words_of_a_manual_are_counted_and_indexed():
 
 
 def test_two_tables_are_joined():
-    """Python's keywords, with the length of the document that explains each: joined by the name of the document."""
+    """Join Python's keywords with the lengths of the help topics that explain them, by topic name."""
     from pydoc import Helper
 
     explained = {word: it if isinstance(it, str) else it[0] for word, it in Helper.keywords.items()}
@@ -297,11 +297,11 @@ def test_two_tables_are_joined():
     assert len(found) > 10
 
 
-# -- who reads what ---------------------------------------------------------------------------------------
+# -- data locality ----------------------------------------------------------------------------------------
 
 
 def test_map_tasks_run_where_their_input_is_and_then_in_its_rack():
-    """All input is on two machines, in two of four racks: their neighbours take what is near as long as there is any."""
+    """All input is on two machines in two of four racks. The other machines of those racks prefer rack-local input."""
     for seed in range(5):
         mr = dl.MapReduce(12, seed=seed, replicas=1, racks=4).install({f"/in/{at}": "x y\n" for at in range(240)})
         places = {path: mr.chunks(path)[0].replicas[0] for path in mr.files}
@@ -322,7 +322,7 @@ def test_map_tasks_run_where_their_input_is_and_then_in_its_rack():
 
 
 @pytest.mark.slow
-def test_local_input_meets_no_network():
+def test_local_input_does_not_cross_the_network():
     times = []
     for backbone in (None, "1MB"):
         mr = dl.MapReduce(1, seed=1, backbone=backbone).install({"/big": b"a line of text\n" * 2_000_000})
@@ -333,12 +333,12 @@ def test_local_input_meets_no_network():
     assert times[1] < times[0] + 1, "30 s for 30 MB"
 
 
-# -- sizes only -------------------------------------------------------------------------------------------
+# -- jobs without data ------------------------------------------------------------------------------------
 
 
 @pytest.mark.slow
 def test_exponential_tasks_end_by_the_harmonic_law():
-    """The last of k tasks ends after H_k / mu; after half of that if each is done twice at once."""
+    """The last of k tasks ends after H_k / mu, or after half of that if each task runs twice in parallel."""
     k, mean = 12, 100.0
     law = mean * sum(1 / it for it in range(1, k + 1))
     for backups, expected in ((False, law), (1.0, law / 2)):
@@ -357,7 +357,7 @@ def test_exponential_tasks_end_by_the_harmonic_law():
 
 
 def sort(seed: int = 0, backups: bool = True, killed: int = 0) -> dl.JobOp:
-    """A tenth of the sort of Dean and Ghemawat (2004), 5.3 to 5.5, on a tenth of their machines."""
+    """Run the sort of Dean and Ghemawat (2004), sections 5.3 to 5.5, with a tenth of the data and machines."""
     mr = dl.MapReduce(**dl.mapreduce.OSDI04.scaled(0.1), trace="off", seed=seed)
     job = mr.submit(dl.Job.modelled(1_500, 400, "64MiB", 1.125, backups=backups))
     for victim in mr.machines[3 : 3 + 7 * killed : 7]:
@@ -368,13 +368,13 @@ def sort(seed: int = 0, backups: bool = True, killed: int = 0) -> dl.JobOp:
 
 @pytest.mark.slow
 def test_a_tenth_of_the_published_sort():
-    """891 s; 1,283 s without backups. Three per cent of the tasks have one."""
+    """The paper measured 891 s, and 1,283 s without backups. Three percent of the tasks get a backup."""
     normal, alone = sort(), sort(backups=False)
     assert normal.latency == pytest.approx(891, rel=0.1)
     assert alone.latency / normal.latency == pytest.approx(1283 / 891, abs=0.1)
     again = normal.tasks["kind"].count("reduce") - 400
     assert 0 < again <= 0.04 * 400, "backups repeat a few per cent of the reduce tasks"
-    # In figure 3 nearly all input is read after 135 s, the last of it after 205, and output is written from 250 s on.
+    # In figure 3, nearly all input is read by 135 s and the rest by 205 s, and output is written from 250 s on.
     maps = [end for kind, end in zip(normal.tasks["kind"], normal.tasks["end"], strict=True) if kind == "map"]
     assert np.nanquantile(maps, 0.97) == pytest.approx(117, rel=0.1)
     assert 117 < np.nanmax(maps) < 210
@@ -384,7 +384,7 @@ def test_a_tenth_of_the_published_sort():
 
 @pytest.mark.slow
 def test_a_tenth_of_the_published_sort_with_crashes():
-    """933 s instead of 891 if 200 of 1,746 workers are killed. No slow machine helps another slow one."""
+    """The paper measured 933 s instead of 891 with 200 of 1,746 workers killed. Backups avoid slow machines."""
     ratios = []
     for seed in range(4):
         killed = sort(seed, killed=20)
@@ -399,7 +399,7 @@ def test_a_tenth_of_the_published_sort_with_crashes():
 
 
 def test_a_tenth_of_the_published_grep():
-    """The same paper, 5.2: more than 30 GB/s at the peak of 1,764 workers; the input is read after 80 s; 150 s in all."""
+    """Section 5.2: a peak above 30 GB/s with 1,764 workers; all input is read after 80 s; 150 s in total."""
     mr = dl.MapReduce(**dl.mapreduce.OSDI04.scaled(0.1), trace="off")
     job = mr.submit(dl.Job.modelled(1_500, 1, "64MiB", 0.00001))
     assert mr.run_until(job, timeout="2h")

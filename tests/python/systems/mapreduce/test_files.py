@@ -1,4 +1,4 @@
-"""MapReduce: what its files hold, and what is read of them."""
+"""The contents of MapReduce output files, and how input files are read."""
 
 from typing import Any
 
@@ -46,11 +46,11 @@ def test_files_without_a_third_member_are_read() -> None:
             mr.submit(dl.Job("identity"), "/bad", "/out", format="pairs")
 
 
-# -- files that others have written -----------------------------------------------------------------------
+# -- files that clients have written ----------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("form", ["lines", "file"])
-def test_zeros_that_fill_a_chunk_are_no_text(form: str) -> None:
+def test_chunk_padding_is_not_part_of_the_input(form: str) -> None:
     mr = dl.MapReduce(4, seed=3, chunk_size=64, record_limit=16, block_size=16)
     user = mr.client("u")
     assert mr.run_until(user.create("/log"))
@@ -67,10 +67,10 @@ def test_zeros_that_fill_a_chunk_are_no_text(form: str) -> None:
         assert [read.result[at : at + len(line) + 1].decode() for at, line in places] == records
 
 
-# -- what would be ignored --------------------------------------------------------------------------------
+# -- options without effect -------------------------------------------------------------------------------
 
 
-def test_options_that_mean_nothing_are_refused() -> None:
+def test_options_without_effect_are_rejected() -> None:
     mr = dl.MapReduce(4, seed=1).install({"/a": "x y"})
     job, model = dl.Job("identity"), dl.Job.modelled(4, 2, "1MB")
     first = done(mr, dl.Job("word_count"), "/a", "/o1")
@@ -92,7 +92,7 @@ def test_options_that_mean_nothing_are_refused() -> None:
 # -- jobs that fail ---------------------------------------------------------------------------------------
 
 
-def test_a_failed_job_leaves_nothing_and_its_place_is_free() -> None:
+def test_a_failed_job_leaves_no_files_and_frees_its_directory() -> None:
     books = {f"/in/{number}": f"x y {number}" for number in range(10)}
     for seed in range(6):
         mr = dl.MapReduce(4, seed=seed, check_invariants=True).install(books)
@@ -104,7 +104,7 @@ def test_a_failed_job_leaves_nothing_and_its_place_is_free() -> None:
             assert done(mr, dl.Job("word_count", reduces=4), "/in/*", "/out").output is not None
 
 
-def test_a_file_of_somebody_else_is_left() -> None:
+def test_cleanup_keeps_the_files_of_other_writers() -> None:
     mr = dl.MapReduce(4, seed=1).install({"/a": "x y"})
     job = mr.submit(dl.Job("word_count", reduces=3), "/a", "/out")
     mr.run_for("0.3s")
@@ -114,7 +114,7 @@ def test_a_file_of_somebody_else_is_left() -> None:
     assert mr.files == ["/a", "/out/part-00001"]
 
 
-def test_outputs_are_watched_also_where_another_job_has_written() -> None:
+def test_output_invariants_are_checked_in_a_reused_directory() -> None:
     mr = dl.MapReduce(4, seed=1, check_invariants=True).install({"/a": "x y"})
     done(mr, dl.Job("word_count"), "/a", "/out")
     user = mr.client("u")
@@ -126,7 +126,7 @@ def test_outputs_are_watched_also_where_another_job_has_written() -> None:
         mr.run_until(user.create("/out/part-00000"))
 
 
-def test_a_job_says_that_its_input_is_on_no_machine() -> None:
+def test_a_job_reports_unavailable_input() -> None:
     mr = dl.MapReduce(4, seed=1, replicas=1).install({f"/in/{number}": "x" for number in range(8)})
     job = mr.submit(dl.Job("word_count"), "/in/*", "/out")
     assert job.reason is None

@@ -1,4 +1,4 @@
-"""MapReduce: users' functions are called once for each input, and what they raise is theirs."""
+"""Users' MapReduce functions are called once per input, and their exceptions reach the caller."""
 
 import functools
 import random
@@ -23,11 +23,11 @@ def run(job: dl.Job, files: Any = None, seed: int = 1, **options: Any) -> dl.Job
     return op
 
 
-# -- what functions raise ---------------------------------------------------------------------------------
+# -- exceptions -------------------------------------------------------------------------------------------
 
 
 def first_capital(at: int, line: str) -> Any:
-    """A plain function, and not a generator: there Python itself makes a RuntimeError of it."""
+    """Raise StopIteration from a plain function. In a generator, Python would turn it into a RuntimeError."""
     return [(next(it for it in line.split() if it[0].isupper()), 1)]
 
 
@@ -38,7 +38,7 @@ def raising(*_: Any) -> Any:
 TEXTS = {"/a": "The dog", "/b": "no capital", "/c": "A cat"}
 
 
-def test_an_exception_that_ends_lists_ends_none() -> None:
+def test_stop_iteration_does_not_truncate_the_results() -> None:
     jobs = [
         dl.Job(first_capital),
         dl.Job(words, raising),
@@ -76,7 +76,7 @@ def test_a_table_has_partitions_of_nested_lists() -> None:
         dl.Job(lambda at, line: [([3, [4]], line)], partition={(1, (2,)): 1}, reduces=2).local({"t": "x"})
 
 
-def test_a_run_is_repeated_without_jobs_that_came_to_nothing() -> None:
+def test_a_replay_omits_submissions_that_raised() -> None:
     def interrupted(at: int, line: str) -> Any:
         raise KeyboardInterrupt
 
@@ -90,10 +90,10 @@ def test_a_run_is_repeated_without_jobs_that_came_to_nothing() -> None:
     assert mr.again().fingerprint == mr.fingerprint
 
 
-# -- how often they are called ----------------------------------------------------------------------------
+# -- memoization ------------------------------------------------------------------------------------------
 
 
-def test_each_input_is_mapped_once_in_whatever_job() -> None:
+def test_each_input_is_mapped_once_across_jobs() -> None:
     calls = list[str]()
 
     def noted(at: int, line: str) -> Any:
@@ -162,7 +162,7 @@ def by_import(at: int, line: str) -> Any:
 
 
 def wrapped(limit: int) -> Callable[..., Any]:
-    """With the name of a function that belongs to Python."""
+    """Return a function that carries the name of a standard library function."""
 
     @functools.wraps(functools.reduce)
     def by_wrapper(at: int, line: str) -> Any:
@@ -171,7 +171,7 @@ def wrapped(limit: int) -> Callable[..., Any]:
     return by_wrapper
 
 
-def test_what_functions_depend_on_is_seen(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_changed_dependencies_invalidate_the_cache(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     (tmp_path / "least_of_all.py").write_text("LEAST = 1\ndef keeps(word):\n    return len(word) >= LEAST\n")
     monkeypatch.syspath_prepend(tmp_path)
     (limit := tmp_path / "limit").write_text("1")
@@ -205,10 +205,10 @@ def test_results_of_a_cached_function_are_remembered() -> None:
     assert len(calls) == 2
 
 
-# -- on other cores ---------------------------------------------------------------------------------------
+# -- executors and threads --------------------------------------------------------------------------------
 
 
-def test_jobs_are_submitted_with_other_cores() -> None:
+def test_submit_accepts_an_executor() -> None:
     files = {f"/{number}": f"a b{number % 3} c" for number in range(8)}
     here = run(dl.Job(words, total, combine=total, reduces=3), files)
     for kind in (ProcessPoolExecutor, ThreadPoolExecutor):
@@ -233,7 +233,7 @@ def test_threads_draw_the_same_random_numbers() -> None:
 
 
 def test_four_attempts_may_fail() -> None:
-    """That is how many there are by default: the last one is the user's."""
+    """By default a task gets four attempts, and the exception of the fourth reaches the caller."""
     job = dl.Job(words, deterministic=False)
     for failures, works in ((3, True), (4, False)):
         left = [failures]
@@ -279,7 +279,7 @@ print(mr.run_until(mr.jobs[0]), mr.jobs[0].output)
 
 
 class Longer:
-    """A function with something of its own."""
+    """A callable object with state."""
 
     def __init__(self, least: int) -> None:
         self.least = least

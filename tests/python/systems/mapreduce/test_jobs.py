@@ -1,4 +1,4 @@
-"""MapReduce: exact answers, and what jobs refuse."""
+"""Local MapReduce jobs: known answers and invalid input."""
 
 import inspect
 from collections import Counter
@@ -30,7 +30,7 @@ def test_mapreduce_cases():
 
 
 def test_every_line_has_one_task():
-    """Whatever the size of chunks, also when one ends inside of a letter or after a line break."""
+    """This holds for every chunk size, also if a chunk ends inside a character or right after a line break."""
     text = "one\n\ntwo é\r\n日本 three\n\n\nfour 🙂\nfive".encode()
     job = dl.Job(lambda at, line: [(at, line)], reduces=3)
     begins = [0, *(at + 1 for at, byte in enumerate(text) if byte == 10)]
@@ -46,12 +46,12 @@ def test_every_line_has_one_task():
 @pytest.mark.parametrize(
     ("rule", "instead"),
     [
-        ('data.find(b"\\n", start - 1)', 'data.find(b"\\n", start)'),  # a line that begins with the chunk is no new one
-        ("len(data) if end < 0 else end", "stop"),  # a task reads its own chunk only
+        ('data.find(b"\\n", start - 1)', 'data.find(b"\\n", start)'),  # skips a line that starts exactly at the chunk
+        ("len(data) if end < 0 else end", "stop"),  # cuts off a line at the end of the chunk
     ],
 )
-def test_rules_of_chunk_borders_matter(monkeypatch, rule, instead):
-    """With one of them broken, the test before this one fails."""
+def test_mutations_of_line_splitting_are_detected(monkeypatch, rule, instead):
+    """Each mutation of the splitting code makes the previous test fail."""
     source = inspect.getsource(inputs._lines)
     assert source.count(rule) == 1
     scope = vars(inputs).copy()
@@ -62,19 +62,19 @@ def test_rules_of_chunk_borders_matter(monkeypatch, rule, instead):
 
 
 def initials(word, ones):
-    """A combiner that makes new keys."""
+    """A combiner that changes the keys."""
     yield word[0], sum(ones)
 
 
-def test_keys_that_a_combiner_makes_are_placed_anew(monkeypatch):
+def test_combiner_output_is_partitioned_by_its_new_keys(monkeypatch):
     text = {"a": "apple avocado", "b": "almond beet", "c": "bean apricot"}
     job = dl.Job(words, total, combine=initials, reduces=7)
     expected = [("a", 4), ("b", 2)]
     assert sorted(pair for part in job.local(text).output for pair in part) == expected
 
-    def combined_in_place(program, split, chance=None):
-        """Each partition has a combiner of its own, and keeps what that makes."""
-        made = tasks.map_task(replace(program, combine=None), split, chance)
+    def combined_in_place(program, split, seed=None):
+        """A wrong map task, which combines after partitioning and does not repartition."""
+        made = tasks.map_task(replace(program, combine=None), split, seed)
         pieces = [tasks._folded(program, "combine", it, Counter()) for it in made.pieces]
         return tasks.Mapped(pieces, made.counters)
 
@@ -83,7 +83,7 @@ def test_keys_that_a_combiner_makes_are_placed_anew(monkeypatch):
     assert len(found) > len(expected), "a key is reduced twice"
 
 
-def test_keys_rise_and_values_come_in_the_order_of_the_input():
+def test_keys_are_sorted_and_values_keep_the_input_order():
     keys = ["b", 2, None, [1, "a"], 1.5, b"a", "a", True, 1, 1.0, [1], "é"]
     job = dl.Job(lambda key, value: [(key, value)])
     (part,) = job.local([(key, at) for at, key in enumerate(keys)]).output
@@ -95,8 +95,8 @@ def test_keys_rise_and_values_come_in_the_order_of_the_input():
     assert job.local(files).output == [[(0, [-4, -3, -2, -1])]]
 
 
-def test_what_is_yielded_is_data():
-    """It does not matter what becomes of a list after it was yielded."""
+def test_yielded_values_are_copied():
+    """Modifying a list after it was yielded does not change the output."""
 
     def growing(at, line):
         seen = []
@@ -122,7 +122,7 @@ def test_partitions_are_a_function_or_a_table():
         assert found == [[("be", 2), ("or", 1), ("to", 2)], [("not", 1)], []]
 
 
-def test_other_cores_give_the_same():
+def test_an_executor_gives_the_same_result():
     from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 
     files = {str(at): f"a b{at % 3} c" for at in range(20)}
@@ -158,7 +158,7 @@ def test_a_failed_record_leaves_no_trace():
     }
 
 
-def test_chance_is_seeded_if_functions_are_not_deterministic():
+def test_nondeterministic_functions_get_seeded_random_numbers():
     import random
 
     job = dl.Job(lambda at, line: [(line, random.random())], deterministic=False)
@@ -203,13 +203,13 @@ def refusals() -> list[Any]:
 
 
 @pytest.mark.parametrize("number", range(len(refusals())))
-def test_jobs_refuse(number):
+def test_invalid_jobs_are_rejected(number):
     call, kind, words_ = refusals()[number]
     with pytest.raises(kind, match=words_):
         call()
 
 
-def test_exceptions_say_where():
+def test_exceptions_name_the_task_and_record():
     def divide(at, line):
         yield line, 1 // len(line)
 

@@ -1,4 +1,4 @@
-"""MapReduce: what is computed once is still right when functions, files or processes are others."""
+"""Memoized MapReduce results stay correct when functions, files or processes change."""
 
 import random
 import subprocess
@@ -29,10 +29,10 @@ class Set:
     least = 1
 
 
-# -- which jobs are the same ------------------------------------------------------------------------------
+# -- cache keys -------------------------------------------------------------------------------------------
 
 
-def test_a_combiner_makes_another_job():
+def test_a_combiner_is_part_of_the_cache_key():
     combined = run(dl.Job(words, total, combine=total))
     plain = run(dl.Job(words, total))
     nothing = run(dl.Job(words, total, combine=lambda word, ones: 0))
@@ -41,7 +41,7 @@ def test_a_combiner_makes_another_job():
     assert nothing.output == nothing.local().output == [[("x", 0), ("y", 0), ("z", 0)]]
 
 
-def test_what_functions_refer_to_may_change():
+def test_changes_of_referenced_objects_are_detected():
     state = {"least": 1, "calls": 0}
     chosen = Set()
 
@@ -71,7 +71,7 @@ def test_what_functions_refer_to_may_change():
         Set.least = 1
 
 
-def test_outputs_belong_to_whoever_asks():
+def test_each_caller_gets_its_own_copy_of_the_output():
     job = dl.Job(words, lambda word, ones: [word, ones])
     op = run(job)
     expected = op.local().output
@@ -80,7 +80,7 @@ def test_outputs_belong_to_whoever_asks():
     assert op.output == run(job, seed=9).output == expected
 
 
-def test_functions_may_change_what_they_are_given():
+def test_functions_may_modify_their_arguments():
     def places(at, line):
         return [(word, [at]) for word in line.split()]
 
@@ -105,7 +105,7 @@ def test_functions_may_change_what_they_are_given():
 # -- functions that are not deterministic ------------------------------------------------------------------
 
 
-def test_a_job_that_hangs_on_chance_is_followed_when_it_is_done():
+def test_a_nondeterministic_job_can_be_chained_only_when_done():
     mr = cluster(3)
     drawn = dl.Job(lambda at, line: [("k", random.random())], lambda key, values: values, deterministic=False)
     op = mr.submit(drawn, "/*", "/out")
@@ -121,7 +121,7 @@ def test_a_job_that_hangs_on_chance_is_followed_when_it_is_done():
         mr.submit(dl.Job("identity"), "/out/*", "/out3")
 
 
-def test_functions_that_fail_by_chance_are_called_again():
+def test_functions_that_fail_at_random_are_retried():
     def flaky(at, line):
         if random.random() < 0.5:
             raise OSError("flaky")
@@ -140,7 +140,7 @@ def test_functions_that_fail_by_chance_are_called_again():
         run(dl.Job(lambda at, line: 1 // 0, deterministic=False))
 
 
-def test_a_reduce_function_that_hangs_on_chance_is_refused():
+def test_an_undeclared_nondeterministic_reduce_is_rejected():
     with pytest.raises(dl.ParameterError, match="reduce: .*deterministic=False"):
         run(dl.Job(words, lambda word, ones: random.random()))
 
@@ -198,7 +198,7 @@ def test_jobs_are_chained_after_loading_and_in_repeated_runs():
     assert third.output == second.output
 
 
-# -- sizes only -------------------------------------------------------------------------------------------
+# -- jobs without data ------------------------------------------------------------------------------------
 
 
 def test_modelled_jobs_are_refused_by_name_and_leave_nothing():
@@ -209,7 +209,7 @@ def test_modelled_jobs_are_refused_by_name_and_leave_nothing():
     assert mr.files == ["/a", "/b"]
     op = mr.submit(dl.Job.modelled(4, 2, "1MB"))
     assert len(op.tasks["task"]) == len(op.rates()["time"]) == 0, "it has only just been submitted"
-    with pytest.raises(dl.ParameterError, match="only sizes are known"):
+    with pytest.raises(dl.ParameterError, match="not one from Job.modelled"):
         op.local()
     with pytest.raises(dl.ParameterError, match="after: expected a job with data"):
         mr.submit(dl.Job("identity"), "/o", after=op)
@@ -221,7 +221,7 @@ def test_modelled_jobs_are_refused_by_name_and_leave_nothing():
 # -- names and keys ---------------------------------------------------------------------------------------
 
 
-def test_files_are_what_their_names_say():
+def test_input_paths_select_the_right_files():
     mr = cluster().install({"/book/part-1": "x y", "/a[1].txt": "q", "/de/readme": "haus", "/en/readme": "house haus"})
     counts = mr.submit(dl.Job(words, total), "/book/*", "/o1")
     one = mr.submit(dl.Job(words, total), "/a[1].txt", "/o2")
@@ -232,7 +232,7 @@ def test_files_are_what_their_names_say():
     assert index.output == [[("haus", ["de/readme", "en/readme"]), ("house", ["en/readme"])]]
 
 
-def test_anything_with_pairs_in_it_is_a_result():
+def test_map_may_return_any_collection_of_pairs():
     text = {"t": "y x x"}
     for made in (lambda at, line: Counter(line.split()).items(), lambda at, line: {("x", 2), ("y", 1)}):
         assert dl.Job(made).local(text).output == [[("x", 2), ("y", 1)]]
@@ -247,10 +247,10 @@ def test_a_negative_zero_is_a_key_of_its_own():
         assert found == ["(-0.0, 1)", "(0.0, 2)"]
 
 
-# -- what goes wrong --------------------------------------------------------------------------------------
+# -- faults -----------------------------------------------------------------------------------------------
 
 
-def test_nothing_is_left_of_slower_attempts():
+def test_beaten_attempts_leave_no_files():
     job = dl.Job(lambda word, count: [(word, count)], total, format="pairs")
     for seed in (37, 49, 155, 163, 214, 228):
         mr = dl.MapReduce(machines=8, seed=seed).install({"/books/a": "to be or not", "/books/b": "to be"})
@@ -263,7 +263,7 @@ def test_nothing_is_left_of_slower_attempts():
         assert again.output == op.output
 
 
-def test_a_job_goes_on_whose_coordinator_has_crashed_after_the_one_before():
+def test_a_chained_job_survives_a_coordinator_crash():
     mr = cluster(checkpoint="1s")
     first = mr.submit(dl.Job("word_count"), "/a", "/o1")
     second = mr.submit(dl.Job("identity"), "/o2", after=first)
@@ -273,7 +273,7 @@ def test_a_job_goes_on_whose_coordinator_has_crashed_after_the_one_before():
     assert second.output == first.output
 
 
-def test_a_job_that_is_over_does_not_begin_again():
+def test_a_finished_job_is_not_restarted():
     mr = cluster(checkpoint="0.5s")
     assert mr.run_until(mr.submit(dl.Job("word_count"), "/a", "/out"))
     user = mr.client("u")
@@ -288,7 +288,7 @@ def test_a_job_that_is_over_does_not_begin_again():
     assert file.result == b'["x", 1]\n["z", 1]\n'
 
 
-def test_a_name_that_is_taken_fails_the_job():
+def test_an_existing_output_file_fails_the_job():
     mr = cluster()
     op = mr.submit(dl.Job("word_count"), "/a", "/out")
     mr.run_for("0.3s")
@@ -297,8 +297,8 @@ def test_a_name_that_is_taken_fails_the_job():
     assert (op.status, op.reason) == ("fail", "exists")
 
 
-def test_a_draft_that_is_gone_is_made_again():
-    """Also if a machine has been lost since then, with pieces that nobody seemed to need any more."""
+def test_a_missing_temporary_file_is_recreated():
+    """This also works if a machine has failed meanwhile, whose map output was no longer thought to be needed."""
     mr = cluster(2, heartbeat="0.2s")
     op = mr.submit(dl.Job("word_count", backups=False), "/*", "/out")
     assert mr.run_until(lambda: any("/.drafts/" in it for it in mr.files), timeout="1m")
@@ -314,7 +314,7 @@ def test_a_draft_that_is_gone_is_made_again():
     assert "undone" in op.tasks["how"]
 
 
-def test_clusters_refuse_what_they_would_ignore():
+def test_cluster_options_without_effect_are_rejected():
     mr, job = cluster(), dl.Job("word_count")
     for name in ("launch", "record", "startup"):
         with pytest.raises(dl.ParameterTypeError, match=f"{name}: expected one duration"):

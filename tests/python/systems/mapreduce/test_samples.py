@@ -29,7 +29,7 @@ def test_sample_texts_follow_zipfs_law() -> None:
 
 @pytest.mark.slow
 def test_jobs_are_on_average_those_of_august_2004() -> None:
-    """Row 37: 3,351 map tasks and 55 reduce tasks; 3,288 TB read, 758 made in between and 193 written by 29,423 jobs."""
+    """The paper's 29,423 jobs averaged 3,351 maps and 55 reduces; they read 3,288 TB, shuffled 758 and wrote 193."""
     jobs = [it.model for it in dl.mapreduce.published_jobs(20_000)]
     maps = np.array([it.maps for it in jobs])
     assert maps.mean() == pytest.approx(3_351, rel=0.03)
@@ -64,6 +64,6 @@ def test_published_curves_are_those_of_the_cases() -> None:
         ("published_jobs", {"count": 1, "share": 0}, "share"),
     ],
 )
-def test_what_cannot_be_is_refused(name, arguments, parameter) -> None:
+def test_invalid_arguments_are_rejected(name, arguments, parameter) -> None:
     with pytest.raises(dl.ParameterError, match=parameter):
         getattr(dl.mapreduce, name)(**arguments)

@@ -1,4 +1,4 @@
-"""Masters of the file system that keep their log by Raft."""
+"""GFS masters whose operation log is replicated with Raft."""
 
 import pytest
 
@@ -34,7 +34,7 @@ def test_another_master_is_elected_and_nothing_is_lost() -> None:
     assert gfs.files == ["/log", "/one", "/three", "/two"]
 
 
-def test_who_asks_before_another_master_is_elected_is_told_to_wait() -> None:
+def test_inspection_before_an_election_says_to_wait() -> None:
     gfs = elected().install({"/a": b"text"}).run_for("1s")
     gfs.crash(gfs.master)
     for asks in (lambda: gfs.files, lambda: gfs.chunks("/a"), lambda: gfs.install({"/b": b""})):
@@ -56,7 +56,7 @@ def test_without_a_majority_of_masters_nothing_changes() -> None:
     assert gfs.run_until(late)
 
 
-def test_promote_hands_the_office_over() -> None:
+def test_promote_transfers_the_leadership() -> None:
     gfs = elected().install({"/a": b"text"})
     assert gfs.promote("shadow1").run_for("50ms").master == "shadow1"
     assert gfs.promote("shadow1").run_for("50ms").master == "shadow1"
@@ -69,12 +69,12 @@ def test_promote_hands_the_office_over() -> None:
         gfs.promote("c0")
 
 
-def test_storms_with_elected_masters_keep_every_promise() -> None:
+def test_raft_masters_survive_random_faults() -> None:
     found = dl.swarm(lambda seed: elected(**HURRIED | {"seed": seed}), runs=scaled(8, 30))
     assert found.runs == scaled(8, 30) and not found.failures, found
 
 
-def test_a_saved_cluster_has_its_masters_whole(tmp_path) -> None:
+def test_a_saved_cluster_keeps_the_state_of_its_masters(tmp_path) -> None:
     gfs = elected(**HURRIED).install({"/a": b"text"})
     gfs.run_for("1s").save(tmp_path / "gfs.dl")
     again = dl.load(tmp_path / "gfs.dl")
@@ -94,7 +94,7 @@ def total(word, ones):
     return sum(ones)
 
 
-def test_a_job_goes_on_where_the_master_was_lost() -> None:
+def test_a_job_continues_after_a_master_failover() -> None:
     text, job = "to be or not to be\n" * 2_000, dl.Job(words, total, reduces=2)
     cluster = dl.MapReduce(4, shadows=2, log="raft", chunk_size="1KiB", seed=1).install({"/in": text})
     run = cluster.submit(job, "/in", "/out")
@@ -118,7 +118,7 @@ def test_installed_files_are_not_lost_with_the_master(log) -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_no_shadow_denies_what_its_client_was_just_told(seed) -> None:
+def test_a_shadow_never_contradicts_an_acknowledged_change(seed) -> None:
     gfs = elected(seed=seed)
     ann = gfs.client("ann")
     done(gfs, ann.create("/x"))
