@@ -143,7 +143,7 @@ def test_labels_in_a_diagram_neither_overlap_nor_are_clipped(busy):
 
 def test_the_legend_counts_omitted_labels(busy):
     words = [it.get_text() for it in busy.get_legend().get_texts()]
-    notes = sum(int(found[1]) for it in words if (found := re.match(r"note \((\d+) without room", it)))
+    notes = sum(int(found[1]) for it in words if (found := re.match(r"note \((\d+) not labelled", it)))
     faults = sum(int(found[1]) for it in words if (found := re.match(r"(\d+) more faults", it)))
     assert notes + faults > 0
 

@@ -334,7 +334,7 @@ def test_every_replica_of_a_large_file_system_is_seen():
     assert seen == [3] * 60
     assert inked(axes, lambda it: it.min(axis=-1) < 100) > 0.01
     words = [text.get_text() for text in axes.texts]
-    assert any("other chunkservers have none of these" in it for it in words), words
+    assert any("other chunkservers store none of these" in it for it in words), words
 
 
 def verbs(kind):

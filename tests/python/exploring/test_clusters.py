@@ -274,7 +274,7 @@ def test_invalid_arguments_are_rejected():
         (
             lambda: cluster.replay([{"deliver": {"from": "a", "to": "b", "msg": {"echo": {"ping": 1}}}}]),
             dl.StepImpossible,
-            "under way",
+            "in flight",
         ),
         (lambda: cluster.replay([{"dance": {}}]), dl.ParameterError, "step"),
     ]:
