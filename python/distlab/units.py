@@ -252,7 +252,7 @@ def members(value: Any, parameter: str, allowed: str) -> list[Any]:
 def names(value: Any, parameter: str, prefix: str = "n") -> list[str]:
     """Validate and return a list of distinct names. For a number ``n``, return ``prefix0`` to ``prefix(n-1)``."""
     if isinstance(value, Integral) and not isinstance(value, bool):
-        return [f"{prefix}{i}" for i in range(count(value, parameter, most=MOST_NAMES))]
+        return [f"{prefix}{i}" for i in range(count(value, parameter, most=MAX_NAMES))]
     allowed = "a number (1 or more), or a list of distinct names"
     found = listed(value, parameter, allowed)
     if not found or not all(isinstance(it, str) and it for it in found) or len(set(found)) != len(found):
@@ -260,7 +260,7 @@ def names(value: Any, parameter: str, prefix: str = "n") -> list[str]:
     return [text(it, parameter, allowed) for it in found]
 
 
-MOST_NAMES = 1_000_000
+MAX_NAMES = 1_000_000
 """The maximum number of generated names. A larger cluster would not fit into memory."""
 
 

@@ -330,7 +330,9 @@ def test_an_uncopyable_object_is_rejected() -> None:
         def __init__(self) -> None:
             self.lock = threading.Lock()
 
-    with pytest.raises(dl.SerializationError, match=r"Locked: a node is copied .* cannot be: TypeError") as caught:
+    with pytest.raises(
+        dl.SerializationError, match=r"Locked: a node is copied .* this one failed: TypeError"
+    ) as caught:
         World({}).spawn({"l": Locked()})
     assert isinstance(caught.value.__cause__, TypeError)
 
@@ -673,8 +675,10 @@ def test_iteration_over_a_new_set_is_reported(monkeypatch: pytest.MonkeyPatch) -
         warnings.simplefilter("always")
         world({"a": OrderDependent(), "b": OrderDependent()})
     assert sorted(it.lineno for it in caught) == marked and {it.filename for it in caught} == {__file__}
-    said = [str(it.message) for it in caught]
-    assert any(it.startswith("Hasty.tell iterates over self.peers, ") and "sorted(...)" in it for it in said)
+    messages = [str(it.message) for it in caught]
+    assert any(
+        it.startswith("OrderDependent.tell iterates over self.peers, ") and "sorted(...)" in it for it in messages
+    )
     world({"a": OrderDependent()})  # the warning is issued only once; a second one would be an error here
     monkeypatch.setattr(set_warnings, "_hashes_differ", lambda: False)
     set_warnings._KNOWN.discard(OrderDependent)

@@ -835,7 +835,7 @@ def _racks(racks: Any, servers: Sequence[str]) -> dict[str, int]:
         names = [units.name(it, "racks", "a mapping of nodes to names of racks") for it in racks.values()]
         numbers = {name: number for number, name in enumerate(dict.fromkeys(names))}
         return {units.name(node, "racks"): numbers[name] for node, name in racks.items()}
-    count = units.count(racks, "racks", most=units.MOST_NAMES)
+    count = units.count(racks, "racks", most=units.MAX_NAMES)
     return {name: number % count for number, name in enumerate(servers)}
 
 
