@@ -9,8 +9,8 @@ use distlab::sim::{
     self, Distribution, Fault, Invariants, Network, NodeId, Probability, Rng, Span, Time, Value, World,
 };
 
-use crate::shared::lists::{Seen, judge_list};
-use crate::shared::{calm_down, dice, each_seed};
+use crate::shared::lists::{Observation, check_list};
+use crate::shared::{each_seed, repair_all, test_rng};
 
 const MS: Time = 1_000_000;
 const REPLICAS: u32 = 4;
@@ -104,45 +104,45 @@ impl Cluster {
             let (Call::Execute { op: request }, Some((at, reply))) = (&op.call, &op.answer) else { continue };
             match reply {
                 Reply::Executed { answer: Answer::Value(value) } => {
-                    seen.push(Seen::new(op.called_at, *at, request, value));
+                    seen.push(Observation::new(op.called_at, *at, request, value));
                 }
                 other => return Err(format!("{request:?} gave {other:?}")),
             }
         }
-        judge_list(seen, &list)
+        check_list(seen, &list)
     }
 }
 
 /// Returns a random omission fault of a replica, possibly limited to one kind of message, or the repair of
 /// such a fault.
-fn omit(dice: &mut Rng) -> Fault {
-    let node = NodeId(dice.below(REPLICAS.into()) as u32);
-    let kind = (dice.below(4) > 0).then(|| KINDS[dice.below(KINDS.len() as u64) as usize].to_owned());
-    let mut rate = || [Probability::NEVER, Probability::ALWAYS][dice.below(2) as usize];
+fn omit(rng: &mut Rng) -> Fault {
+    let node = NodeId(rng.below(REPLICAS.into()) as u32);
+    let kind = (rng.below(4) > 0).then(|| KINDS[rng.below(KINDS.len() as u64) as usize].to_owned());
+    let mut rate = || [Probability::NEVER, Probability::ALWAYS][rng.below(2) as usize];
     Fault::Omit { node, send: rate(), receive: rate(), peer: None, kind }
 }
 
 /// Injects random crashes, cuts, link faults and omissions, and then repairs them all. The replicas must then
 /// serve requests and converge.
 fn fault_run(seed: u64) -> Result<Cluster, String> {
-    let mut dice = dice(seed);
+    let mut rng = test_rng(seed);
     let mut cluster = Cluster::new(seed, Distribution::Uniform { min: MS / 2, max: 3 * MS });
     for _ in 0..40 {
-        let fault = match dice.below(3) {
-            0 => omit(&mut dice),
+        let fault = match rng.below(3) {
+            0 => omit(&mut rng),
             _ => {
-                let victim = NodeId(dice.below(REPLICAS.into()) as u32);
-                crate::shared::strike(&cluster.world, victim, &mut dice)
+                let victim = NodeId(rng.below(REPLICAS.into()) as u32);
+                crate::shared::random_fault(&cluster.world, victim, &mut rng)
             }
         };
         cluster.world.apply(&fault).map_err(|error| error.to_string())?;
-        for _ in 0..dice.below(6) {
-            cluster.submit(dice.below(CLIENTS.into()) as usize, dice.below(3) == 0);
+        for _ in 0..rng.below(6) {
+            cluster.submit(rng.below(CLIENTS.into()) as usize, rng.below(3) == 0);
         }
-        let pause = if dice.below(4) == 0 { dice.below(900) } else { dice.below(60) };
+        let pause = if rng.below(4) == 0 { rng.below(900) } else { rng.below(60) };
         cluster.run(pause * MS)?;
     }
-    calm_down(&mut cluster.world).map_err(|error| error.to_string())?;
+    repair_all(&mut cluster.world).map_err(|error| error.to_string())?;
     for node in (0..REPLICAS).map(NodeId) {
         for kind in KINDS.iter().map(|it| Some((*it).to_owned())).chain([None]) {
             let (send, receive) = (Probability::NEVER, Probability::NEVER);

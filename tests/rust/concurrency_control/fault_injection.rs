@@ -4,7 +4,7 @@ use distlab::protocols::concurrency_control::{Control, Mutant, Op};
 use distlab::sim::{self, DiskModel, Distribution, Fault, NodeId, Protocol, Rng, Weather};
 
 use super::{CONTROLS, Cluster, MS, append, get, graph, locking, put};
-use crate::shared::{dice, each_seed};
+use crate::shared::{each_seed, test_rng};
 
 /// The parameters of a run with random faults.
 #[derive(Clone, Copy)]
@@ -27,21 +27,21 @@ impl FaultRun {
     /// Runs transactions under faults, then repairs the faults. Checks that no transaction is left in
     /// progress and that the history is strictly serializable, and returns the first violation otherwise.
     pub fn execute(self, seed: u64) -> Result<Cluster, String> {
-        let mut dice = dice(seed);
-        let mut cluster = self.cluster(seed, &mut dice);
-        let lists = dice.below(2) == 0;
+        let mut rng = test_rng(seed);
+        let mut cluster = self.cluster(seed, &mut rng);
+        let lists = rng.below(2) == 0;
         let mut value = 0;
         for _ in 0..self.rounds {
             if self.faults {
-                let fault = random_fault(&cluster, &mut dice);
+                let fault = random_fault(&cluster, &mut rng);
                 cluster.world.apply(&fault).map_err(|error| error.to_string())?;
             }
-            for _ in 0..dice.below(4) {
-                let client = dice.below(u64::from(self.clients)) as usize;
-                let ops = self.transaction(&mut dice, lists, &mut value);
+            for _ in 0..rng.below(4) {
+                let client = rng.below(u64::from(self.clients)) as usize;
+                let ops = self.transaction(&mut rng, lists, &mut value);
                 cluster.submit(client, ops);
             }
-            let pause = if dice.below(4) == 0 { dice.below(400) } else { dice.below(20) } * MS;
+            let pause = if rng.below(4) == 0 { rng.below(400) } else { rng.below(20) } * MS;
             let until = cluster.world.now() + pause;
             cluster.world.run_until(until).map_err(|error| error.to_string())?;
         }
@@ -56,22 +56,22 @@ impl FaultRun {
         }
     }
 
-    fn cluster(&self, seed: u64, dice: &mut Rng) -> Cluster {
+    fn cluster(&self, seed: u64, rng: &mut Rng) -> Cluster {
         let sync = [Distribution::Constant(0), Distribution::Uniform { min: 0, max: 4 * MS }];
         let disk =
-            DiskModel { sync: sync[dice.below(2) as usize].clone(), fsync: true, ..DiskModel::default() };
+            DiskModel { sync: sync[rng.below(2) as usize].clone(), fsync: true, ..DiskModel::default() };
         let world = sim::Config { seed, disk, ..sim::Config::default() };
-        let attempts = [Some(1), Some(3)][dice.below(2) as usize];
+        let attempts = [Some(1), Some(3)][rng.below(2) as usize];
         Cluster::with(self.servers, self.clients, self.control, world, |config| {
             (config.mutant, config.attempts) = (self.mutant, attempts);
         })
     }
 
-    fn transaction(&self, dice: &mut Rng, lists: bool, value: &mut i64) -> Vec<Op> {
-        let count = 2 + dice.below(2);
+    fn transaction(&self, rng: &mut Rng, lists: bool, value: &mut i64) -> Vec<Op> {
+        let count = 2 + rng.below(2);
         let one = |_| {
-            let key = key(dice.below(self.keys));
-            if dice.below(2) == 0 {
+            let key = key(rng.below(self.keys));
+            if rng.below(2) == 0 {
                 return get(&key);
             }
             *value += 1;
@@ -100,23 +100,23 @@ fn key(number: u64) -> String {
 }
 
 /// Returns a random fault or repair.
-fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
+fn random_fault(cluster: &Cluster, rng: &mut Rng) -> Fault {
     let all = || cluster.servers.iter().chain([&cluster.coordinator]).chain(&cluster.clients).copied();
     let nodes: Vec<NodeId> = all().collect();
-    let node = nodes[dice.below(nodes.len() as u64) as usize];
-    let other = nodes[dice.below(nodes.len() as u64) as usize];
+    let node = nodes[rng.below(nodes.len() as u64) as usize];
+    let other = nodes[rng.below(nodes.len() as u64) as usize];
     let per_cent = |it: u64| (it as f64 / 100.0).try_into().unwrap();
     let up = cluster.world.node(node).is_up();
-    match dice.below(16) {
+    match rng.below(16) {
         0..=2 if up => Fault::crash(node),
         0..=4 if !up => Fault::Recover { node },
         3 => Fault::Pause { node },
         4 | 5 => Fault::Resume { node },
         6 => Fault::Isolate { node },
-        7 | 8 if node != other => Fault::Cut { from: node, to: other, oneway: dice.below(2) == 0 },
+        7 | 8 if node != other => Fault::Cut { from: node, to: other, oneway: rng.below(2) == 0 },
         11 => {
-            let delay = Some(Distribution::Uniform { min: 0, max: dice.below(80) * MS });
-            let (loss, duplicate) = (per_cent(dice.below(40)), per_cent(dice.below(40)));
+            let delay = Some(Distribution::Uniform { min: 0, max: rng.below(80) * MS });
+            let (loss, duplicate) = (per_cent(rng.below(40)), per_cent(rng.below(40)));
             Fault::Weather {
                 from: None,
                 to: None,
@@ -124,7 +124,7 @@ fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
             }
         }
         12 => Fault::Weather { from: None, to: None, weather: Weather::default() },
-        14 => Fault::DiskSlow { node, factor: 1.0, extra: dice.below(50) * MS },
+        14 => Fault::DiskSlow { node, factor: 1.0, extra: rng.below(50) * MS },
         15 => Fault::DiskSlow { node, factor: 1.0, extra: 0 },
         _ => Fault::Heal,
     }

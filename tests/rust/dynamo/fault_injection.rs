@@ -1,7 +1,7 @@
 //! Randomized fault injection: crashes, partitions, lossy links and membership changes, followed by a check
 //! of all writes.
 use super::*;
-use crate::shared::{calm_down, dice, each_seed, strike};
+use crate::shared::{each_seed, random_fault, repair_all, test_rng};
 use distlab::check::consistency::judge::{Objects, judge_and_shrink};
 use distlab::check::consistency::{Budget, History, Model};
 use distlab::protocols::dynamo::Mutant;
@@ -56,26 +56,26 @@ impl FaultRun {
     /// replicas converge, every acknowledged write is present or was overwritten by a client that had seen
     /// it, no overwritten value returns, and all clients read the same values.
     pub fn execute(self, seed: u64) -> Result<Cluster, String> {
-        let mut dice = dice(seed);
-        let mut cluster = self.cluster(seed, &mut dice);
+        let mut rng = test_rng(seed);
+        let mut cluster = self.cluster(seed, &mut rng);
         let say = |error: Error| error.to_string();
         cluster.run(10 * MS).map_err(say)?;
         for round in 0..self.rounds {
-            let victim = cluster.servers[dice.below(cluster.servers.len() as u64) as usize];
-            let fault = strike(&cluster.world, victim, &mut dice);
+            let victim = cluster.servers[rng.below(cluster.servers.len() as u64) as usize];
+            let fault = random_fault(&cluster.world, victim, &mut rng);
             cluster.world.apply(&fault).map_err(say)?;
             if self.changes && round % 10 == 5 {
-                self.change(&mut cluster, &mut dice);
+                self.change(&mut cluster, &mut rng);
             }
-            for _ in 0..dice.below(5) {
-                let client = dice.below(cluster.clients.len() as u64) as usize;
-                let call = self.call(&mut dice, cluster.world.history().ops().len() as i64);
+            for _ in 0..rng.below(5) {
+                let client = rng.below(cluster.clients.len() as u64) as usize;
+                let call = self.call(&mut rng, cluster.world.history().ops().len() as i64);
                 cluster.ask(client, call);
             }
-            let pause = if dice.below(4) == 0 { dice.below(600) } else { dice.below(20) };
+            let pause = if rng.below(4) == 0 { rng.below(600) } else { rng.below(20) };
             cluster.run(pause * MS).map_err(say)?;
         }
-        calm_down(&mut cluster.world).map_err(say)?;
+        repair_all(&mut cluster.world).map_err(say)?;
         cluster.spread();
         self.settle(&mut cluster)?;
         self.check_writes(&cluster)?;
@@ -90,9 +90,9 @@ impl FaultRun {
         Ok(cluster)
     }
 
-    fn cluster(&self, seed: u64, dice: &mut Rng) -> Cluster {
+    fn cluster(&self, seed: u64, rng: &mut Rng) -> Cluster {
         let sync = [Distribution::Constant(0), Distribution::Uniform { min: 0, max: 4 * MS }];
-        let disk = DiskModel { sync: sync[dice.below(2) as usize].clone(), ..DiskModel::default() };
+        let disk = DiskModel { sync: sync[rng.below(2) as usize].clone(), ..DiskModel::default() };
         let latency = Distribution::Uniform { min: MS / 2, max: 3 * MS };
         let network = Network { latency, ..Network::default() };
         let usual = config(self.servers);
@@ -110,9 +110,9 @@ impl FaultRun {
         Cluster::new(sim::Config { seed, disk, network, ..sim::Config::default() }, config, 3)
     }
 
-    fn call(&self, dice: &mut Rng, value: i64) -> Call {
-        let (key, manner) = (key(dice.below(self.keys)).into(), Manner::default());
-        match dice.below(8) {
+    fn call(&self, rng: &mut Rng, value: i64) -> Call {
+        let (key, manner) = (key(rng.below(self.keys)).into(), Manner::default());
+        match rng.below(8) {
             0..=2 => Call::Get { key, manner },
             3 => Call::Update { key, value: Some(value.into()), manner },
             4 if self.deletes => Call::Put { key, value: None, context: None, manner },
@@ -123,9 +123,9 @@ impl FaultRun {
     }
 
     /// Adds a member, or removes one of the initial members if enough remain.
-    fn change(&self, cluster: &mut Cluster, dice: &mut Rng) {
+    fn change(&self, cluster: &mut Cluster, rng: &mut Rng) {
         let left = cluster.changes.iter().filter(|it| !it.joins).count() as u32;
-        if dice.below(2) == 0 && left + 3 < self.servers {
+        if rng.below(2) == 0 && left + 3 < self.servers {
             cluster.change(member(left + 1), false);
         } else {
             cluster.change(member(cluster.world.nodes().len() as u32), true);

@@ -1,7 +1,7 @@
 //! Random fault runs with crashes, partitions, message loss and disk corruption, followed by a check that no
 //! data was lost.
 use super::*;
-use crate::shared::{dice, each_seed};
+use crate::shared::{each_seed, test_rng};
 use distlab::sim::{DiskModel, Rng, Weather};
 
 /// The parameters of a random fault run.
@@ -41,7 +41,7 @@ impl FaultRun {
     /// Injects faults, repairs them, and checks that every chunk is fully replicated and every acknowledged
     /// record is at its offset. The error describes the first violation.
     pub fn play(self, seed: u64) -> Result<Cluster, String> {
-        let mut dice = dice(seed);
+        let mut rng = test_rng(seed);
         let sync =
             if self.slow { Distribution::Uniform { min: 0, max: 4 * MS } } else { Distribution::Constant(0) };
         let disk = DiskModel { sync, ..DiskModel::default() };
@@ -55,60 +55,60 @@ impl FaultRun {
             cluster.execute(0, create(path))?;
         }
         let first = cluster.world.history().ops().len();
-        self.inject_faults(&mut cluster, &mut dice)?;
+        self.inject_faults(&mut cluster, &mut rng)?;
         repair(&mut cluster)?;
         check_data(&mut cluster, first)?;
         Ok(cluster)
     }
 
-    fn inject_faults(self, cluster: &mut Cluster, dice: &mut Rng) -> Result<(), String> {
+    fn inject_faults(self, cluster: &mut Cluster, rng: &mut Rng) -> Result<(), String> {
         for round in 0..self.rounds {
-            let fault = self.random_fault(cluster, dice);
+            let fault = self.random_fault(cluster, rng);
             cluster.apply(&fault)?;
-            for number in 0..dice.below(5) {
-                let client = dice.below(cluster.clients.len() as u64) as usize;
-                let call = self.random_call(round * 10 + number as u32, dice);
+            for number in 0..rng.below(5) {
+                let client = rng.below(cluster.clients.len() as u64) as usize;
+                let call = self.random_call(round * 10 + number as u32, rng);
                 cluster.invoke(client, call);
             }
-            if self.damage && dice.below(3) == 0 {
-                damage(cluster, dice);
+            if self.damage && rng.below(3) == 0 {
+                damage(cluster, rng);
             }
-            let pause = if dice.below(4) == 0 { dice.below(2_000) } else { dice.below(60) };
+            let pause = if rng.below(4) == 0 { rng.below(2_000) } else { rng.below(60) };
             cluster.run(pause * MS)?;
         }
         Ok(())
     }
 
     /// Chooses a random fault or repair.
-    fn random_fault(self, cluster: &Cluster, dice: &mut Rng) -> Fault {
+    fn random_fault(self, cluster: &Cluster, rng: &mut Rng) -> Fault {
         let one_in = if self.log == LogKind::Raft { 3 } else { 8 };
-        let victim = match dice.below(one_in) {
-            0 => cluster.masters[dice.below(cluster.masters.len() as u64) as usize], // never a client, which would lose its operations
-            _ => cluster.servers[dice.below(cluster.servers.len() as u64) as usize],
+        let victim = match rng.below(one_in) {
+            0 => cluster.masters[rng.below(cluster.masters.len() as u64) as usize], // never a client, which would lose its operations
+            _ => cluster.servers[rng.below(cluster.servers.len() as u64) as usize],
         };
-        crate::shared::strike(&cluster.world, victim, dice)
+        crate::shared::random_fault(&cluster.world, victim, rng)
     }
 
-    fn random_call(self, number: u32, dice: &mut Rng) -> Call {
-        let path = LOGS[dice.below(2) as usize];
-        match dice.below(12) {
+    fn random_call(self, number: u32, rng: &mut Rng) -> Call {
+        let path = LOGS[rng.below(2) as usize];
+        match rng.below(12) {
             0..=2 => read(path),
             3 | 4 if self.writes => {
-                let text = format!("{number:03}").repeat(1 + dice.below(12) as usize);
-                write("/file", dice.below(40), &text)
+                let text = format!("{number:03}").repeat(1 + rng.below(12) as usize);
+                write("/file", rng.below(40), &text)
             }
             5 if self.writes => {
                 names(Verb::Snapshot { path: path.into(), to: format!("/copy{number}").into() })
             }
-            6 if self.writes => names(Verb::Delete { path: format!("/copy{}", dice.below(400)).into() }),
-            _ => append(path, &format!("<{number:03}{}>", ".".repeat(dice.below(8) as usize))),
+            6 if self.writes => names(Verb::Delete { path: format!("/copy{}", rng.below(400)).into() }),
+            _ => append(path, &format!("<{number:03}{}>", ".".repeat(rng.below(8) as usize))),
         }
     }
 }
 
 /// Flips a bit in a random replica.
-fn damage(cluster: &mut Cluster, dice: &mut Rng) {
-    let server = cluster.servers[dice.below(cluster.servers.len() as u64) as usize];
+fn damage(cluster: &mut Cluster, rng: &mut Rng) {
+    let server = cluster.servers[rng.below(cluster.servers.len() as u64) as usize];
     let replicas = &cluster.world.node(server).disk().replicas;
     let found: Vec<_> =
         replicas.iter().filter(|(_, it)| it.size() > 0).map(|(handle, it)| (*handle, it.size())).collect();
@@ -121,11 +121,11 @@ fn damage(cluster: &mut Cluster, dice: &mut Rng) {
         versions.iter().filter(|it| Some(*it) == versions.iter().max()).count()
     };
     let node = cluster.world.node(server);
-    if let Some((handle, size)) = found.get(dice.below(found.len().max(1) as u64) as usize).copied()
+    if let Some((handle, size)) = found.get(rng.below(found.len().max(1) as u64) as usize).copied()
         && (node.is_up() && !node.is_paused() && count(handle) >= 3)
         && !cluster.servers.iter().any(|it| is_damaged(cluster, *it, handle))
     {
-        cluster.world.call(server, Call::Damage { handle, at: dice.below(size) }).unwrap();
+        cluster.world.call(server, Call::Damage { handle, at: rng.below(size) }).unwrap();
     }
 }
 

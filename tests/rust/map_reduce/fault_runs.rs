@@ -1,6 +1,6 @@
 //! Random crashes, partitions and message loss during a job must not change its output or its counters.
 use super::*;
-use crate::shared::{dice, each_seed};
+use crate::shared::{each_seed, test_rng};
 use distlab::sim::{DiskModel, Rng, Weather};
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -13,7 +13,7 @@ pub struct FaultRun {
 
 impl FaultRun {
     pub fn play(self, seed: u64) -> Result<(Cluster, Arc<Summary>), String> {
-        let mut dice = dice(seed);
+        let mut rng = test_rng(seed);
         let sync =
             if self.slow { Distribution::Uniform { min: 0, max: 4 * MS } } else { Distribution::Constant(0) };
         let disk = DiskModel { sync, speed: self.slow.then_some(2_000), ..DiskModel::default() };
@@ -26,10 +26,10 @@ impl FaultRun {
         let (mut cluster, op) = start_job(sim::Config { disk, ..calm(seed) }, setup, (files, one.clone()));
         cluster.run(20 * MS)?; // let the coordinator persist the job before it can crash
         for _ in 0..30 {
-            let fault = self.random_fault(&cluster, &mut dice);
+            let fault = self.random_fault(&cluster, &mut rng);
             cluster.world.apply(&fault).map_err(|it| it.to_string())?;
-            let max_pause = if dice.below(4) == 0 { 3_000 } else { 150 };
-            cluster.run(dice.below(max_pause) * MS)?;
+            let max_pause = if rng.below(4) == 0 { 3_000 } else { 150 };
+            cluster.run(rng.below(max_pause) * MS)?;
         }
         self.repair(&mut cluster)?;
         let summary = cluster.finish(op)?;
@@ -66,31 +66,31 @@ impl FaultRun {
         faults.iter().try_for_each(|it| cluster.world.apply(it).map_err(|it| it.to_string()))
     }
 
-    fn random_fault(self, cluster: &Cluster, dice: &mut Rng) -> Fault {
+    fn random_fault(self, cluster: &Cluster, rng: &mut Rng) -> Fault {
         let nodes = cluster.world.nodes().len() as u64;
-        let victim = match dice.below(10) {
+        let victim = match rng.below(10) {
             0 => MASTER,
             1 if self.checkpoint => COORDINATOR,
-            _ => cluster.machines[dice.below(cluster.machines.len() as u64) as usize],
+            _ => cluster.machines[rng.below(cluster.machines.len() as u64) as usize],
         };
-        let other = NodeId((victim.0 + 1 + dice.below(nodes - 1) as u32) % nodes as u32);
+        let other = NodeId((victim.0 + 1 + rng.below(nodes - 1) as u32) % nodes as u32);
         let per_cent = |it: u64| (it as f64 / 100.0).try_into().unwrap();
-        match dice.below(14) {
+        match rng.below(14) {
             0..=3 if cluster.world.node(victim).is_up() => Fault::crash(victim),
             0..=5 => Fault::Recover { node: victim },
             6 if victim != COORDINATOR => Fault::Pause { node: victim },
             6 | 7 => Fault::Resume { node: victim },
-            8 => Fault::Cut { from: victim, to: other, oneway: dice.below(2) == 0 },
+            8 => Fault::Cut { from: victim, to: other, oneway: rng.below(2) == 0 },
             9 => Fault::Isolate { node: victim },
             10 => Fault::Heal,
             11 => {
-                let delay = Some(Distribution::Uniform { min: 0, max: dice.below(400) * MS });
-                let (loss, duplicate) = (per_cent(dice.below(30)), per_cent(dice.below(40)));
+                let delay = Some(Distribution::Uniform { min: 0, max: rng.below(400) * MS });
+                let (loss, duplicate) = (per_cent(rng.below(30)), per_cent(rng.below(40)));
                 let weather = Weather { loss, duplicate, delay, ..Weather::default() };
                 Fault::Weather { from: None, to: None, weather }
             }
             12 => Fault::Weather { from: None, to: None, weather: Weather::default() },
-            _ => Fault::DiskSlow { node: victim, factor: 1.0, extra: dice.below(300) * MS },
+            _ => Fault::DiskSlow { node: victim, factor: 1.0, extra: rng.below(300) * MS },
         }
     }
 }

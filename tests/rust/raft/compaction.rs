@@ -88,7 +88,7 @@ fn a_follower_that_lags_gets_the_snapshot_and_then_the_rest() {
 #[test]
 fn a_snapshot_survives_lost_duplicated_and_late_chunks() {
     each_seed(60, |seed| {
-        let mut dice = dice(seed);
+        let mut rng = test_rng(seed);
         let mut it = cluster(3, seed, Compaction { chunk: 8, ..every(20) });
         let leader = it.elect();
         let behind = it.servers.iter().copied().find(|id| *id != leader).unwrap();
@@ -101,8 +101,8 @@ fn a_snapshot_survives_lost_duplicated_and_late_chunks() {
         let weather = Weather { loss, duplicate, delay, ..Weather::default() };
         it.apply(Fault::Weather { from: None, to: None, weather });
         for value in 0..6 {
-            it.run(dice.below(300) * MS);
-            match dice.below(4) {
+            it.run(rng.below(300) * MS);
+            match rng.below(4) {
                 0 => {
                     it.crash(behind);
                     it.run(20 * MS);
@@ -169,18 +169,13 @@ fn a_crash_between_snapshot_and_log_leaves_no_hole() {
         let mut it = Cluster::with(3, sim::Config { seed, disk, ..sim::Config::default() }, |id, config| {
             config.compaction = compaction(seed + u64::from(id.0));
         });
-        let (mut dice, client) = (dice(seed), it.client(|_| {}));
+        let (mut rng, client) = (test_rng(seed), it.client(|_| {}));
         for value in 0..40 {
             it.execute(client, value);
-            it.run(dice.below(40) * MS);
-            let node = it.servers[dice.below(3) as usize];
-            if it.world.node(node).is_up() && dice.below(3) == 0 {
-                it.apply(Fault::Crash {
-                    node,
-                    lose_unsynced: true,
-                    torn: dice.below(2) == 0,
-                    corrupt: false,
-                });
+            it.run(rng.below(40) * MS);
+            let node = it.servers[rng.below(3) as usize];
+            if it.world.node(node).is_up() && rng.below(3) == 0 {
+                it.apply(Fault::Crash { node, lose_unsynced: true, torn: rng.below(2) == 0, corrupt: false });
             } else {
                 it.recover(node);
             }
@@ -252,13 +247,13 @@ fn a_log_that_is_compacted_stays_small() {
     for seed in 0..100 {
         let mut it = cluster(3, seed, Compaction { bytes: Some(1_000), ..Compaction::default() });
         let client = it.client(|_| {});
-        let mut dice = dice(seed);
+        let mut rng = test_rng(seed);
         for value in 0..300 {
             let op = put(&format!("k{}", value % 10), value);
             it.world.call(client, Call::Execute { op }).unwrap();
             it.run(10 * MS);
-            let node = it.servers[dice.below(3) as usize];
-            match dice.below(40) {
+            let node = it.servers[rng.below(3) as usize];
+            match rng.below(40) {
                 0 => it.crash(node),
                 1 => it.apply(Fault::Isolate { node }),
                 2..10 => {

@@ -64,12 +64,12 @@ fn each_timeout_of_an_isolated_server_starts_a_term() {
 fn a_majority_always_finds_a_leader() {
     each_seed(30, |seed| {
         let mut cluster = Cluster::new(7, seed);
-        let mut dice = dice(seed);
+        let mut rng = test_rng(seed);
         cluster.elect();
         for _ in 0..10 {
             let mut connected = cluster.servers.clone();
             for _ in 0..3 {
-                let node = connected.remove(dice.below(connected.len() as u64) as usize);
+                let node = connected.remove(rng.below(connected.len() as u64) as usize);
                 cluster.apply(Fault::Isolate { node });
             }
             let leads = |it: &Cluster| connected.iter().any(|id| it.leader() == Some(*id));

@@ -210,10 +210,10 @@ fn an_entry_of_an_earlier_term_is_not_committed_by_counting() {
 #[test]
 fn the_explorer_and_the_simulator_agree_on_raft() {
     for seed in 0..60 {
-        let mut dice = seed;
+        let mut rng = seed;
         let mut below = |n: usize| {
-            dice = Fingerprint::of(&(dice, 1_u8));
-            ((u128::from(dice) * n as u128) >> 64) as usize
+            rng = Fingerprint::of(&(rng, 1_u8));
+            ((u128::from(rng) * n as u128) >> 64) as usize
         };
         let disk = if below(2) == 0 { slow() } else { DiskModel::default() };
         let world = servers(2 + below(2) as u32, disk, |_| {});

@@ -3,8 +3,8 @@ use distlab::components::store::{Answer, Op};
 use distlab::protocols::raft::{Call, Compaction, Mutant, Node, ReadMode, Reply};
 use distlab::sim::{self, DiskModel, Distribution, Fault, History, NodeId, Rng, Time, Value, Weather};
 
-use super::{Cluster, MS, dice, push};
-use crate::shared::lists::{Seen, judge_list};
+use super::{Cluster, MS, push, test_rng};
+use crate::shared::lists::{Observation, check_list};
 
 /// The parameters of a random fault run.
 #[derive(Clone, Copy)]
@@ -50,11 +50,11 @@ impl FaultRun {
     /// Injects faults and then repairs them. Returns an error unless the servers converge, every request
     /// completes, and the results are consistent with one shared list.
     pub fn run_seed(self, seed: u64) -> Result<Cluster, String> {
-        let mut dice = dice(seed);
-        let mut cluster = self.cluster(seed, &mut dice);
+        let mut rng = test_rng(seed);
+        let mut cluster = self.cluster(seed, &mut rng);
         let mut value = 0;
         for _ in 0..self.rounds {
-            let fault = match random_fault(&cluster, &mut dice) {
+            let fault = match random_fault(&cluster, &mut rng) {
                 // Corrupt at most one disk at a time, so that a majority always has every committed entry.
                 Fault::Crash { node, lose_unsynced: true, torn, .. }
                     if self.corrupt && cluster.servers.iter().all(|it| is_intact(&cluster, *it)) =>
@@ -67,15 +67,15 @@ impl FaultRun {
             if self.extras {
                 // `ForgetLeader` would invalidate the leader's lease.
                 let forget = self.read_mode != ReadMode::Lease;
-                request_leader_change(&mut cluster, &mut dice, forget);
+                request_leader_change(&mut cluster, &mut rng, forget);
             }
-            for _ in 0..dice.below(4) {
-                let client = cluster.clients[dice.below(u64::from(self.clients)) as usize];
-                let op = if dice.below(3) == 0 { Op::Get { key: "log".into() } } else { push(value) };
+            for _ in 0..rng.below(4) {
+                let client = cluster.clients[rng.below(u64::from(self.clients)) as usize];
+                let op = if rng.below(3) == 0 { Op::Get { key: "log".into() } } else { push(value) };
                 value += 1;
                 cluster.world.call(client, Call::Execute { op }).unwrap();
             }
-            let pause = if dice.below(4) == 0 { dice.below(500) } else { dice.below(60) } * MS;
+            let pause = if rng.below(4) == 0 { rng.below(500) } else { rng.below(60) } * MS;
             let until = cluster.world.now() + pause;
             cluster.world.run_until(until).map_err(|error| error.to_string())?;
         }
@@ -88,14 +88,14 @@ impl FaultRun {
         Ok(cluster)
     }
 
-    fn cluster(&self, seed: u64, dice: &mut Rng) -> Cluster {
+    fn cluster(&self, seed: u64, rng: &mut Rng) -> Cluster {
         let sync = [Distribution::Constant(0), Distribution::Uniform { min: 0, max: 4 * MS }];
         let disk = DiskModel {
-            sync: sync[dice.below(2) as usize].clone(),
+            sync: sync[rng.below(2) as usize].clone(),
             fsync: self.fsync,
             ..DiskModel::default()
         };
-        let lots = if self.extras { dice.below(8) } else { 0 };
+        let lots = if self.extras { rng.below(8) } else { 0 };
         let mut cluster = Cluster::with(
             self.servers,
             sim::Config { seed, disk, ..sim::Config::default() },
@@ -168,10 +168,10 @@ pub fn compaction(choice: u64) -> Compaction {
 }
 
 /// Occasionally requests a leadership transfer, or makes a server forget its leader.
-fn request_leader_change(cluster: &mut Cluster, dice: &mut Rng, forget: bool) {
-    let any = |dice: &mut Rng| cluster.servers[dice.below(cluster.servers.len() as u64) as usize];
-    let (asked, to) = (cluster.leader().unwrap_or(any(dice)), any(dice));
-    match dice.below(6) {
+fn request_leader_change(cluster: &mut Cluster, rng: &mut Rng, forget: bool) {
+    let any = |rng: &mut Rng| cluster.servers[rng.below(cluster.servers.len() as u64) as usize];
+    let (asked, to) = (cluster.leader().unwrap_or(any(rng)), any(rng));
+    match rng.below(6) {
         0 if cluster.world.node(asked).is_up() => {
             cluster.world.call(asked, Call::Transfer { to }).unwrap();
         }
@@ -183,23 +183,23 @@ fn request_leader_change(cluster: &mut Cluster, dice: &mut Rng, forget: bool) {
 }
 
 /// Picks a random fault or repair.
-fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
-    let any = |dice: &mut Rng, list: &[NodeId]| list[dice.below(list.len() as u64) as usize];
+fn random_fault(cluster: &Cluster, rng: &mut Rng) -> Fault {
+    let any = |rng: &mut Rng, list: &[NodeId]| list[rng.below(list.len() as u64) as usize];
     let servers = cluster.servers.clone();
     let everybody: Vec<NodeId> = servers.iter().chain(&cluster.clients).copied().collect();
     let victim = match cluster.leader() {
-        Some(leader) if dice.below(3) == 0 => leader,
-        _ => any(dice, &servers),
+        Some(leader) if rng.below(3) == 0 => leader,
+        _ => any(rng, &servers),
     };
     let per_cent = |it: u64| (it as f64 / 100.0).try_into().unwrap();
     let up = cluster.world.node(victim).is_up();
-    match dice.below(16) {
+    match rng.below(16) {
         0..=2 if up => {
-            let lose_unsynced = dice.below(8) > 0;
+            let lose_unsynced = rng.below(8) > 0;
             Fault::Crash {
                 node: victim,
                 lose_unsynced,
-                torn: lose_unsynced && dice.below(2) == 0,
+                torn: lose_unsynced && rng.below(2) == 0,
                 corrupt: false,
             }
         }
@@ -207,34 +207,34 @@ fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
         3 => Fault::Pause { node: victim },
         4 | 5 => Fault::Resume { node: victim },
         6 => Fault::Isolate { node: victim },
-        7 => Fault::Cut { from: victim, to: other(dice, &everybody, victim), oneway: dice.below(2) == 0 },
+        7 => Fault::Cut { from: victim, to: other(rng, &everybody, victim), oneway: rng.below(2) == 0 },
         8 => {
-            let split = 1 + dice.below(everybody.len() as u64 - 1) as usize;
+            let split = 1 + rng.below(everybody.len() as u64 - 1) as usize;
             let mut mixed = everybody.clone();
             for i in (1..mixed.len()).rev() {
-                mixed.swap(i, dice.below(i as u64 + 1) as usize);
+                mixed.swap(i, rng.below(i as u64 + 1) as usize);
             }
             let (one, two) = mixed.split_at(split);
             Fault::Partition { groups: vec![one.to_vec(), two.to_vec()] }
         }
         9 | 10 => Fault::Heal,
         11 => {
-            let delay = Some(Distribution::Uniform { min: 0, max: dice.below(80) * MS });
-            let (loss, duplicate) = (per_cent(dice.below(40)), per_cent(dice.below(40)));
+            let delay = Some(Distribution::Uniform { min: 0, max: rng.below(80) * MS });
+            let (loss, duplicate) = (per_cent(rng.below(40)), per_cent(rng.below(40)));
             let weather = Weather { loss, duplicate, delay, ..Weather::default() };
             Fault::Weather { from: None, to: None, weather }
         }
         12 => Fault::Weather { from: None, to: None, weather: Weather::default() },
-        13 => Fault::ClockDrift { node: victim, ppb: dice.below(1_500_000_000) as i64 - 500_000_000 },
-        14 => Fault::DiskSlow { node: victim, factor: 1.0, extra: dice.below(100) * MS },
+        13 => Fault::ClockDrift { node: victim, ppb: rng.below(1_500_000_000) as i64 - 500_000_000 },
+        14 => Fault::DiskSlow { node: victim, factor: 1.0, extra: rng.below(100) * MS },
         15 => Fault::DiskSlow { node: victim, factor: 1.0, extra: 0 },
         _ => Fault::Heal,
     }
 }
 
-fn other(dice: &mut Rng, all: &[NodeId], than: NodeId) -> NodeId {
+fn other(rng: &mut Rng, all: &[NodeId], than: NodeId) -> NodeId {
     let others: Vec<NodeId> = all.iter().copied().filter(|it| *it != than).collect();
-    others[dice.below(others.len() as u64) as usize]
+    others[rng.below(others.len() as u64) as usize]
 }
 
 /// Returns the final contents of the list that all operations access.
@@ -274,7 +274,7 @@ pub fn check_linearizable(history: &History<Node>, list: &[Value]) -> Result<(),
     for op in history.ops().iter() {
         let Some((at, Reply::Executed { answer: Answer::Value(value) })) = &op.answer else { continue };
         let (Call::Execute { op: asked } | Call::Propose { op: asked }) = &op.call else { continue };
-        seen.push(Seen::new(op.called_at, *at, asked, value));
+        seen.push(Observation::new(op.called_at, *at, asked, value));
     }
-    judge_list(seen, list)
+    check_list(seen, list)
 }

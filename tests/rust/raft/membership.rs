@@ -398,15 +398,15 @@ impl MembershipRun {
     /// Changes the membership under crashes, partitions and message loss. Then repairs all faults and checks
     /// the result.
     pub fn run_seed(self, seed: u64) -> Result<(), String> {
-        let mut dice = dice(seed);
-        let slow = if dice.below(2) == 0 { 0 } else { 3 * MS };
+        let mut rng = test_rng(seed);
+        let slow = if rng.below(2) == 0 { 0 } else { 3 * MS };
         let disk = sim::DiskModel {
             sync: Distribution::Uniform { min: 0, max: slow },
             fsync: true,
             ..sim::DiskModel::default()
         };
-        let lots = dice.below(16);
-        let rounds = [0, 3][dice.below(2) as usize];
+        let lots = rng.below(16);
+        let rounds = [0, 3][rng.below(2) as usize];
         let mut it = Cluster::with(6, sim::Config { seed, disk, ..sim::Config::default() }, |id, config| {
             config.voters.truncate(3);
             if self.compaction {
@@ -419,11 +419,11 @@ impl MembershipRun {
         });
         let clients = [it.client(|_| {}), it.client(|_| {})];
         for value in 0..80 {
-            self.inject_fault(&mut it, &mut dice).map_err(|error| error.to_string())?;
-            if dice.below(2) == 0 {
-                it.execute(clients[dice.below(2) as usize], value);
+            self.inject_fault(&mut it, &mut rng).map_err(|error| error.to_string())?;
+            if rng.below(2) == 0 {
+                it.execute(clients[rng.below(2) as usize], value);
             }
-            let pause = if dice.below(4) == 0 { dice.below(500) } else { dice.below(40) } * MS;
+            let pause = if rng.below(4) == 0 { rng.below(500) } else { rng.below(40) } * MS;
             let until = it.world.now() + pause;
             it.world.run_until(until).map_err(|error| error.to_string())?;
         }
@@ -431,22 +431,22 @@ impl MembershipRun {
         self.settle(&mut it)
     }
 
-    fn inject_fault(self, it: &mut Cluster, dice: &mut Rng) -> Result<(), sim::Error> {
+    fn inject_fault(self, it: &mut Cluster, rng: &mut Rng) -> Result<(), sim::Error> {
         let victim = match it.leader() {
-            Some(leader) if dice.below(2) == 0 => leader,
-            _ => NodeId(dice.below(6) as u32),
+            Some(leader) if rng.below(2) == 0 => leader,
+            _ => NodeId(rng.below(6) as u32),
         };
-        match dice.below(12) {
+        match rng.below(12) {
             0 => it.world.apply(&Fault::Crash {
                 node: victim,
                 lose_unsynced: true,
-                torn: dice.below(2) == 0,
+                torn: rng.below(2) == 0,
                 corrupt: false,
             })?,
             1..=3 => (0..6).try_for_each(|node| it.world.apply(&Fault::Recover { node: NodeId(node) }))?,
             4 => it.world.apply(&Fault::Isolate { node: victim })?,
             5 => {
-                let bits = 1 + dice.below(62);
+                let bits = 1 + rng.below(62);
                 let (one, two) = (0..6).map(NodeId).partition(|id| bits >> id.0 & 1 == 1);
                 it.world.apply(&Fault::Partition { groups: vec![one, two] })?;
             }
@@ -455,7 +455,7 @@ impl MembershipRun {
                 for leader in it.servers.clone() {
                     let leads = it.server(leader).is_some_and(|it| matches!(it.role, Role::Leader(_)));
                     if leads {
-                        self.request_change(it, dice, leader)?;
+                        self.request_change(it, rng, leader)?;
                     }
                 }
             }
@@ -463,16 +463,16 @@ impl MembershipRun {
         Ok(())
     }
 
-    fn request_change(self, it: &mut Cluster, dice: &mut Rng, leader: NodeId) -> Result<(), sim::Error> {
-        let bits = 1 + dice.below(63);
+    fn request_change(self, it: &mut Cluster, rng: &mut Rng, leader: NodeId) -> Result<(), sim::Error> {
+        let bits = 1 + rng.below(63);
         let pick = |bits: u64| (0..6).filter(|id| bits >> id & 1 == 1).map(NodeId).collect::<Vec<_>>();
-        let learners = pick(dice.below(64) & !bits);
-        match dice.below(8) {
-            0 => it.world.call(leader, Call::Transfer { to: NodeId(dice.below(6) as u32) })?,
+        let learners = pick(rng.below(64) & !bits);
+        match rng.below(8) {
+            0 => it.world.call(leader, Call::Transfer { to: NodeId(rng.below(6) as u32) })?,
             1 => it.world.call(leader, Call::LeaveJoint)?,
             2..=4 => {
                 let mut voters = it.server(leader).unwrap().membership().voters;
-                let one = NodeId(dice.below(6) as u32);
+                let one = NodeId(rng.below(6) as u32);
                 match voters.binary_search(&one) {
                     Ok(at) => drop(voters.remove(at)),
                     Err(at) => voters.insert(at, one),

@@ -18,7 +18,7 @@ use distlab::components::store::Op;
 use distlab::protocols::raft::{Call, Client, ClientConfig, Config, Disk, Node, Reply, Role, Server};
 use distlab::sim::{self, Fault, Invariants, NodeId, OpId, Rng, Time, World};
 
-use crate::shared::{dice, each_seed};
+use crate::shared::{each_seed, test_rng};
 
 pub const MS: Time = 1_000_000;
 pub const SECOND: Time = 1_000 * MS;

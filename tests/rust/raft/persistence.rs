@@ -33,11 +33,11 @@ fn agreement_goes_on_through_restarts() {
     each_seed(20, |seed| {
         let mut cluster = on_slow_disks(5, seed, MS);
         let client = cluster.client(|_| {});
-        let mut dice = dice(seed);
+        let mut rng = test_rng(seed);
         for value in 0..25 {
             let op = cluster.execute(client, value);
-            let node = cluster.servers[dice.below(5) as usize];
-            cluster.run(dice.below(20) * MS);
+            let node = cluster.servers[rng.below(5) as usize];
+            cluster.run(rng.below(20) * MS);
             cluster.apply(Fault::Crash { node, lose_unsynced: true, torn: true, corrupt: false });
             assert!(cluster.run_until(20 * SECOND, |it| it.reply(op).is_some()), "{}", cluster.describe());
             cluster.recover(node);

@@ -53,17 +53,17 @@ impl Figure8 {
             let weather = Weather { loss: 0.1.try_into().unwrap(), delay, ..Weather::default() };
             cluster.apply(Fault::Weather { from: None, to: None, weather });
         }
-        let (mut dice, mut down) = (dice(seed), Vec::new());
+        let (mut rng, mut down) = (test_rng(seed), Vec::new());
         for round in 0..self.rounds {
-            if self.eager || dice.below(3) == 0 {
+            if self.eager || rng.below(3) == 0 {
                 for id in cluster.servers.clone() {
                     cluster.propose(id, i64::from(round));
                 }
             }
-            let longest = self.longest_pause(&mut dice);
-            let until = cluster.world.now() + dice.below(longest) * MS;
+            let longest = self.longest_pause(&mut rng);
+            let until = cluster.world.now() + rng.below(longest) * MS;
             cluster.world.run_until(until).map_err(|error| error.to_string())?;
-            self.inject_fault(&mut cluster, &mut dice, &mut down)?;
+            self.inject_fault(&mut cluster, &mut rng, &mut down)?;
         }
         cluster.repair_all();
         for _ in 0..20 {
@@ -80,8 +80,8 @@ impl Figure8 {
         Err(format!("no agreement: {}", cluster.describe()))
     }
 
-    fn longest_pause(self, dice: &mut Rng) -> u64 {
-        match (self.eager, dice.below(10)) {
+    fn longest_pause(self, rng: &mut Rng) -> u64 {
+        match (self.eager, rng.below(10)) {
             (true, 0) => 500,
             (true, _) => 13,
             (false, 0..5) => 400,
@@ -93,16 +93,16 @@ impl Figure8 {
     fn inject_fault(
         self,
         cluster: &mut Cluster,
-        dice: &mut Rng,
+        rng: &mut Rng,
         down: &mut Vec<NodeId>,
     ) -> Result<(), String> {
-        if let Some(node) = cluster.leader().filter(|_| !self.unreliable || dice.below(2) == 0) {
+        if let Some(node) = cluster.leader().filter(|_| !self.unreliable || rng.below(2) == 0) {
             let fault = if self.unreliable { Fault::Isolate { node } } else { Fault::crash(node) };
             cluster.world.apply(&fault).map_err(|error| error.to_string())?;
             down.push(node);
         }
         if down.len() > 2 {
-            let node = down.remove(dice.below(down.len() as u64) as usize);
+            let node = down.remove(rng.below(down.len() as u64) as usize);
             cluster.recover(node);
             for other in cluster.servers.clone() {
                 if other != node && !down.contains(&other) {

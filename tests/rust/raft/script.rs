@@ -15,7 +15,7 @@
 //! | `status`, `log n0`, `progress n0`, `members`, `ops` | prints state |
 //! | `watch A B`, `unwatch` | selects the invariants to check |
 //!
-//! The commands of [`by_hand`](crate::shared::by_hand) are also available.
+//! The commands of [`script_runner`](crate::shared::script_runner) are also available.
 use std::fmt::Write as _;
 
 use distlab::components::membership::Membership;
@@ -28,8 +28,8 @@ use distlab::sim::{
     self, DiskModel, Distribution, Error, Invariants, NodeId, OpId, PendingKind, Value, World,
 };
 
-use crate::shared::by_hand::{Hands, Shown};
 use crate::shared::golden::{self, Words};
+use crate::shared::script_runner::{ScriptFormat, ScriptRunner};
 
 #[test]
 fn golden_scripts_match_their_expected_output() {
@@ -39,14 +39,14 @@ fn golden_scripts_match_their_expected_output() {
 /// The state of a running script.
 #[derive(Default)]
 struct Runner {
-    hands: Hands<Node>,
+    runner: ScriptRunner<Node>,
     ops: Vec<(String, OpId)>,
 }
 
 impl Runner {
     fn run(&mut self, words: &Words<'_>) -> String {
         let done = self.execute(words);
-        self.hands.shown(done)
+        self.runner.take_output(done)
     }
 
     fn execute(&mut self, words: &Words<'_>) -> Result<(), Error> {
@@ -76,7 +76,7 @@ impl Runner {
                     .named
                     .get("way")
                     .map_or(Transition::Auto, |it| serde_json::from_value((*it).into()).unwrap());
-                let [voters, learners] = ["voters", "learners"].map(|it| self.hands.nodes(words, it));
+                let [voters, learners] = ["voters", "learners"].map(|it| self.runner.nodes(words, it));
                 let change = Call::ChangeMembership { voters, learners, way };
                 self.call_server(self.node(words, 1), "change".into(), change)
             }
@@ -95,7 +95,7 @@ impl Runner {
             "log" => self.show(|stage| stage.show_log(stage.node(words, 1))),
             "progress" => self.show(|stage| stage.show_progress(stage.node(words, 1))),
             "ops" => self.show(Self::show_ops),
-            _ => self.hands.carry_out(words),
+            _ => self.runner.run_command(words),
         }
     }
 
@@ -105,14 +105,14 @@ impl Runner {
     }
 
     fn world(&mut self) -> &mut World<Node> {
-        self.hands.world()
+        self.runner.world()
     }
     fn seen(&self) -> &World<Node> {
-        self.hands.seen()
+        self.runner.world_ref()
     }
     /// Returns the node named by the word at position `at`.
     fn node(&self, words: &Words<'_>, at: usize) -> NodeId {
-        self.hands.node(words.plain[at])
+        self.runner.node(words.plain[at])
     }
     fn count(&self) -> u32 {
         self.seen().nodes().len() as u32
@@ -136,13 +136,13 @@ impl Runner {
         world.settle(1_000)?;
         world.clear_trace();
         world.watch(Invariants::All)?;
-        self.hands.begin(world);
+        self.runner.begin(world);
         self.ops.clear();
         Ok(())
     }
 
     fn set(&mut self, words: &Words<'_>) -> Result<(), Error> {
-        let (id, vote) = (self.node(words, 1), self.hands.nodes(words, "vote"));
+        let (id, vote) = (self.node(words, 1), self.runner.nodes(words, "vote"));
         let change = |node: &mut Node, disk: &mut Disk| {
             let Node::Server(server) = node else { return };
             if let Some((index, term)) = words.named.get("snapshot").and_then(|it| it.split_once(':')) {
@@ -213,7 +213,7 @@ impl Runner {
             .map(|term| format!("..{}:T{term} | ", first - 1));
         let log = gone.unwrap_or_default() + &terms.join(" ");
         let line = format!("n{} {role:9} T:{} V:{vote} C:{commit} log: {log}", id.0, disk.term);
-        writeln!(self.hands.output, "{}", line.trim_end()).unwrap();
+        writeln!(self.runner.output, "{}", line.trim_end()).unwrap();
     }
 
     fn show_members(&mut self, id: NodeId) {
@@ -221,7 +221,7 @@ impl Runner {
             Some(Node::Server(server)) => membership(&server.membership()),
             _ => "down".into(),
         };
-        writeln!(self.hands.output, "n{} {shown}", id.0).unwrap();
+        writeln!(self.runner.output, "n{} {shown}", id.0).unwrap();
     }
 
     fn show_log(&mut self, id: NodeId) {
@@ -230,13 +230,13 @@ impl Runner {
             .zip(log.iter_from(1))
             .map(|(index, entry)| show_entry(index, entry))
             .collect();
-        lines.iter().for_each(|line| writeln!(self.hands.output, "{line}").unwrap());
+        lines.iter().for_each(|line| writeln!(self.runner.output, "{line}").unwrap());
     }
 
     fn show_progress(&mut self, id: NodeId) {
         let Some(Node::Server(Server { role: Role::Leader(leader), .. })) = self.seen().node(id).state()
         else {
-            return writeln!(self.hands.output, "no leader").unwrap();
+            return writeln!(self.runner.output, "no leader").unwrap();
         };
         let lines = leader.peers.iter().map(|peer| {
             let state = match &peer.progress {
@@ -248,18 +248,18 @@ impl Runner {
             };
             format!("n{} match={} next={} {state}\n", peer.id.0, peer.match_index, peer.next_index)
         });
-        self.hands.output += &lines.collect::<String>();
+        self.runner.output += &lines.collect::<String>();
     }
 
     fn show_ops(&mut self) {
         for (what, op) in &self.ops {
-            let world = self.hands.seen();
+            let world = self.runner.world_ref();
             let answer = match world.op(*op).unwrap().reply() {
                 None => "pending".into(),
                 Some(Reply::Done { index, term, answer }) => format!("done {index}:T{term} {answer:?}"),
                 Some(reply) => format!("{reply:?}"),
             };
-            writeln!(self.hands.output, "{what}: {answer}").unwrap();
+            writeln!(self.runner.output, "{what}: {answer}").unwrap();
         }
     }
 }
@@ -291,7 +291,7 @@ fn show_entry(index: u64, entry: &Entry) -> String {
     format!("{index}:T{} {command}", entry.term)
 }
 
-impl Shown for Node {
+impl ScriptFormat for Node {
     fn message(msg: &Msg) -> String {
         match msg {
             Msg::RequestVote { term, last_log_index, last_log_term } => {

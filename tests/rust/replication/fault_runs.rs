@@ -1,8 +1,8 @@
 //! Random fault runs with crashes, restarts, cut links, degraded networks and false suspicions, followed by a
 //! consistency check.
 use super::*;
-use crate::shared::lists::{Seen, judge_list};
-use crate::shared::{calm_down, dice, each_seed};
+use crate::shared::lists::{Observation, check_list};
+use crate::shared::{each_seed, repair_all, test_rng};
 use distlab::protocols::replicas::Mutant;
 use distlab::sim::{DiskModel, Rng};
 
@@ -46,32 +46,32 @@ impl FaultRun {
     /// Injects faults and then repairs them. Returns an error unless all servers serve with equal replicas,
     /// every request completes, and the results are consistent with one shared list.
     pub fn run_seed(self, seed: u64) -> Result<Cluster, String> {
-        let mut dice = dice(seed);
-        let mut cluster = self.cluster(seed, &mut dice);
-        self.inject_faults(&mut cluster, &mut dice)?;
+        let mut rng = test_rng(seed);
+        let mut cluster = self.cluster(seed, &mut rng);
+        self.inject_faults(&mut cluster, &mut rng)?;
         Ok(cluster)
     }
 
-    pub fn inject_faults(self, cluster: &mut Cluster, dice: &mut Rng) -> Result<(), String> {
+    pub fn inject_faults(self, cluster: &mut Cluster, rng: &mut Rng) -> Result<(), String> {
         let mut value = 0;
         run(cluster, 30 * MS)?; // all nodes have started and synced their disks
         for _ in 0..self.rounds {
-            if self.suspicions && dice.below(5) == 0 {
-                cluster.suspect(dice.below(self.servers.into()) as u32);
+            if self.suspicions && rng.below(5) == 0 {
+                cluster.suspect(rng.below(self.servers.into()) as u32);
             } else {
-                let fault = random_fault(cluster, dice);
+                let fault = random_fault(cluster, rng);
                 cluster.world.apply(&fault).map_err(|error| error.to_string())?;
             }
-            for _ in 0..dice.below(5) {
-                let client = dice.below(cluster.clients.len() as u64) as usize;
-                let op = if dice.below(3) == 0 { get() } else { push(value) };
+            for _ in 0..rng.below(5) {
+                let client = rng.below(cluster.clients.len() as u64) as usize;
+                let op = if rng.below(3) == 0 { get() } else { push(value) };
                 value += 1;
                 cluster.ask(client, op);
             }
-            let pause = if dice.below(4) == 0 { dice.below(400) } else { dice.below(30) };
+            let pause = if rng.below(4) == 0 { rng.below(400) } else { rng.below(30) };
             run(cluster, pause * MS)?;
         }
-        calm_down(&mut cluster.world).map_err(|error| error.to_string())?;
+        repair_all(&mut cluster.world).map_err(|error| error.to_string())?;
         settle(cluster)?;
         let final_list = list(cluster, cluster.servers[0]);
         let mut seen = Vec::new();
@@ -81,18 +81,18 @@ impl FaultRun {
             };
             match reply {
                 Reply::Executed { answer: Answer::Value(value), .. } => {
-                    seen.push(Seen::new(op.called_at, *at, asked, value));
+                    seen.push(Observation::new(op.called_at, *at, asked, value));
                 }
                 other => return Err(format!("{asked:?} gave {other:?}")), // impossible with one request at a time
             }
         }
-        judge_list(seen, &final_list)
+        check_list(seen, &final_list)
     }
 
-    pub fn cluster(&self, seed: u64, dice: &mut Rng) -> Cluster {
+    pub fn cluster(&self, seed: u64, rng: &mut Rng) -> Cluster {
         let sync = [Distribution::Constant(0), Distribution::Uniform { min: 0, max: 4 * MS }];
         let disk =
-            DiskModel { sync: sync[dice.below(2) as usize].clone(), fsync: true, ..DiskModel::default() };
+            DiskModel { sync: sync[rng.below(2) as usize].clone(), fsync: true, ..DiskModel::default() };
         let latency = Distribution::Uniform { min: MS / 2, max: 3 * MS };
         let network = Network { latency, ..Network::default() };
         let detector = match self.told {
@@ -134,13 +134,13 @@ fn settle(cluster: &mut Cluster) -> Result<(), String> {
 }
 
 /// Picks a random fault or repair.
-fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
-    let victim = match dice.below(8) {
+fn random_fault(cluster: &Cluster, rng: &mut Rng) -> Fault {
+    let victim = match rng.below(8) {
         0 => cluster.service.unwrap(), // never a client, whose pending requests would be lost
         1 | 2 => cluster.configuration().serving[0].node,
-        _ => cluster.servers[dice.below(cluster.servers.len() as u64) as usize],
+        _ => cluster.servers[rng.below(cluster.servers.len() as u64) as usize],
     };
-    crate::shared::strike(&cluster.world, victim, dice)
+    crate::shared::random_fault(&cluster.world, victim, rng)
 }
 
 /// Returns all combinations of settings that must be safe.

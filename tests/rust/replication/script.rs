@@ -12,12 +12,12 @@
 //! | `suspect n0`, `test n1 1` | makes the service suspect a server; sends a test-and-set |
 //! | `ops`, `servers`, `config` | prints state |
 //!
-//! The commands of [`by_hand`](crate::shared::by_hand) are also available.
+//! The commands of [`script_runner`](crate::shared::script_runner) are also available.
 use std::fmt::Write as _;
 
 use super::*;
-use crate::shared::by_hand::{Hands, Shown};
 use crate::shared::golden::{self, Words};
+use crate::shared::script_runner::{ScriptFormat, ScriptRunner};
 use distlab::protocols::replicas::{Command, Effect, Msg};
 use distlab::sim::{DiskModel, Error, PendingKind, Protocol as _, label};
 
@@ -32,11 +32,11 @@ const BEGIN: Time = 10 * MS;
 /// The state of a running script.
 #[derive(Default)]
 struct Runner {
-    hands: Hands<Node>,
+    runner: ScriptRunner<Node>,
     ops: Vec<(String, OpId)>,
 }
 
-impl Shown for Node {
+impl ScriptFormat for Node {
     fn message(msg: &Msg) -> String {
         let more = match msg {
             Msg::Request { command, retry } => {
@@ -109,7 +109,7 @@ fn show_answer(answer: &Answer) -> String {
 impl Runner {
     fn run(&mut self, words: &Words<'_>) -> String {
         let done = self.execute(words);
-        self.hands.shown(done)
+        self.runner.take_output(done)
     }
 
     fn execute(&mut self, words: &Words<'_>) -> Result<(), Error> {
@@ -120,31 +120,31 @@ impl Runner {
             "ask" => self.ask(words),
             "run" => self.run_until_ms(words.plain[1].parse().unwrap()),
             "cut" | "mend" => {
-                let (from, to) = (self.hands.node(words.plain[1]), self.hands.node(words.plain[2]));
+                let (from, to) = (self.runner.node(words.plain[1]), self.runner.node(words.plain[2]));
                 let cut = Fault::Cut { from, to, oneway: true };
                 let mend = Fault::Mend { from, to, oneway: true };
-                self.hands.world().apply(if words.plain[0] == "cut" { &cut } else { &mend })
+                self.runner.world().apply(if words.plain[0] == "cut" { &cut } else { &mend })
             }
             "suspect" => {
-                let node = self.hands.node(words.plain[1]);
-                let service = self.hands.node("cfg");
+                let node = self.runner.node(words.plain[1]);
+                let service = self.runner.node("cfg");
                 self.call(words, service, Call::Service(configuration::Call::Suspect { node }))
             }
             "test" => {
-                let node = self.hands.node(words.plain[1]);
+                let node = self.runner.node(words.plain[1]);
                 self.call(words, node, Call::TestAndSet { value: words.plain[2].parse().unwrap() })
             }
             "ops" => self.show_ops(),
             "servers" => self.show_servers(),
             "config" => {
-                let Disk::Service(disk) = self.hands.seen().node(self.hands.node("cfg")).disk() else {
+                let Disk::Service(disk) = self.runner.world_ref().node(self.runner.node("cfg")).disk() else {
                     unreachable!()
                 };
                 let shown = members(&disk.register.decided);
-                writeln!(self.hands.output, "{shown}").unwrap();
+                writeln!(self.runner.output, "{shown}").unwrap();
                 Ok(())
             }
-            _ => self.hands.carry_out(words),
+            _ => self.runner.run_command(words),
         }
     }
 
@@ -168,7 +168,7 @@ impl Runner {
         );
         cluster.world.run_until(BEGIN)?;
         cluster.world.clear_trace();
-        self.hands.begin(cluster.world);
+        self.runner.begin(cluster.world);
         self.ops.clear();
         Ok(())
     }
@@ -186,8 +186,8 @@ impl Runner {
             _ => panic!("{:?}", words.plain),
         };
         let server =
-            words.plain.iter().position(|it| *it == "at").map(|at| self.hands.node(words.plain[at + 1]));
-        let client = self.hands.node(words.plain[1]);
+            words.plain.iter().position(|it| *it == "at").map(|at| self.runner.node(words.plain[at + 1]));
+        let client = self.runner.node(words.plain[1]);
         self.call(words, client, Call::Execute { op, server })
     }
 
@@ -196,7 +196,7 @@ impl Runner {
             Call::Execute { op, .. } => format!("{} {}", words.plain[1], show_op(op)),
             _ => words.plain.join(" "),
         };
-        let world = self.hands.world();
+        let world = self.runner.world();
         let op = world.call(node, call)?;
         let id = world.pending_call(op).unwrap();
         self.ops.push((what, op));
@@ -207,29 +207,29 @@ impl Runner {
     fn run_until_ms(&mut self, until: f64) -> Result<(), Error> {
         let deadline = BEGIN + (until * MS as f64) as Time;
         loop {
-            let pending = self.hands.seen().pending();
+            let pending = self.runner.world_ref().pending();
             let Some(next) = pending.first().filter(|it| it.at <= deadline) else { break };
             let what = match next.kind {
                 PendingKind::Message(from, msg) => {
-                    format!("{:>4} {}", ms(next.at), self.hands.describe(from, next.node.unwrap(), msg))
+                    format!("{:>4} {}", ms(next.at), self.runner.describe(from, next.node.unwrap(), msg))
                 }
                 _ => String::new(),
             };
             let id = next.id;
             if what.is_empty() {
-                let happened = self.hands.world().deliver(id);
-                self.hands.show_notes();
+                let happened = self.runner.world().deliver(id);
+                self.runner.show_notes();
                 happened?;
             } else {
-                self.hands.deliver(id, &what)?;
+                self.runner.deliver(id, &what)?;
             }
         }
-        self.hands.world().run_until(deadline).map(drop)
+        self.runner.world().run_until(deadline).map(drop)
     }
 
     fn show_ops(&mut self) -> Result<(), Error> {
         for (what, op) in &self.ops {
-            let answer = match self.hands.seen().op(*op).unwrap().answer.as_ref() {
+            let answer = match self.runner.world_ref().op(*op).unwrap().answer.as_ref() {
                 None => "pending".into(),
                 Some((at, Reply::Executed { answer, server })) => {
                     format!("{} at {} by n{}", show_answer(answer), ms(*at), server.0)
@@ -239,14 +239,14 @@ impl Runner {
                 }
                 Some((_, reply)) => label(reply).into(),
             };
-            writeln!(self.hands.output, "{what}: {answer}").unwrap();
+            writeln!(self.runner.output, "{what}: {answer}").unwrap();
         }
         Ok(())
     }
 
     fn show_servers(&mut self) -> Result<(), Error> {
         let mut lines = String::new();
-        for node in self.hands.seen().nodes() {
+        for node in self.runner.world_ref().nodes() {
             let Disk::Own(own) = node.disk() else { continue };
             let role = match node.state() {
                 Some(Node::Client(_) | Node::Service(_)) => continue,
@@ -256,7 +256,7 @@ impl Runner {
             let log: Vec<String> = own.log.after_number(own.log.before()).map(|it| show(&it.0)).collect();
             writeln!(lines, "{} {role:9} {}", node.name(), log.join(", ")).unwrap();
         }
-        self.hands.output += &lines;
+        self.runner.output += &lines;
         Ok(())
     }
 }

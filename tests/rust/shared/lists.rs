@@ -3,7 +3,7 @@ use distlab::components::store::Op;
 use distlab::sim::{Time, Value};
 
 /// One client's observation of the list.
-pub struct Seen {
+pub struct Observation {
     called_at: Time,
     answered_at: Time,
     items: Vec<Value>,
@@ -11,7 +11,7 @@ pub struct Seen {
     appends: bool,
 }
 
-impl Seen {
+impl Observation {
     /// Creates an observation from an operation and its result, which is the list just after the operation.
     pub fn new(called_at: Time, answered_at: Time, op: &Op, value: &Value) -> Self {
         let items = if let Value::List(items) = value { items.to_vec() } else { Vec::new() };
@@ -23,7 +23,7 @@ impl Seen {
 /// Checks that every observation is a prefix of the final list, that no append was executed twice, and that
 /// no operation saw fewer items than one that completed before it started. An append must also have made the
 /// list longer.
-pub fn judge_list(mut seen: Vec<Seen>, list: &[Value]) -> Result<(), String> {
+pub fn check_list(mut seen: Vec<Observation>, list: &[Value]) -> Result<(), String> {
     let mut sorted = list.to_vec();
     sorted.sort();
     if let Some(twice) = sorted.windows(2).find(|pair| pair[0] == pair[1]) {
@@ -39,7 +39,7 @@ pub fn judge_list(mut seen: Vec<Seen>, list: &[Value]) -> Result<(), String> {
     answered.sort();
     seen.sort_by_key(|it| it.called_at);
     let (mut before, mut longest) = (answered.iter().peekable(), 0);
-    for Seen { called_at, items, appends, .. } in seen {
+    for Observation { called_at, items, appends, .. } in seen {
         while let Some((_, seen)) = before.next_if(|(at, _)| *at < called_at) {
             longest = longest.max(*seen);
         }

@@ -1,8 +1,8 @@
 //! Helpers shared by the tests of several protocols. Not every test binary uses all of them.
 #![allow(dead_code)]
-pub mod by_hand;
 pub mod golden;
 pub mod lists;
+pub mod script_runner;
 
 use distlab::sim::{Distribution, Error, Fault, NodeId, Protocol, Purpose, Rng, Time, Weather, World};
 
@@ -36,41 +36,41 @@ pub fn some_seeds(count: std::ops::RangeInclusive<u64>, test: impl Fn(u64)) {
 }
 
 /// Returns the random stream for a test's own decisions.
-pub fn dice(seed: u64) -> Rng {
+pub fn test_rng(seed: u64) -> Rng {
     Rng::stream(seed, Purpose::Nemesis, u32::MAX, 0)
 }
 
 /// Returns a random fault or repair, most of which affect `victim` or its links.
-pub fn strike<P: Protocol>(world: &World<P>, victim: NodeId, dice: &mut Rng) -> Fault {
+pub fn random_fault<P: Protocol>(world: &World<P>, victim: NodeId, rng: &mut Rng) -> Fault {
     const MS: Time = 1_000_000;
     let nodes = world.nodes().len() as u64;
-    let other = NodeId((victim.0 + 1 + dice.below(nodes - 1) as u32) % nodes as u32);
+    let other = NodeId((victim.0 + 1 + rng.below(nodes - 1) as u32) % nodes as u32);
     let up = world.node(victim).is_up();
     let per_cent = |it: u64| (it as f64 / 100.0).try_into().unwrap();
-    match dice.below(14) {
+    match rng.below(14) {
         0..=3 if up => {
-            let lose_unsynced = dice.below(8) > 0;
+            let lose_unsynced = rng.below(8) > 0;
             Fault::Crash { node: victim, lose_unsynced, torn: false, corrupt: false }
         }
         0..=5 if !up => Fault::Recover { node: victim },
         4 => Fault::Pause { node: victim },
         5 | 6 => Fault::Resume { node: victim },
-        7 => Fault::Cut { from: victim, to: other, oneway: dice.below(2) == 0 },
+        7 => Fault::Cut { from: victim, to: other, oneway: rng.below(2) == 0 },
         8 => Fault::Isolate { node: victim },
         9 | 10 => Fault::Heal,
         11 => {
-            let delay = Some(Distribution::Uniform { min: 0, max: dice.below(40) * MS });
-            let (loss, duplicate) = (per_cent(dice.below(30)), per_cent(dice.below(40)));
+            let delay = Some(Distribution::Uniform { min: 0, max: rng.below(40) * MS });
+            let (loss, duplicate) = (per_cent(rng.below(30)), per_cent(rng.below(40)));
             let weather = Weather { loss, duplicate, delay, ..Weather::default() };
             Fault::Weather { from: None, to: None, weather }
         }
         12 => Fault::Weather { from: None, to: None, weather: Weather::default() },
-        _ => Fault::DiskSlow { node: victim, factor: 1.0, extra: dice.below(30) * MS },
+        _ => Fault::DiskSlow { node: victim, factor: 1.0, extra: rng.below(30) * MS },
     }
 }
 
-/// Repairs every fault that [`strike`] can return.
-pub fn calm_down<P: Protocol>(world: &mut World<P>) -> Result<(), Error> {
+/// Repairs every fault that [`random_fault`] can return.
+pub fn repair_all<P: Protocol>(world: &mut World<P>) -> Result<(), Error> {
     let mut faults = vec![Fault::Heal, Fault::Weather { from: None, to: None, weather: Weather::default() }];
     for node in (0..world.nodes().len() as u32).map(NodeId) {
         faults.extend([Fault::Resume { node }, Fault::Recover { node }]);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::shared::{dice, each_seed};
+use crate::shared::{each_seed, test_rng};
 use distlab::sim::{Fault, Probability, Rng};
 
 const PROTOCOLS: [Kind; 5] = [Kind::Swap, Kind::Ivy, Kind::SingleWriter, Kind::Treadmarks, Kind::Eager];
@@ -40,22 +40,22 @@ impl RandomRun {
 
     /// Chooses a machine's next operation. Locks are acquired in ascending order, and only protected
     /// variables are accessed.
-    fn next(&mut self, dice: &mut Rng, machine: usize) -> Call {
+    fn next(&mut self, rng: &mut Rng, machine: usize) -> Call {
         let holds = &self.machine_states[machine].holds;
         if holds.is_empty() && self.meeting {
             return Call::Barrier;
         }
         let above = holds.iter().max().map_or(0, |it| it + 1);
-        if holds.is_empty() || (above < self.locks && dice.below(6) == 0) {
-            let number = above + dice.below(u64::from(self.locks - above)) as u32;
+        if holds.is_empty() || (above < self.locks && rng.below(6) == 0) {
+            let number = above + rng.below(u64::from(self.locks - above)) as u32;
             return lock(&format!("L{number}"));
         }
         let guarded: Vec<u32> = (0..self.variables).filter(|it| holds.contains(&(it % self.locks))).collect();
-        let variable = format!("v{}", guarded[dice.below(guarded.len() as u64) as usize]);
-        match dice.below(5) {
+        let variable = format!("v{}", guarded[rng.below(guarded.len() as u64) as usize]);
+        match rng.below(5) {
             0 | 1 => read(&variable),
-            2 | 3 => write(&variable, 1 + dice.below(1 << 40) as i64),
-            _ => unlock(&format!("L{}", holds[dice.below(holds.len() as u64) as usize])),
+            2 | 3 => write(&variable, 1 + rng.below(1 << 40) as i64),
+            _ => unlock(&format!("L{}", holds[rng.below(holds.len() as u64) as usize])),
         }
     }
 
@@ -80,7 +80,7 @@ impl RandomRun {
     }
 
     /// Runs until `operations` operations have completed.
-    fn run(&mut self, dice: &mut Rng, operations: u64) -> Result<(), String> {
+    fn run(&mut self, rng: &mut Rng, operations: u64) -> Result<(), String> {
         let mut met = 0;
         while self.done < operations {
             for machine in 0..self.machine_states.len() {
@@ -99,12 +99,12 @@ impl RandomRun {
                 // enter the next one.
                 let met_already = self.meeting && self.machine_states[machine].holds.is_empty() && met > 0;
                 if !met_already {
-                    let call = self.next(dice, machine);
+                    let call = self.next(rng, machine);
                     self.machine_states[machine].op =
                         Some((self.dsm.invoke(machine as u32, call.clone()), call));
                 }
             }
-            if !self.meeting && met == 0 && dice.below(200) == 0 {
+            if !self.meeting && met == 0 && rng.below(200) == 0 {
                 self.meeting = true;
             }
             let (now, mut events) = (self.dsm.world.now(), 0);
@@ -130,17 +130,17 @@ fn random_run(
     change: impl FnOnce(&mut Config),
     operations: u64,
 ) -> Result<u64, String> {
-    let mut dice = dice(seed);
-    let (machines, locks) = (2 + dice.below(3) as u32, 2 + dice.below(3) as u32);
-    let mut config = config(protocol, machines, 6, locks, 1 + dice.below(4) as u32);
-    config.start = match (protocol, dice.below(3)) {
+    let mut rng = test_rng(seed);
+    let (machines, locks) = (2 + rng.below(3) as u32, 2 + rng.below(3) as u32);
+    let mut config = config(protocol, machines, 6, locks, 1 + rng.below(4) as u32);
+    config.start = match (protocol, rng.below(3)) {
         (_, 0) => Start::First,
         (Kind::Swap, _) | (_, 1) => Start::Divided,
         _ => Start::Everywhere,
     };
     change(&mut config);
     let mut random_run = RandomRun::new(seed, lossy(), config);
-    random_run.run(&mut dice, operations)?;
+    random_run.run(&mut rng, operations)?;
     Ok(random_run.dsm.node(0).counts.collections)
 }
 

@@ -1,7 +1,7 @@
 //! Randomized fault injection: runs transactions under random faults, with clocks within their bounds, and
 //! checks the history.
 use super::*;
-use crate::shared::{dice, each_seed};
+use crate::shared::{each_seed, test_rng};
 use distlab::protocols::spanner::{Msg, Mutant};
 use distlab::sim::{PendingKind, Rng, Weather};
 
@@ -52,31 +52,31 @@ impl FaultRun {
     /// progress and that the history without snapshot reads is strictly serializable, and returns the first
     /// violation otherwise.
     pub fn execute(self, seed: u64) -> Result<Cluster, String> {
-        let mut dice = dice(seed);
-        let (mut cluster, mut ahead) = self.cluster(seed, &mut dice);
-        let lists = dice.below(2) == 0;
+        let mut rng = test_rng(seed);
+        let (mut cluster, mut ahead) = self.cluster(seed, &mut rng);
+        let lists = rng.below(2) == 0;
         let mut value = 0;
         advance(&mut cluster, 20 * MS)?;
         for _ in 0..self.rounds {
             if self.faults {
-                let fault = random_fault(&cluster, &mut dice);
+                let fault = random_fault(&cluster, &mut rng);
                 cluster.world.apply(&fault).map_err(|error| error.to_string())?;
             }
-            if dice.below(6) == 0 {
-                self.hand_over(&mut cluster, &mut dice);
+            if rng.below(6) == 0 {
+                self.hand_over(&mut cluster, &mut rng);
             }
-            if self.moves && dice.below(4) == 0 {
-                self.move_range(&mut cluster, &mut dice);
+            if self.moves && rng.below(4) == 0 {
+                self.move_range(&mut cluster, &mut rng);
             }
-            if self.jumps && dice.below(2) == 0 {
-                self.jump(&mut cluster, &mut dice, &mut ahead);
+            if self.jumps && rng.below(2) == 0 {
+                self.jump(&mut cluster, &mut rng, &mut ahead);
             }
-            for _ in 0..dice.below(self.requests) {
-                let client = dice.below(u64::from(self.clients)) as usize;
-                let call = self.call(&cluster, &mut dice, lists, &mut value);
+            for _ in 0..rng.below(self.requests) {
+                let client = rng.below(u64::from(self.clients)) as usize;
+                let call = self.call(&cluster, &mut rng, lists, &mut value);
                 cluster.call(client, call);
             }
-            let pause = if dice.below(4) == 0 { dice.below(500) } else { dice.below(12) } * MS;
+            let pause = if rng.below(4) == 0 { rng.below(500) } else { rng.below(12) } * MS;
             advance(&mut cluster, pause)?;
         }
         repair_all(&mut cluster);
@@ -89,48 +89,48 @@ impl FaultRun {
     }
 
     /// Builds the cluster. Also returns the offset of each node's clock.
-    fn cluster(&self, seed: u64, dice: &mut Rng) -> (Cluster, Vec<i64>) {
+    fn cluster(&self, seed: u64, rng: &mut Rng) -> (Cluster, Vec<i64>) {
         let sync = [Distribution::Constant(0), Distribution::Uniform { min: 0, max: 2 * MS }];
         let latency = Distribution::Uniform { min: self.latency / 4, max: self.latency };
         let world = sim::Config {
-            disk: DiskModel { sync: sync[dice.below(2) as usize].clone(), ..DiskModel::default() },
+            disk: DiskModel { sync: sync[rng.below(2) as usize].clone(), ..DiskModel::default() },
             network: Network { latency, ..Network::default() },
             ..calm(seed, 0, 0)
         };
-        let placed = [together, apart][dice.below(2) as usize];
+        let placed = [together, apart][rng.below(2) as usize];
         let config = Config {
             lease: 150 * MS,
             heartbeat: 30 * MS,
             promise: Some(100 * MS),
-            attempts: [None, Some(2)][dice.below(2) as usize],
+            attempts: [None, Some(2)][rng.below(2) as usize],
             mutant: self.mutant,
             ranges: (0..2 * u64::from(self.moves))
                 .map(|it| (key(2 * it).as_str().into(), it as u32))
                 .collect(),
             ..Config::new(placed(self.groups, self.replicas))
         };
-        let ahead: Vec<i64> = (0..64).map(|_| self.within(dice)).collect();
+        let ahead: Vec<i64> = (0..64).map(|_| self.within(rng)).collect();
         (Cluster::new(world, config, self.epsilon, self.clients, |id| ahead[id.index()]), ahead)
     }
 
     /// Returns a random clock offset within the error bound.
-    fn within(&self, dice: &mut Rng) -> i64 {
-        dice.below(2 * self.epsilon + 1) as i64 - self.epsilon as i64
+    fn within(&self, rng: &mut Rng) -> i64 {
+        rng.below(2 * self.epsilon + 1) as i64 - self.epsilon as i64
     }
 
     /// Sets the clock of a random node, which may be down.
-    fn jump(&self, cluster: &mut Cluster, dice: &mut Rng, ahead: &mut [i64]) {
+    fn jump(&self, cluster: &mut Cluster, rng: &mut Rng, ahead: &mut [i64]) {
         let count = cluster.servers.len() + cluster.clients.len();
-        let node = NodeId(dice.below(count as u64) as u32);
-        let new = self.within(dice);
+        let node = NodeId(rng.below(count as u64) as u32);
+        let new = self.within(rng);
         let by = new - std::mem::replace(&mut ahead[node.index()], new);
         cluster.world.apply(&Fault::ClockJump { node, by }).unwrap();
     }
 
-    fn call(&self, cluster: &Cluster, dice: &mut Rng, lists: bool, value: &mut i64) -> Call {
-        let keys: Vec<String> = (0..1 + dice.below(2)).map(|_| key(dice.below(self.keys))).collect();
+    fn call(&self, cluster: &Cluster, rng: &mut Rng, lists: bool, value: &mut i64) -> Call {
+        let keys: Vec<String> = (0..1 + rng.below(2)).map(|_| key(rng.below(self.keys))).collect();
         let keys: Vec<&str> = keys.iter().map(|it| it.as_str()).collect();
-        let ago = dice.below(100 * MS) as i64;
+        let ago = rng.below(100 * MS) as i64;
         let mut write = |key: &&str| {
             *value += 1;
             match lists {
@@ -138,7 +138,7 @@ impl FaultRun {
                 false => put(key, *value),
             }
         };
-        match dice.below(6) {
+        match rng.below(6) {
             0 => read(&keys),
             1 => read_at(&keys, cluster.world.now() as i64 - ago),
             2 | 3 => {
@@ -150,9 +150,9 @@ impl FaultRun {
     }
 
     /// Requests a leadership transfer in a random group.
-    fn hand_over(&self, cluster: &mut Cluster, dice: &mut Rng) {
-        let group = dice.below(u64::from(self.groups)) as u32;
-        let to = cluster.config.groups[group as usize][dice.below(u64::from(self.replicas)) as usize];
+    fn hand_over(&self, cluster: &mut Cluster, rng: &mut Rng) {
+        let group = rng.below(u64::from(self.groups)) as u32;
+        let to = cluster.config.groups[group as usize][rng.below(u64::from(self.replicas)) as usize];
         if let Some(leader) = cluster.leader(group) {
             cluster.world.call(leader, Call::HandOver { group, to }).unwrap();
         }
@@ -160,8 +160,8 @@ impl FaultRun {
 
     /// Requests a random move or split of a range from all groups. Only the leader of the owning group
     /// accepts it.
-    fn move_range(&self, cluster: &mut Cluster, dice: &mut Rng) {
-        let (key, to) = (key(dice.below(self.keys)), dice.below(u64::from(self.groups)) as u32);
+    fn move_range(&self, cluster: &mut Cluster, rng: &mut Rng) {
+        let (key, to) = (key(rng.below(self.keys)), rng.below(u64::from(self.groups)) as u32);
         for group in 0..self.groups {
             if let Some(leader) = cluster.leader(group) {
                 let call = Call::Move { group, key: key.as_str().into(), to };
@@ -203,28 +203,28 @@ fn key(number: u64) -> String {
 }
 
 /// Returns a random fault or repair.
-fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
+fn random_fault(cluster: &Cluster, rng: &mut Rng) -> Fault {
     let nodes: Vec<NodeId> = cluster.servers.iter().chain(&cluster.clients).copied().collect();
-    let any = |dice: &mut Rng| nodes[dice.below(nodes.len() as u64) as usize];
-    let leader = cluster.leader(dice.below(cluster.config.groups.len() as u64) as u32);
-    let node = leader.filter(|_| dice.below(2) == 0).unwrap_or_else(|| any(dice));
-    let (other, up) = (any(dice), cluster.world.node(node).is_up());
+    let any = |rng: &mut Rng| nodes[rng.below(nodes.len() as u64) as usize];
+    let leader = cluster.leader(rng.below(cluster.config.groups.len() as u64) as u32);
+    let node = leader.filter(|_| rng.below(2) == 0).unwrap_or_else(|| any(rng));
+    let (other, up) = (any(rng), cluster.world.node(node).is_up());
     let per_cent = |it: u64| (it as f64 / 100.0).try_into().unwrap();
-    match dice.below(16) {
+    match rng.below(16) {
         0..=2 if up => Fault::crash(node),
         0..=5 if !up => Fault::Recover { node },
         3 => Fault::Pause { node },
         4 | 5 => Fault::Resume { node },
         6 | 7 => Fault::Isolate { node },
-        8 | 9 if node != other => Fault::Cut { from: node, to: other, oneway: dice.below(2) == 0 },
+        8 | 9 if node != other => Fault::Cut { from: node, to: other, oneway: rng.below(2) == 0 },
         10 | 11 => {
-            let delay = Some(Distribution::Uniform { min: 0, max: dice.below(80) * MS });
-            let (loss, duplicate) = (per_cent(dice.below(40)), per_cent(dice.below(40)));
+            let delay = Some(Distribution::Uniform { min: 0, max: rng.below(80) * MS });
+            let (loss, duplicate) = (per_cent(rng.below(40)), per_cent(rng.below(40)));
             let weather = Weather { loss, duplicate, delay, ..Weather::default() };
             Fault::Weather { from: None, to: None, weather }
         }
         12 => Fault::Weather { from: None, to: None, weather: Weather::default() },
-        13 => Fault::DiskSlow { node, factor: 1.0, extra: dice.below(30) * MS },
+        13 => Fault::DiskSlow { node, factor: 1.0, extra: rng.below(30) * MS },
         _ => Fault::Heal,
     }
 }

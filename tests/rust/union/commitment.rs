@@ -7,7 +7,7 @@
 //! | `fire tc votes` | fires a timer of the latest transaction |
 //! | `status` | shows each node's record of the latest transaction, and the client's response |
 //!
-//! The [shared commands](crate::shared::by_hand) are also available.
+//! The [shared commands](crate::shared::script_runner) are also available.
 use std::fmt::Write as _;
 
 use distlab::components::commitment::{Decision, Ledger, Op, Open, Part, Txn};
@@ -17,8 +17,8 @@ use distlab::protocols::{
 };
 use distlab::sim::{self, DiskModel, Distribution, Error, Invariants, NodeId, OpId, PendingKind, World};
 
-use crate::shared::by_hand::{Hands, Shown};
 use crate::shared::golden::{self, Words};
+use crate::shared::script_runner::{ScriptFormat, ScriptRunner};
 
 #[test]
 fn two_phase_commit_matches_its_golden_files() {
@@ -33,13 +33,13 @@ fn three_phase_commit_matches_its_golden_files() {
 /// The state of a running script.
 #[derive(Default)]
 struct Script {
-    hands: Hands<AnyNode>,
+    runner: ScriptRunner<AnyNode>,
     three: bool,
     op: Option<OpId>,
     count: u32,
 }
 
-impl Shown for AnyNode {
+impl ScriptFormat for AnyNode {
     fn message(msg: &AnyMsg) -> String {
         let more = match msg {
             AnyMsg::TwoPhaseCommit(Msg2::Vote { yes, .. })
@@ -73,16 +73,16 @@ impl Script {
                 self.show_status();
                 Ok(())
             }
-            _ => self.hands.carry_out(words),
+            _ => self.runner.run_command(words),
         };
-        self.hands.shown(done)
+        self.runner.take_output(done)
     }
 
     fn participants(&self) -> Vec<NodeId> {
-        (1..self.hands.seen().nodes().len() as u32 - 1).map(NodeId).collect()
+        (1..self.runner.world_ref().nodes().len() as u32 - 1).map(NodeId).collect()
     }
     fn client(&self) -> NodeId {
-        NodeId(self.hands.seen().nodes().len() as u32 - 1)
+        NodeId(self.runner.world_ref().nodes().len() as u32 - 1)
     }
     fn txn(&self) -> Txn {
         Txn::new(self.client(), 1, self.count)
@@ -125,13 +125,13 @@ impl Script {
         world.settle(1_000)?;
         world.clear_trace();
         world.watch(Invariants::All)?;
-        self.hands.begin(world);
+        self.runner.begin(world);
         (self.op, self.count) = (None, 0);
         Ok(())
     }
 
     fn transact(&mut self, words: &Words<'_>) -> Result<(), Error> {
-        let refuses = self.hands.nodes(words, "refuse");
+        let refuses = self.runner.nodes(words, "refuse");
         let puts: Vec<Op> = words
             .named
             .iter()
@@ -145,7 +145,7 @@ impl Script {
         let call = two::Call::Transact { parts: self.participants().into_iter().map(part).collect() };
         let call = if self.three { AnyCall::ThreePhaseCommit(call) } else { AnyCall::TwoPhaseCommit(call) };
         let client = self.client();
-        let world = self.hands.world();
+        let world = self.runner.world();
         let op = world.call(client, call)?;
         let is_call = |kind: &PendingKind<'_, AnyNode>| matches!(kind, PendingKind::Call(_));
         let id = world.pending().iter().find(|it| is_call(&it.kind)).map(|it| it.id).unwrap();
@@ -155,16 +155,16 @@ impl Script {
     }
 
     fn fire(&mut self, words: &Words<'_>) -> Result<(), Error> {
-        let (node, txn) = (self.hands.node(words.plain[1]), self.txn());
+        let (node, txn) = (self.runner.node(words.plain[1]), self.txn());
         let protocol = if self.three { "three_phase_commit" } else { "two_phase_commit" };
         let timer = serde_json::json!({ protocol: { words.plain[2]: txn } });
-        self.hands.world().fire(node, &serde_json::from_value(timer).unwrap())
+        self.runner.world().fire(node, &serde_json::from_value(timer).unwrap())
     }
 
     fn show_status(&mut self) {
         let txn = self.txn();
         let mut lines = String::new();
-        for node in &self.hands.seen().nodes()[..self.hands.seen().nodes().len() - 1] {
+        for node in &self.runner.world_ref().nodes()[..self.runner.world_ref().nodes().len() - 1] {
             let down = if node.is_up() { "" } else { ", down" };
             let ledger = match node.disk() {
                 AnyDisk::TwoPhaseCommit(ledger) | AnyDisk::ThreePhaseCommit(ledger) => ledger,
@@ -172,13 +172,13 @@ impl Script {
             };
             writeln!(lines, "{}: {}{down}", node.name(), describe_txn(ledger, txn)).unwrap();
         }
-        let reply = self.op.and_then(|op| self.hands.seen().op(op)?.reply());
+        let reply = self.op.and_then(|op| self.runner.world_ref().op(op)?.reply());
         let response = match reply {
             None => "waits",
             Some(AnyReply::TwoPhaseCommit(reply) | AnyReply::ThreePhaseCommit(reply)) => sim::label(reply),
             Some(_) => "foreign",
         };
-        self.hands.output += &format!("{lines}c0: {response}\n");
+        self.runner.output += &format!("{lines}c0: {response}\n");
     }
 }
 

@@ -1,7 +1,7 @@
 //! Random fault runs with crashes only: message delays and disk writes stay within their bounds.
 use super::*;
 use crate::commitment::two_phase_commit::fault_runs::check_atomicity;
-use crate::shared::{dice, each_seed};
+use crate::shared::{each_seed, test_rng};
 use distlab::protocols::three_phase_commit::Mutant;
 use distlab::sim::{DiskModel, Distribution, Network, Rng};
 
@@ -25,16 +25,16 @@ impl FaultRun {
     /// Injects faults and then repairs them. Returns an error unless no participant is in doubt, every client
     /// has its results, and the data matches the committed transactions.
     pub fn run_seed(self, seed: u64) -> Result<Cluster, String> {
-        let mut dice = dice(seed);
-        let mut cluster = self.cluster(seed, &mut dice);
+        let mut rng = test_rng(seed);
+        let mut cluster = self.cluster(seed, &mut rng);
         for _ in 0..self.rounds {
-            for _ in 0..1 + dice.below(2) {
-                self.inject_fault(&mut cluster, &mut dice)?;
+            for _ in 0..1 + rng.below(2) {
+                self.inject_fault(&mut cluster, &mut rng)?;
             }
-            for _ in 0..dice.below(3) {
-                transfer(&mut cluster, &mut dice);
+            for _ in 0..rng.below(3) {
+                transfer(&mut cluster, &mut rng);
             }
-            let pause = if dice.below(4) == 0 { dice.below(900) } else { dice.below(20) } * MS;
+            let pause = if rng.below(4) == 0 { rng.below(900) } else { rng.below(20) } * MS;
             cluster.try_run(pause)?;
         }
         cluster.apply(Fault::Heal);
@@ -47,11 +47,11 @@ impl FaultRun {
         Ok(cluster)
     }
 
-    fn cluster(&self, seed: u64, dice: &mut Rng) -> Cluster {
+    fn cluster(&self, seed: u64, rng: &mut Rng) -> Cluster {
         let sync = [Distribution::Constant(0), Distribution::Uniform { min: 0, max: 5 * MS }];
         let disk =
-            DiskModel { sync: sync[dice.below(2) as usize].clone(), fsync: true, ..DiskModel::default() };
-        let no_per_million = if dice.below(3) == 0 { 100_000 } else { 0 };
+            DiskModel { sync: sync[rng.below(2) as usize].clone(), fsync: true, ..DiskModel::default() };
+        let no_per_million = if rng.below(3) == 0 { 100_000 } else { 0 };
         let config = Config { acks: self.acks, mutant: self.mutant, no_per_million, ..Config::default() };
         let network =
             Network { latency: Distribution::Uniform { min: MS, max: 15 * MS }, ..Network::default() };
@@ -60,17 +60,17 @@ impl FaultRun {
     }
 
     /// Crashes a node, dropping some of its last messages, or restarts it.
-    fn inject_fault(&self, cluster: &mut Cluster, dice: &mut Rng) -> Result<(), String> {
+    fn inject_fault(&self, cluster: &mut Cluster, rng: &mut Rng) -> Result<(), String> {
         let count = cluster.world.nodes().len() as u64;
-        let victim = if dice.below(3) == 0 { TC } else { NodeId(dice.below(count) as u32) };
-        if self.partitions && dice.below(4) == 0 {
+        let victim = if rng.below(3) == 0 { TC } else { NodeId(rng.below(count) as u32) };
+        if self.partitions && rng.below(4) == 0 {
             cluster.apply(Fault::Isolate { node: victim });
-        } else if self.partitions && dice.below(3) == 0 {
+        } else if self.partitions && rng.below(3) == 0 {
             cluster.apply(Fault::Heal);
         } else if !cluster.world.node(victim).is_up() {
             cluster.world.apply(&Fault::Recover { node: victim }).map_err(|error| error.to_string())?;
-        } else if dice.below(2) == 0 {
-            let reached: Vec<_> = (0..count as u32).map(NodeId).filter(|_| dice.below(2) == 0).collect();
+        } else if rng.below(2) == 0 {
+            let reached: Vec<_> = (0..count as u32).map(NodeId).filter(|_| rng.below(2) == 0).collect();
             cluster.crash_sending(victim, &reached);
         }
         Ok(())
@@ -79,11 +79,11 @@ impl FaultRun {
 
 /// Starts a transfer of 2 from one account to accounts at two other participants. Each participant also
 /// counts its executions.
-fn transfer(cluster: &mut Cluster, dice: &mut Rng) {
+fn transfer(cluster: &mut Cluster, rng: &mut Rng) {
     let n = cluster.participants.len() as u64;
     let stamp = cluster.world.history().ops().len();
-    let from = dice.below(n);
-    let account: std::sync::Arc<str> = format!("account {}", dice.below(8)).into();
+    let from = rng.below(n);
+    let account: std::sync::Arc<str> = format!("account {}", rng.below(8)).into();
     let part = |at: u64, by: i64| {
         let ops = [
             Op::Add { key: account.clone(), by, least: None },

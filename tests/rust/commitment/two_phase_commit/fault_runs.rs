@@ -1,6 +1,6 @@
 //! Random fault runs with all kinds of faults, followed by a check of atomicity.
 use super::*;
-use crate::shared::{dice, each_seed};
+use crate::shared::{each_seed, test_rng};
 use distlab::protocols::two_phase_commit::Mutant;
 use distlab::sim::{DiskModel, History, Protocol, Rng, Value, Weather};
 
@@ -32,19 +32,19 @@ impl FaultRun {
     /// Injects faults and then repairs them. Returns an error unless no participant is in doubt, every client
     /// has its results, and the data matches the committed transactions.
     pub fn run_seed(self, seed: u64) -> Result<Cluster, String> {
-        let mut dice = dice(seed);
-        let mut cluster = self.cluster(seed, &mut dice);
+        let mut rng = test_rng(seed);
+        let mut cluster = self.cluster(seed, &mut rng);
         for _ in 0..self.rounds {
-            if dice.below(3) == 0 {
+            if rng.below(3) == 0 {
                 repair_all(&mut cluster)?;
             } else {
-                let fault = random_fault(&cluster, &mut dice);
+                let fault = random_fault(&cluster, &mut rng);
                 cluster.world.apply(&fault).map_err(|error| error.to_string())?;
             }
-            for _ in 0..dice.below(3) {
-                transfer(&mut cluster, &mut dice);
+            for _ in 0..rng.below(3) {
+                transfer(&mut cluster, &mut rng);
             }
-            let pause = if dice.below(4) == 0 { dice.below(500) } else { dice.below(40) } * MS;
+            let pause = if rng.below(4) == 0 { rng.below(500) } else { rng.below(40) } * MS;
             let until = cluster.world.now() + pause;
             cluster.world.run_until(until).map_err(|error| error.to_string())?;
         }
@@ -56,12 +56,12 @@ impl FaultRun {
         Ok(cluster)
     }
 
-    fn cluster(&self, seed: u64, dice: &mut Rng) -> Cluster {
+    fn cluster(&self, seed: u64, rng: &mut Rng) -> Cluster {
         let sync = [Distribution::Constant(0), Distribution::Uniform { min: 0, max: 8 * MS }];
         let disk =
-            DiskModel { sync: sync[dice.below(2) as usize].clone(), fsync: true, ..DiskModel::default() };
+            DiskModel { sync: sync[rng.below(2) as usize].clone(), fsync: true, ..DiskModel::default() };
         let Self { presumed_abort, acks, cooperative, mutant, .. } = *self;
-        let no_per_million = if dice.below(3) == 0 { 100_000 } else { 0 };
+        let no_per_million = if rng.below(3) == 0 { 100_000 } else { 0 };
         let config =
             Config { presumed_abort, acks, cooperative, mutant, no_per_million, ..Config::default() };
         let network =
@@ -84,21 +84,21 @@ fn repair_all(cluster: &mut Cluster) -> Result<(), String> {
 }
 
 /// Picks a random fault or repair.
-fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
+fn random_fault(cluster: &Cluster, rng: &mut Rng) -> Fault {
     let nodes: Vec<NodeId> = (0..cluster.world.nodes().len() as u32).map(NodeId).collect();
-    let victim = if dice.below(3) == 0 { TC } else { nodes[dice.below(nodes.len() as u64) as usize] };
-    let other = nodes[(victim.index() + 1 + dice.below(nodes.len() as u64 - 1) as usize) % nodes.len()];
+    let victim = if rng.below(3) == 0 { TC } else { nodes[rng.below(nodes.len() as u64) as usize] };
+    let other = nodes[(victim.index() + 1 + rng.below(nodes.len() as u64 - 1) as usize) % nodes.len()];
     let up = cluster.world.node(victim).is_up();
     let per_cent = |it: u64| (it as f64 / 100.0).try_into().unwrap();
-    match dice.below(14) {
+    match rng.below(14) {
         0..=2 if up => Fault::crash(victim),
         0..=4 if !up => Fault::Recover { node: victim },
         3 => Fault::Pause { node: victim },
         4 | 5 => Fault::Resume { node: victim },
         6 => Fault::Isolate { node: victim },
-        7 => Fault::Cut { from: victim, to: other, oneway: dice.below(2) == 0 },
+        7 => Fault::Cut { from: victim, to: other, oneway: rng.below(2) == 0 },
         8 => {
-            let (one, two): (Vec<_>, Vec<_>) = nodes.iter().partition(|_| dice.below(2) == 0);
+            let (one, two): (Vec<_>, Vec<_>) = nodes.iter().partition(|_| rng.below(2) == 0);
             if one.is_empty() || two.is_empty() {
                 Fault::Heal
             } else {
@@ -107,8 +107,8 @@ fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
         }
         9 | 10 => Fault::Heal,
         11 => {
-            let delay = Some(Distribution::Uniform { min: 0, max: dice.below(200) * MS });
-            let (loss, duplicate) = (per_cent(dice.below(30)), per_cent(dice.below(40)));
+            let delay = Some(Distribution::Uniform { min: 0, max: rng.below(200) * MS });
+            let (loss, duplicate) = (per_cent(rng.below(30)), per_cent(rng.below(40)));
             Fault::Weather {
                 from: None,
                 to: None,
@@ -116,17 +116,17 @@ fn random_fault(cluster: &Cluster, dice: &mut Rng) -> Fault {
             }
         }
         12 => Fault::Weather { from: None, to: None, weather: Weather::default() },
-        _ => Fault::DiskSlow { node: victim, factor: 1.0, extra: dice.below(100) * MS },
+        _ => Fault::DiskSlow { node: victim, factor: 1.0, extra: rng.below(100) * MS },
     }
 }
 
 /// Starts a transfer of 1 between accounts at two participants. Each participant also counts its executions.
-fn transfer(cluster: &mut Cluster, dice: &mut Rng) {
+fn transfer(cluster: &mut Cluster, rng: &mut Rng) {
     let n = cluster.participants.len() as u64;
-    let from = dice.below(n);
-    let to = (from + 1 + dice.below(n - 1)) % n;
+    let from = rng.below(n);
+    let to = (from + 1 + rng.below(n - 1)) % n;
     let stamp = cluster.world.history().ops().len() as i64;
-    let account: std::sync::Arc<str> = format!("account {}", dice.below(8)).into();
+    let account: std::sync::Arc<str> = format!("account {}", rng.below(8)).into();
     let part = |at: u64, by: i64| {
         let ops = [
             Op::Add { key: account.clone(), by, least: None },

@@ -16,7 +16,7 @@ use distlab::sim::{Error, Fault, NodeId, PendingKind, Protocol, RowKind, World, 
 use super::golden::Words;
 
 /// Formats a protocol's messages and notes for the output of scripts.
-pub trait Shown: Protocol {
+pub trait ScriptFormat: Protocol {
     fn message(msg: &Self::Msg) -> String;
     fn note(label: &str, number: u64) -> String {
         format!("{label} {number}")
@@ -24,29 +24,29 @@ pub trait Shown: Protocol {
 }
 
 /// The world of a script, once it has been created, and the output of the current command.
-pub struct Hands<P: Shown> {
+pub struct ScriptRunner<P: ScriptFormat> {
     world: Option<World<P>>,
     pub output: String,
 }
 
-impl<P: Shown> Default for Hands<P> {
+impl<P: ScriptFormat> Default for ScriptRunner<P> {
     fn default() -> Self {
         Self { world: None, output: String::new() }
     }
 }
 
-impl<P: Shown> Hands<P> {
+impl<P: ScriptFormat> ScriptRunner<P> {
     pub fn begin(&mut self, world: World<P>) {
         self.world = Some(world);
     }
     pub fn world(&mut self) -> &mut World<P> {
         self.world.as_mut().expect("a script begins with a cluster")
     }
-    pub fn seen(&self) -> &World<P> {
+    pub fn world_ref(&self) -> &World<P> {
         self.world.as_ref().expect("a script begins with a cluster")
     }
     pub fn node(&self, name: &str) -> NodeId {
-        self.seen().find(name).unwrap_or_else(|| panic!("no node `{name}`"))
+        self.world_ref().find(name).unwrap_or_else(|| panic!("no node `{name}`"))
     }
     /// Returns the nodes listed in the option `name`, as in `lost=n1,n2`.
     pub fn nodes(&self, words: &Words<'_>, name: &str) -> Vec<NodeId> {
@@ -54,7 +54,7 @@ impl<P: Shown> Hands<P> {
     }
 
     /// Takes the output of the current command, including its error if it failed.
-    pub fn shown(&mut self, done: Result<(), Error>) -> String {
+    pub fn take_output(&mut self, done: Result<(), Error>) -> String {
         if let Err(error) = done {
             match error {
                 Error::Invariant(it) => writeln!(self.output, "violation: {}: {}", it.invariant, it.detail),
@@ -67,20 +67,20 @@ impl<P: Shown> Hands<P> {
     }
 
     /// Executes one of the shared commands.
-    pub fn carry_out(&mut self, words: &Words<'_>) -> Result<(), Error> {
-        let node = |hands: &Self| hands.node(words.plain[1]);
+    pub fn run_command(&mut self, words: &Words<'_>) -> Result<(), Error> {
+        let node = |runner: &Self| runner.node(words.plain[1]);
         match words.plain[0] {
             "deliver" => self.each_message(words, Self::deliver),
-            "drop" => self.each_message(words, |hands, id, description| {
-                writeln!(hands.output, "lost: {description}").unwrap();
-                hands.world().discard(id)
+            "drop" => self.each_message(words, |runner, id, description| {
+                writeln!(runner.output, "lost: {description}").unwrap();
+                runner.world().discard(id)
             }),
-            "duplicate" => self.each_message(words, |hands, id, description| {
-                writeln!(hands.output, "doubled: {description}").unwrap();
-                hands.world().duplicate(id).map(drop)
+            "duplicate" => self.each_message(words, |runner, id, description| {
+                writeln!(runner.output, "doubled: {description}").unwrap();
+                runner.world().duplicate(id).map(drop)
             }),
-            "pending" => self.each_message(words, |hands, _, description| {
-                writeln!(hands.output, "{description}").unwrap();
+            "pending" => self.each_message(words, |runner, _, description| {
+                writeln!(runner.output, "{description}").unwrap();
                 Ok(())
             }),
             "stabilize" => self.stabilize(words),
@@ -113,7 +113,7 @@ impl<P: Shown> Hands<P> {
     ) -> Result<(), Error> {
         let (from, to) = (self.nodes(words, "from"), self.nodes(words, "to"));
         let fits = |list: &[NodeId], id: NodeId| list.is_empty() || list.contains(&id);
-        let pending = self.seen().pending();
+        let pending = self.world_ref().pending();
         let matching = pending.iter().filter_map(|it| match it.kind {
             PendingKind::Message(sender, msg) => {
                 let receiver = it.node.unwrap();
@@ -129,7 +129,7 @@ impl<P: Shown> Hands<P> {
     }
 
     pub fn describe(&self, from: NodeId, to: NodeId, msg: &P::Msg) -> String {
-        let name = |id| self.seen().node(id).name();
+        let name = |id| self.world_ref().node(id).name();
         format!("{} -> {} {}", name(from), name(to), P::message(msg))
     }
 
@@ -143,7 +143,7 @@ impl<P: Shown> Hands<P> {
     fn stabilize(&mut self, words: &Words<'_>) -> Result<(), Error> {
         let lost = self.nodes(words, "lost");
         for _ in 0..1_000 {
-            let pending = self.seen().pending();
+            let pending = self.world_ref().pending();
             let next = pending.iter().find_map(|it| match it.kind {
                 PendingKind::Message(from, msg) => {
                     let to = it.node.unwrap();
