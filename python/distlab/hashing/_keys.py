@@ -1,4 +1,4 @@
-"""Conversion of keys for the native module: arrays are passed as they are, everything else as a list."""
+"""Conversion of keys for the native module. Arrays are passed as buffers, and all other inputs as lists."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from .._room import collected
 from ..errors import ParameterError, ParameterTypeError
 
 Key: TypeAlias = int | str | bytes | bytearray | uuid.UUID | np.integer[Any]
-"""What may be looked up."""
+"""The types that can be used as a key."""
 
 Keys: TypeAlias = npt.NDArray[Any] | Iterable[Key]
-"""A column of keys: a numpy array of integers, bytes (``S``) or text (``U``), or anything that can be iterated."""
+"""A column of keys: a numpy array of integers, bytes (``S``) or text (``U``), or any iterable of keys."""
 
 Column: TypeAlias = tuple[str, Any, int]
 
@@ -24,12 +24,12 @@ _ALLOWED = "a one-dimensional array of integers, bytes or text, or an iterable o
 
 
 def column(keys: Keys, parameter: str = "keys") -> Column:
-    """Keys as the core takes them: kind, data, and the width of a field.
+    """Convert keys to the native module's format: ``(kind, data, field width)``.
 
     Raises
     ------
     ParameterTypeError
-        Keys that are none, such as floats, or one key instead of many.
+        If the keys have an unsupported type, such as float, or a single key is passed instead of a collection.
     """
     if isinstance(keys, (str, bytes, bytearray, uuid.UUID, int, float, np.generic)):
         raise ParameterTypeError(parameter, keys, _ALLOWED)
@@ -44,12 +44,12 @@ def column(keys: Keys, parameter: str = "keys") -> Column:
                 raise ParameterTypeError(parameter, keys, _ALLOWED) from None
         keys = to_numpy()
     if np.ma.is_masked(keys):
-        raise ParameterError(parameter, keys, f"{_ALLOWED}, without masked ones")
+        raise ParameterError(parameter, keys, f"{_ALLOWED}, without masked elements")
     return _array(np.asarray(keys), parameter)
 
 
-def kept(keys: Keys, parameter: str = "keys") -> Any:
-    """Keys that can be gone through more than once: an array, a list, or a column of a data frame."""
+def reiterable(keys: Keys, parameter: str = "keys") -> Any:
+    """Return the keys in a form that can be iterated repeatedly: an array, a list or a data frame column."""
     taken = column(keys, parameter)
     return keys if isinstance(keys, np.ndarray) or callable(getattr(keys, "to_numpy", None)) else taken[1]
 
@@ -69,6 +69,6 @@ def _array(keys: npt.NDArray[Any], parameter: str) -> Column:
             return "text", text.view(np.uint32), keys.dtype.itemsize // 4
         case "O" | "S" | "U" | "T":
             return "list", keys.tolist(), 0
-    if not keys.size:  # An empty list has become an array of floats.
+    if not keys.size:  # numpy converts an empty list to an array of floats.
         return "list", [], 0
     raise ParameterTypeError(parameter, keys, _ALLOWED)

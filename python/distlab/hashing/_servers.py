@@ -1,4 +1,4 @@
-"""Conversion of servers for the native module: names, weights and racks as three lists of one length."""
+"""Conversion of servers for the native module: names, weights and racks as three lists of equal length."""
 
 from __future__ import annotations
 
@@ -14,20 +14,20 @@ from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..units import text
 
 Nodes: TypeAlias = int | str | Iterable[str] | Mapping[str, float]
-"""Servers: how many (named ``n0, n1, ...``), their names, or their names with their weights."""
+"""The servers of a placement: a count (named ``n0, n1, ...``), their names, or a mapping of names to weights."""
 
 Weights: TypeAlias = float | Mapping[str, float] | Sequence[float] | None
 Racks: TypeAlias = str | Mapping[str, str] | Sequence[str] | None
 Servers: TypeAlias = tuple[list[str], list[float], list[str | None]]
 
-_ALLOWED = "names as strings, a mapping of names to weights, or how many"
+_ALLOWED = "names as strings, a mapping of names to weights, or a number of nodes"
 _COUNT = "from 1 to 2^31 - 1 nodes"
 _SERVER_BYTES = 400
-"""The memory that a server takes while a placement is made, approximately."""
+"""The approximate memory needed per server while a placement is built, in bytes."""
 
 
 def names_of(nodes: Nodes, parameter: str = "nodes") -> list[str]:
-    """The names alone."""
+    """Return the server names, generating them if ``nodes`` is a count."""
     if isinstance(nodes, Integral) and not isinstance(nodes, bool):
         count = units.whole(nodes, parameter, _COUNT, least=1, most=2**31 - 1)
         fits(_SERVER_BYTES * count, parameter, count)
@@ -39,66 +39,66 @@ def names_of(nodes: Nodes, parameter: str = "nodes") -> list[str]:
 
 
 def equal_servers_of(nodes: Nodes, weights: Weights = None, racks: Racks = None) -> Servers:
-    """Names of servers that can be given neither weights nor racks.
+    """Return the servers of a placement that supports neither weights nor racks.
 
     Raises
     ------
     ParameterError
-        Any of them.
+        If weights or racks are given.
     """
     if isinstance(nodes, Mapping):
-        raise ParameterError("nodes", nodes, "names without weights: all servers have equal parts")
+        raise ParameterError("nodes", nodes, "names without weights, because this placement does not support weights")
     if weights is not None:
-        raise ParameterError("weights", weights, "nothing: all servers have equal parts")
+        raise ParameterError("weights", weights, "None, because this placement does not support weights")
     return rackless_servers_of(nodes, None, racks)
 
 
 def rackless_servers_of(nodes: Nodes, weights: Weights = None, racks: Racks = None) -> Servers:
-    """Names and weights of servers that can be given no racks."""
+    """Return the servers of a placement that supports weights but not racks."""
     if racks is not None:
-        raise ParameterError("racks", racks, "nothing: only a HashRing knows racks")
+        raise ParameterError("racks", racks, "None, because only a HashRing supports racks")
     return servers_of(nodes, weights)
 
 
 def servers_of(nodes: Nodes, weights: Weights = None, racks: Racks = None) -> Servers:
-    """Names, weights and racks.
+    """Validate the servers, and return their names, weights and racks.
 
     Raises
     ------
     ParameterError, ParameterTypeError
-        Weights that are no numbers, or lists of another length.
+        If a weight is not a positive number, or a list does not have one element per server.
     UnknownNode
-        A weight or a rack of nobody.
+        If a weight or rack is given for an unknown server.
     """
     names = names_of(nodes)
     if isinstance(nodes, Mapping):
         if weights is not None:
-            raise ParameterError("weights", weights, "nothing beside a mapping of names to weights")
+            raise ParameterError("weights", weights, "None when nodes is a mapping of names to weights")
         return names, [number(it, f"nodes[{name!r}]") for name, it in nodes.items()], _racks(names, racks)
-    each_weight = _each(names, weights, "weights", 1.0)
+    each_weight = _per_node(names, weights, "weights", 1.0)
     return names, [number(it, "weights") for it in each_weight], _racks(names, racks)
 
 
 def _racks(names: list[str], racks: Racks) -> list[str | None]:
-    each_rack = _each(names, racks, "racks", None)
+    each_rack = _per_node(names, racks, "racks", None)
     if isinstance(racks, Mapping):
         for name in names:
             if name not in racks:
-                raise ParameterError("racks", dict(racks), f"a rack of every node; {name!r} has none")
+                raise ParameterError("racks", dict(racks), f"a rack for every node; {name!r} has none")
     return [None if it is None else text(it, "racks", "names of racks as strings") for it in each_rack]
 
 
 def number(value: Any, parameter: str) -> float:
-    """A finite number above zero."""
+    """Validate and return a finite number above zero."""
     return units.number(value, parameter, "a finite number above 0")
 
 
 def whole(value: Any, parameter: str, low: int, high: int) -> int:
-    """An integer from ``low`` to ``high``."""
+    """Validate and return an integer from ``low`` to ``high``, inclusive."""
     return units.whole(value, parameter, f"an integer from {low} to {high}", least=low, most=high)
 
 
-def _each(names: list[str], given: Any, parameter: str, default: Any) -> list[Any]:
+def _per_node(names: list[str], given: Any, parameter: str, default: Any) -> list[Any]:
     if given is None:
         return [default] * len(names)
     if isinstance(given, Mapping):
@@ -111,7 +111,7 @@ def _each(names: list[str], given: Any, parameter: str, default: Any) -> list[An
     try:
         found = collected(given, parameter)
     except TypeError:
-        raise ParameterTypeError(parameter, given, "a mapping by name, or one for every node") from None
+        raise ParameterTypeError(parameter, given, "a mapping by name, or one value for every node") from None
     if len(found) != len(names):
-        raise ParameterError(parameter, given, f"one for every node: {len(names)}")
+        raise ParameterError(parameter, given, f"one value for each of the {len(names)} nodes")
     return found

@@ -1,4 +1,4 @@
-"""Conversion of values for the native module: as for keys, and floating-point numbers."""
+"""Conversion of Merkle tree values for the native module. Values can have any key type, or be floats."""
 
 from __future__ import annotations
 
@@ -13,38 +13,40 @@ from ..errors import ParameterError, ParameterTypeError
 from ._keys import Column, Key, Keys, column
 
 Value: TypeAlias = int | float | str | bytes | bytearray | uuid.UUID | np.number[Any]
-"""What a Merkle tree takes for a value; anything else has to be made into bytes first."""
+"""The types that a Merkle tree accepts as a value. Convert any other object to bytes first."""
 
 Values: TypeAlias = npt.NDArray[Any] | Iterable[Value]
 """A column of values."""
 
 Pairs: TypeAlias = Mapping[Any, Any] | Iterable[tuple[Key, Value]] | Keys
-"""Keys with their values as a mapping or as pairs, or keys alone if the values come in a column of their own."""
+"""A mapping, an iterable of key-value pairs, or only the keys if the values are passed separately."""
 
 
 def pair_columns(pairs: Any, values: Values | None) -> tuple[Column, Column]:
-    """Keys and values as the core takes them.
+    """Convert pairs to a column of keys and a column of values for the native module.
 
     Raises
     ------
     ParameterError, ParameterTypeError
-        What is no pair, or columns of a wrong type.
+        If an element is not a pair, or a column has an unsupported type.
     """
     if values is not None:
         if isinstance(pairs, Mapping):
-            raise ParameterError("values", values, "nothing beside a mapping, which has values of its own")
+            raise ParameterError("values", values, "None when pairs is a mapping, which already has values")
         return column(pairs), value_column(values)
     if isinstance(pairs, Mapping):
         return ("list", list(pairs.keys()), 0), ("list", list(pairs.values()), 0)
     if isinstance(pairs, (str, bytes, bytearray, int, float, np.ndarray, np.generic)):
-        raise ParameterTypeError("pairs", pairs, "a mapping, pairs of a key and a value, or keys beside `values`")
+        raise ParameterTypeError(
+            "pairs", pairs, "a mapping, pairs of a key and a value, or keys together with `values`"
+        )
     keys: list[Any] = []
     found: list[Any] = []
     try:
         for pair in pairs:
             key, value = pair
             if isinstance(pair, (str, bytes, bytearray)):
-                raise TypeError  # Text of two letters is no pair.
+                raise TypeError  # A two-character string unpacks like a pair, but is not one.
             keys.append(key)
             found.append(value)
     except (TypeError, ValueError):
@@ -54,7 +56,7 @@ def pair_columns(pairs: Any, values: Values | None) -> tuple[Column, Column]:
 
 
 def value_column(values: Any) -> Column:
-    """Values as the core takes them."""
+    """Convert values to the native module's column format."""
     if not isinstance(values, (np.ndarray, list)):
         to_numpy = getattr(values, "to_numpy", None)
         values = to_numpy() if callable(to_numpy) else values

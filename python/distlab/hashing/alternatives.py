@@ -37,14 +37,14 @@ __all__ = [
 ]
 
 
-def _other(kind: str, servers: Servers, hash_: str, seed: int = 0, size: int = 0) -> _core.Placement:
+def _native_placement(kind: str, servers: Servers, hash_: str, seed: int = 0, size: int = 0) -> _core.Placement:
     text(hash_, "hash", "the name of a hash function")
     names, weights, _ = servers
     return _core.other_placement(kind, names, weights, hash=hash_, seed=whole(seed, "seed", 0, 2**64 - 1), size=size)
 
 
 class _Weighted(Placement):
-    """Servers may have weights."""
+    """Base class of the placements that support weights but not racks."""
 
     @staticmethod
     def _servers(nodes: Nodes, weights: Weights, racks: Racks) -> Servers:
@@ -74,13 +74,13 @@ class Modulo(Placement):
     >>> before = dl.hashing.Modulo(4, hash="identity")
     >>> after = dl.hashing.Modulo(3, hash="identity")
     >>> before.moved(after, range(16))
-    <Movement of 10 of 16 keys (62.50%), 6 of them in vain>
+    <Movement of 10 of 16 keys (62.50%), 6 unnecessary>
     >>> [shard for shard, moves in enumerate(before.moved(after, range(16)).mask) if not moves]
     [0, 1, 2, 12, 13, 14]
     """
 
     def __init__(self, nodes: Nodes, hash: str = "xxh3") -> None:  # noqa: A002
-        self._native = _other("modulo", equal_servers_of(nodes), hash)
+        self._native = _native_placement("modulo", equal_servers_of(nodes), hash)
 
 
 class Jump(Placement):
@@ -92,7 +92,7 @@ class Jump(Placement):
     Parameters
     ----------
     nodes : int, iterable of str
-        The number of servers, or their names; the paper's bucket numbers are positions in this list.
+        The number of servers, or their names. The paper's bucket numbers are indices into this list.
     hash : str
         As for :class:`HashRing`. With ``"identity"``, integer keys are used as they are, and give the same results as
         the paper's C++ code.
@@ -109,7 +109,7 @@ class Jump(Placement):
     """
 
     def __init__(self, nodes: Nodes, hash: str = "xxh3") -> None:  # noqa: A002
-        self._native = _other("jump", equal_servers_of(nodes), hash)
+        self._native = _native_placement("jump", equal_servers_of(nodes), hash)
 
 
 class Rendezvous(_Weighted):
@@ -138,7 +138,7 @@ class Rendezvous(_Weighted):
     """
 
     def __init__(self, nodes: Nodes, weights: Weights = None, hash: str = "xxh3", seed: int = 0) -> None:  # noqa: A002
-        self._native = _other("rendezvous", rackless_servers_of(nodes, weights), hash, seed)
+        self._native = _native_placement("rendezvous", rackless_servers_of(nodes, weights), hash, seed)
 
 
 class Maglev(_Weighted):
@@ -178,7 +178,7 @@ class Maglev(_Weighted):
         seed: int = 0,
     ) -> None:
         servers = rackless_servers_of(nodes, weights)
-        self._native = _other("maglev", servers, hash, seed, whole(size, "size", 2, 2**26))
+        self._native = _native_placement("maglev", servers, hash, seed, whole(size, "size", 2, 2**26))
 
     @property
     def table(self) -> npt.NDArray[np.int32]:
@@ -187,7 +187,7 @@ class Maglev(_Weighted):
 
 
 class MultiProbe(Placement):
-    """Multi-probe consistent hashing (Appleton and O'Reilly 2015): one point a server, several probes a key.
+    """Multi-probe consistent hashing (Appleton and O'Reilly 2015): one point per server, several probes per key.
 
     Each hash (*probe*) of a key is a position on the ring. The key belongs to the server that is closest after any of
     them. No key moves unnecessarily.
@@ -197,8 +197,8 @@ class MultiProbe(Placement):
     nodes : int, iterable of str
         The number of servers, or their names.
     probes : int
-        How many probes each key has, from 1 to 1024. With 21 (the default) the fullest server has about 1.05 times the
-        mean load.
+        The number of probes per key, from 1 to 1024. With the default of 21, the most loaded server has about 1.05
+        times the mean load.
     hash : str
         As for :class:`HashRing`.
     seed : int
@@ -214,7 +214,7 @@ class MultiProbe(Placement):
 
     def __init__(self, nodes: Nodes, probes: int = 21, hash: str = "xxh3", seed: int = 0) -> None:  # noqa: A002
         servers = equal_servers_of(nodes)
-        self._native = _other("multi-probe", servers, hash, seed, whole(probes, "probes", 1, 1024))
+        self._native = _native_placement("multi-probe", servers, hash, seed, whole(probes, "probes", 1, 1024))
 
 
 class RandomTable(_Weighted):
@@ -255,7 +255,7 @@ class RandomTable(_Weighted):
         seed: int = 0,
     ) -> None:
         servers = rackless_servers_of(nodes, weights)
-        self._native = _other("random-table", servers, hash, seed, whole(shards, "shards", 1, 2**26))
+        self._native = _native_placement("random-table", servers, hash, seed, whole(shards, "shards", 1, 2**26))
 
     @property
     def table(self) -> npt.NDArray[np.int32]:
@@ -266,9 +266,9 @@ class RandomTable(_Weighted):
 class AlphabeticalRanges(Placement):
     """Range partitioning: each server has a range of keys in alphabetical order, so neighbouring keys stay together.
 
-    Text and bytes are ordered by their bytes, integers by their value; each of the two key spaces is divided into one
-    range for each server. A server that joins gets the upper half of the fullest range, judged by the sample. When a
-    server leaves, the server of the range below takes its range (for the lowest range, the one above).
+    Text and bytes are ordered lexicographically, and integers by value. Each of the two key spaces is divided into one
+    range per server. A new server takes the upper half of the range with the most keys in the sample. When a server
+    leaves, its range is merged into the range below it, or above it for the lowest range.
 
     Parameters
     ----------
@@ -277,8 +277,8 @@ class AlphabeticalRanges(Placement):
     boundaries : iterable of keys, optional
         The first key of each range but the first; all text or all integers.
     sample : array or iterable of keys, optional
-        Instead of ``boundaries``: keys to divide evenly among the ranges. Without both, text is divided evenly between
-        a and z, and integers up to 2^64.
+        Keys to divide evenly among the ranges, as an alternative to ``boundaries``. If neither is given, text is
+        divided evenly from a to z, and integers up to 2^64.
 
     Examples
     --------
@@ -290,7 +290,7 @@ class AlphabeticalRanges(Placement):
 
     def __init__(self, nodes: Nodes, boundaries: Keys | None = None, sample: Keys | None = None) -> None:
         if boundaries is not None and sample is not None:
-            raise ParameterError("sample", sample, "nothing beside boundaries")
+            raise ParameterError("sample", sample, "None when boundaries are given")
         names, weights, _ = equal_servers_of(nodes)
         by, given = ("sample", [] if sample is None else sample) if boundaries is None else ("boundaries", boundaries)
         keys = column(given, by)
@@ -298,13 +298,13 @@ class AlphabeticalRanges(Placement):
             self._native = _core.alphabet(names, weights, by, *keys)
 
     def boundaries(self, of: str = "text") -> list[Any]:
-        """The first key of each range but the first: for ``"text"`` as bytes, or for ``"integers"``."""
+        """Return the first key of every range except the first. ``of`` is ``"text"`` (as bytes) or ``"integers"``."""
         choice(of, "of", ("text", "integers"))
         found = self._native.boundaries()
         return list(found[0] if of == "text" else found[2])
 
     def range_owners(self, of: str = "text") -> list[str]:
-        """The server of each range."""
+        """Return the server of each range. ``of`` is ``"text"`` or ``"integers"``."""
         choice(of, "of", ("text", "integers"))
         found = self._native.boundaries()
         return [self.nodes[it] for it in (found[1] if of == "text" else found[3])]
@@ -316,10 +316,10 @@ class BoundedLoadRing(_Weighted):
     A key goes to the next server clockwise on the ring that is not full. With K keys, a server of weight w never has
     more than ``ceil((1 + epsilon) * K * w / W)``, where W is the sum of all weights.
 
-    ``place`` and ``release`` keep track of the keys. When a key is released, each server may hold fewer keys, and those
-    that are too full pass keys on. When servers join or leave, all keys are placed again in their original order.
-    ``lookup`` returns the server that holds a key, or would get it. ``lookup_many``, ``load`` and ``moved`` ignore the
-    keys that are placed: they show where the given keys would go if they were placed in order on an empty ring.
+    ``place`` and ``release`` track the stored keys. Releasing a key can lower the capacities, and servers that exceed
+    theirs then move keys to other servers. When servers join or leave, all keys are placed again in their original
+    order. ``lookup`` returns the server that holds a key, or would receive it. ``lookup_many``, ``load`` and ``moved``
+    ignore the stored keys: they show where the given keys would go if they were placed in order on an empty ring.
 
     Parameters
     ----------
@@ -335,7 +335,7 @@ class BoundedLoadRing(_Weighted):
     >>> import distlab as dl
     >>> ring = dl.hashing.BoundedLoadRing(list("ABCD"), epsilon=0.25)
     >>> _ = ring.place_many(range(100))
-    >>> ring.loads.counts.max() <= 32, ring.room["A"]
+    >>> ring.loads.counts.max() <= 32, ring.capacity["A"]
     (np.True_, 32)
     """
 
@@ -374,15 +374,15 @@ class BoundedLoadRing(_Weighted):
         return self._native.place(key)
 
     def place_many(self, keys: Keys) -> npt.NDArray[np.int32]:
-        """Assign many keys to servers, one after the other. If one of them is not a key, none is assigned.
+        """Assign many keys to servers, in order. If any key is invalid, none is assigned.
 
-        Each server may hold more as the number of keys grows. The first keys may therefore be placed further on than
-        :meth:`lookup_many` shows, which knows the total from the start.
+        The capacities grow with the number of keys. Early keys may therefore be placed further along the ring than
+        :meth:`lookup_many` shows, which uses the final capacities from the start.
         """
         return self._native.place_many(*column(keys))
 
     def release(self, key: Key) -> int:
-        """Remove a key. Returns how many other keys moved, since each server may hold fewer now.
+        """Remove a key, and return the number of other keys that moved because the capacities shrank.
 
         Raises
         ------
@@ -397,16 +397,19 @@ class BoundedLoadRing(_Weighted):
         return load_of(self.nodes, self._native.bounds(None)[0], np.array(self._native.weights()))
 
     @property
-    def room(self) -> dict[str, int]:
-        """How many keys each server may hold now."""
+    def capacity(self) -> dict[str, int]:
+        """The maximum number of keys that each server may hold, for the current number of keys."""
         return dict(zip(self.nodes, self._native.bounds(None)[1].tolist(), strict=True))
 
-    def room_of(self, keys: int) -> dict[str, int]:
-        """Return how many keys each server may hold, for a total number of keys."""
+    def capacity_for(self, keys: int) -> dict[str, int]:
+        """Return the capacity of each server when the ring holds ``keys`` keys in total."""
         found = self._native.bounds(whole(keys, "keys", 0, 2**53))[1]
         return dict(zip(self.nodes, found.tolist(), strict=True))
 
-    def _about(self) -> str:
+    room = capacity
+    room_of = capacity_for
+
+    def _summary(self) -> str:
         loads, _, epsilon = self._native.bounds(None)
         return f"{int(loads.sum())} keys, epsilon {epsilon:g}"
 

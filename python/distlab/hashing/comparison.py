@@ -15,7 +15,7 @@ from .._room import fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
 from ..units import choice
-from ._keys import Keys, kept
+from ._keys import Keys, reiterable
 from ._servers import Nodes, names_of, whole
 from .alternatives import BY_NAME, AlphabeticalRanges
 from .placement import Placement
@@ -43,9 +43,9 @@ class Comparison(Savable):
     join_moved, leave_moved : numpy.ndarray of float64
         The share of the keys that moves when one server joins, or when the one in the middle of the list leaves.
     join_ideal, leave_ideal : numpy.ndarray of float64
-        The share that has to move: 1/(n+1), and what the leaving server had.
+        The minimum share that must move: 1/(n+1) for a join, and the leaving server's share for a leave.
     join_unnecessary, leave_unnecessary : numpy.ndarray of float64
-        The share that moves unnecessarily: between servers that are there both before and after the change.
+        The share that moves unnecessarily, between servers that exist both before and after the change.
     lookup_ns : numpy.ndarray of float64
         The processor time of a lookup (in a batch of many), in nanoseconds.
     size_bytes : numpy.ndarray of int64
@@ -85,7 +85,7 @@ class Comparison(Savable):
         return {name: column[at].item() for name, column in self.columns().items() if name != "scheme"}
 
     def _cells(self) -> list[list[str]]:
-        head = ["scheme", "max/mean", "std/mean", "p99/mean", "join moved", "in vain", "leave moved", "in vain"]
+        head = ["scheme", "max/mean", "std/mean", "p99/mean", "join moved", "excess", "leave moved", "excess"]
         rows = [[*head, "ns", "bytes"]]
         for i, scheme in enumerate(self.scheme):
             balance = [f"{it[i]:.3f}" for it in (self.max_over_mean, self.std_over_mean, self.p99_over_mean)]
@@ -133,7 +133,7 @@ def compare(
     seed : int, optional
         The seed of random keys, 0 by default. Not allowed with your own keys.
     repeats : int
-        How often lookups are timed; the shortest time counts.
+        The number of times that the lookups are timed. The shortest time is reported.
 
     Returns
     -------
@@ -148,28 +148,28 @@ def compare(
     ([0.0, 0.0], True)
     """
     repeats = whole(repeats, "repeats", 1, 1000)
-    tried = _tried(keys, seed)
+    test_keys = _test_keys(keys, seed)
     if isinstance(nodes, Mapping):
-        raise ParameterTypeError("nodes", nodes, "names, or how many; for weights give placements as schemes")
+        raise ParameterTypeError("nodes", nodes, "names or a number of nodes; for weights, pass placements as schemes")
     if nodes is not None and isinstance(schemes, Mapping):
-        raise ParameterError("nodes", nodes, "nothing beside placements of one's own, which have theirs")
-    placements = _placements(names_of(10 if nodes is None else nodes), tried, schemes)
-    rows = [_measure(it, tried, repeats) for it in placements.values()]
+        raise ParameterError("nodes", nodes, "None when schemes holds placements, which have their own nodes")
+    placements = _placements(names_of(10 if nodes is None else nodes), test_keys, schemes)
+    rows = [_measure(it, test_keys, repeats) for it in placements.values()]
     columns: dict[str, Any] = {name: np.array([row[name] for row in rows]) for name in rows[0]}
     servers = {len(it) for it in placements.values()}
-    return Comparison(list(placements), max(servers), len(tried), **columns)
+    return Comparison(list(placements), max(servers), len(test_keys), **columns)
 
 
-def _tried(keys: Any, seed: int | None) -> Any:
-    """The keys that placements are tried with: given ones, or random integers."""
+def _test_keys(keys: Any, seed: int | None) -> Any:
+    """Return the keys to measure with: the given keys, or that many random integers."""
     if isinstance(keys, int | np.integer) and not isinstance(keys, bool):
         count = whole(keys, "keys", 1, 2**31 - 1)
         fits(48 * count, "keys", count)
         drawn = np.random.default_rng(whole(0 if seed is None else seed, "seed", 0, 2**64 - 1))
         return drawn.integers(0, 2**64, count, np.uint64)
     if seed is not None:
-        raise ParameterError("seed", seed, "nothing beside keys of one's own")
-    given = kept(keys)
+        raise ParameterError("seed", seed, "None when the keys are given explicitly")
+    given = reiterable(keys)
     if not len(given):
         raise ParameterError("keys", keys, "at least one key")
     return given
@@ -185,10 +185,10 @@ def _placements(
         found = dict(schemes)
     else:
         found = {}
-        wanted = BY_NAME if schemes is None else [schemes] if isinstance(schemes, str) else schemes
-        if not isinstance(wanted, Iterable) or isinstance(wanted, bytes | np.ndarray):
+        names = BY_NAME if schemes is None else [schemes] if isinstance(schemes, str) else schemes
+        if not isinstance(names, Iterable) or isinstance(names, bytes | np.ndarray):
             raise ParameterTypeError("schemes", schemes, "names of placements, or placements by name")
-        for name in wanted:
+        for name in names:
             choice(name, "schemes", tuple(BY_NAME))
             options: dict[str, Any] = {"vnodes": 100} if name in ("ring", "bounded") else {}
             if BY_NAME[name] is AlphabeticalRanges:

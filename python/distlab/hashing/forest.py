@@ -19,7 +19,7 @@ from ..units import called, text
 from ._keys import Key, column
 from ._servers import whole
 from ._values import Pairs, Value, Values, pair_columns
-from .merkle import MerkleTree, TreeDiff, _of_pairs, _range
+from .merkle import MerkleTree, TreeDiff, _errors_name_pairs, _range
 from .ring import HashRing, Range
 
 __all__ = ["ForestDiff", "MerkleForest"]
@@ -83,17 +83,17 @@ class ForestDiff(Savable):
         """Return columns for pandas or polars, one row for each range that both nodes store."""
         names = ("hashes", "bytes", "scan_hashes", "scan_bytes")
         numbers = {name: [getattr(diff, name) for diff in self.ranges.values()] for name in names}
-        places = {"first": [it.first for it in self.ranges], "last": [it.last for it in self.ranges]}
-        return Columns(places | {"keys": [len(diff) for diff in self.ranges.values()]} | numbers)
+        bounds = {"first": [it.first for it in self.ranges], "last": [it.last for it in self.ranges]}
+        return Columns(bounds | {"keys": [len(diff) for diff in self.ranges.values()]} | numbers)
 
     def __len__(self) -> int:
         return sum(map(len, self.ranges.values()))
 
     def __repr__(self) -> str:
-        unlike = sum(1 for diff in self.ranges.values() if diff)
+        differing = sum(1 for diff in self.ranges.values() if diff)
         return (
-            f"<ForestDiff of {len(self)} keys in {unlike} of {len(self.ranges)} common ranges: {self.hashes} hashes, "
-            f"{self.bytes} bytes (full scan: {self.scan_hashes} hashes, {self.scan_bytes} bytes)>"
+            f"<ForestDiff of {len(self)} keys in {differing} of {len(self.ranges)} common ranges: "
+            f"{self.hashes} hashes, {self.bytes} bytes (full scan: {self.scan_hashes} hashes, {self.scan_bytes} bytes)>"
         )
 
 
@@ -151,7 +151,7 @@ class MerkleForest(Savable):
         *,
         copies: int = 3,
         leaves: int = 256,
-        hash: str = "sha256",  # noqa: A002 (the name that everybody uses)
+        hash: str = "sha256",  # noqa: A002
         encoding: Literal["framed", "concatenated"] = "framed",
     ) -> None:
         if not isinstance(ring, HashRing):
@@ -165,7 +165,9 @@ class MerkleForest(Savable):
         self._ends = np.unique(ring.positions)
         holders = _holders(ring, self._ends, self.copies)
         self._holders = [[ring.nodes[it] for it in row] for row in holders.tolist()]
-        fits(64 * leaves * sum(node in it for it in self._holders), "leaves", leaves)  # two hashes for each leaf
+        fits(
+            64 * leaves * sum(node in it for it in self._holders), "leaves", leaves
+        )  # The node hashes take about 64 bytes per leaf.
         self.trees: dict[Range, MerkleTree] = {}
         self._by_index: dict[int, MerkleTree] = {}
         ends = [int(it) for it in self._ends]
@@ -189,14 +191,14 @@ class MerkleForest(Savable):
             As for :class:`MerkleTree`. Pairs in ranges that the node does not store are ignored.
         """
         keys, found = pair_columns(pairs, values)
-        with _of_pairs(values):
-            places = self._places(keys)
-            # A column is its kind, its entries, and for numpy's text how wide they are.
-            if (count := len(found[1]) // (found[2] or 1)) != len(places):
-                raise ParameterError("values", count, f"one for each of {len(places)} keys")
-            _known(found, np.flatnonzero(~np.isin(places, list(self._by_index))))
-            order = np.argsort(places, kind="stable")
-            cuts = np.searchsorted(places[order], np.arange(len(self._ends) + 1))
+        with _errors_name_pairs(values):
+            indices = self._range_indices(keys)
+            # A column is (kind, data, width), where width is nonzero only for fixed-width strings.
+            if (count := len(found[1]) // (found[2] or 1)) != len(indices):
+                raise ParameterError("values", count, f"one for each of {len(indices)} keys")
+            _check_value_types(found, np.flatnonzero(~np.isin(indices, list(self._by_index))))
+            order = np.argsort(indices, kind="stable")
+            cuts = np.searchsorted(indices[order], np.arange(len(self._ends) + 1))
             changed = {}
             for i, tree in self._by_index.items():
                 chosen = order[cuts[i] : cuts[i + 1]]
@@ -208,13 +210,13 @@ class MerkleForest(Savable):
 
     def copy(self) -> MerkleForest:
         """Return an independent copy."""
-        made = object.__new__(type(self))
-        made.__dict__.update(self.__dict__)
-        made.trees = {it: tree.copy() for it, tree in self.trees.items()}
-        made._by_index = dict(zip(self._by_index, made.trees.values(), strict=True))
-        return made
+        other = object.__new__(type(self))
+        other.__dict__.update(self.__dict__)
+        other.trees = {it: tree.copy() for it, tree in self.trees.items()}
+        other._by_index = dict(zip(self._by_index, other.trees.values(), strict=True))
+        return other
 
-    def _places(self, keys: Any) -> npt.NDArray[np.intp]:
+    def _range_indices(self, keys: Any) -> npt.NDArray[np.intp]:
         positions = _core.merkle_positions(self._hash, self._bits, keys)
         if self._bits > 64:
             ends = list(self._ends)
@@ -232,10 +234,11 @@ class MerkleForest(Savable):
             If this node does not store the key.
         """
         with called("key", "keys[0]"):
-            place = int(self._places(column([key], "key"))[0])
-        if place not in self._by_index:
-            raise ParameterError("key", key, f"one that {self.node!r} has; it is on {', '.join(self._holders[place])}")
-        return self._by_index[place]
+            index = int(self._range_indices(column([key], "key"))[0])
+        if index not in self._by_index:
+            replicas = ", ".join(self._holders[index])
+            raise ParameterError("key", key, f"a key that {self.node!r} stores; this one is on {replicas}")
+        return self._by_index[index]
 
     def put(self, key: Key, value: Value) -> bool:
         """Add or replace a pair. Returns whether the key is new."""
@@ -283,8 +286,8 @@ class MerkleForest(Savable):
         return self.copy()
 
     def __contains__(self, key: Any) -> bool:
-        place = int(self._places(column([key], "key"))[0])
-        return place in self._by_index and key in self._by_index[place]
+        index = int(self._range_indices(column([key], "key"))[0])
+        return index in self._by_index and key in self._by_index[index]
 
     def __len__(self) -> int:
         return sum(map(len, self.trees.values()))
@@ -297,15 +300,15 @@ class MerkleForest(Savable):
 
 
 def _holders(ring: HashRing, ends: npt.NDArray[Any], copies: int) -> npt.NDArray[np.int32]:
-    """Who holds the copies of the range that ends at each position, as the ring says (it knows the racks)."""
+    """Return the replicas of the range that ends at each position, using the ring's rack-aware preference lists."""
     racks = {node: rack for node, rack in ring.racks.items() if rack is not None}
     tokens = {node: [int(it) for it in ring.tokens(node)] for node in ring.nodes}
     plain = HashRing(tokens=tokens, bits=ring.bits, hash="identity", racks=racks or None)
     return plain.preference_lists(ends if ring.bits <= 64 else ends.tolist(), copies)
 
 
-def _known(values: tuple[str, Any, int], left_out: npt.NDArray[np.intp]) -> None:
-    """Values of pairs that are left out have to be values, too."""
+def _check_value_types(values: tuple[str, Any, int], left_out: npt.NDArray[np.intp]) -> None:
+    """Check the types of the values in the rows ``left_out``, which no tree will see."""
     if values[0] != "list":
         return
     kinds = (int, float, str, bytes, bytearray, uuid.UUID, np.number)
@@ -315,7 +318,7 @@ def _known(values: tuple[str, Any, int], left_out: npt.NDArray[np.intp]) -> None
 
 
 def _take(given: tuple[str, Any, int], chosen: npt.NDArray[np.intp]) -> tuple[str, Any, int]:
-    """These rows of a column."""
+    """Return the rows ``chosen`` of a column."""
     kind, data, width = given
     if isinstance(data, list):
         return kind, [data[i] for i in chosen.tolist()], width

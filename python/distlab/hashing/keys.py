@@ -17,7 +17,7 @@ from ._servers import whole
 __all__ = ["sample_keys"]
 
 _KINDS = ("words", "urls", "integers", "uuids")
-_MOST = 2**24
+_MAX_KEYS = 2**24
 
 
 @overload
@@ -31,7 +31,7 @@ def sample_keys(kind: Literal["uuids"], n: int | None = None, seed: int = 0) -> 
 
 
 def sample_keys(kind: str = "words", n: int | None = None, seed: int = 0) -> Any:
-    """Return different keys, the same ones at each call.
+    """Return distinct sample keys. The same arguments always give the same keys.
 
     Parameters
     ----------
@@ -73,7 +73,7 @@ def sample_keys(kind: str = "words", n: int | None = None, seed: int = 0) -> Any
         words = _words()
         count = len(words) if n is None else whole(n, "n", 0, len(words))
         return words[np.arange(count) * len(words) // max(count, 1)]
-    count = 100_000 if n is None else whole(n, "n", 0, _MOST)
+    count = 100_000 if n is None else whole(n, "n", 0, _MAX_KEYS)
     if kind == "uuids":
         raw = _random(2 * count, seed).astype("<u8").tobytes()
         return [uuid.UUID(bytes=raw[i : i + 16], version=4) for i in range(0, len(raw), 16)]
@@ -91,7 +91,7 @@ def _words() -> npt.NDArray[np.str_]:
 
 
 def _random(count: int, seed: int) -> npt.NDArray[np.uint64]:
-    # What bit generators give is promised to stay; what is drawn from their bits is not.
+    # numpy guarantees a stable stream only for raw bit generators, not for the distributions built on them.
     found = np.empty(count, np.uint64)
     found[:] = np.random.PCG64(seed).random_raw(count)
     return found
@@ -100,7 +100,7 @@ def _random(count: int, seed: int) -> npt.NDArray[np.uint64]:
 def _urls(count: int, seed: int) -> npt.NDArray[np.str_]:
     words = np.char.lower(sample_keys("words", 4096))
     bits = _random(count, seed)
-    # The square of a uniform number: few hosts have many pages.
+    # Squaring a uniform number skews the hosts, so that a few have many pages.
     host = ((bits & np.uint64(0xFFFF)).astype(np.int64) ** 2 * len(words)) >> 32
     first = (bits >> np.uint64(16) & np.uint64(4095)).astype(np.int64)
     second = (bits >> np.uint64(28) & np.uint64(4095)).astype(np.int64)

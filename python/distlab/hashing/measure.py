@@ -29,9 +29,9 @@ class Load(Savable):
     fair : numpy.ndarray of float64
         The fair share of each server: its number of keys if the weights were met exactly.
     max_over_mean : float
-        The load of the fullest server, relative to its fair share.
+        The load of the most loaded server, relative to its fair share.
     min_over_mean : float
-        The load of the emptiest server, relative to its fair share.
+        The load of the least loaded server, relative to its fair share.
     std_over_mean : float
         The standard deviation of the relative loads (of the whole population, not of a sample).
     p99_over_mean : float
@@ -101,7 +101,7 @@ class Load(Savable):
 
 
 def load_of(nodes: list[str], counts: npt.NDArray[np.int64], weights: npt.NDArray[np.float64]) -> Load:
-    """Compare loads with the fair share."""
+    """Return a :class:`Load` whose fair shares are proportional to the weights."""
     return Load(nodes, counts, counts.sum() * weights / weights.sum())
 
 
@@ -157,16 +157,14 @@ class Movement(Savable):
         }
 
     def __repr__(self) -> str:
-        return (
-            f"<Movement of {self.moved} of {self.keys} keys ({self.fraction:.2%}), {self.unnecessary} of them in vain>"
-        )
+        return f"<Movement of {self.moved} of {self.keys} keys ({self.fraction:.2%}), {self.unnecessary} unnecessary>"
 
 
 _Side = tuple[list[str], Sequence[float], npt.NDArray[np.int32]]
 
 
 def movement(before: _Side, after: _Side) -> Movement:
-    """Compare two assignments of the same keys."""
+    """Compare two assignments of the same keys, each given as ``(names, weights, server index of each key)``."""
     nodes = list(dict.fromkeys([*before[0], *after[0]]))
     number = {name: i for i, name in enumerate(nodes)}
     sides = [np.array([number[name] for name in side[0]], np.int32)[side[2]] for side in (before, after)]
@@ -177,18 +175,18 @@ def movement(before: _Side, after: _Side) -> Movement:
     share = np.zeros((2, count))
     for row, (names, weights, _) in zip(share, (before, after), strict=True):
         row[[number[name] for name in names]] = np.array(weights) / sum(weights)
-    # Relative to each other: of those who are there before and after, whose weight changes?
+    # Among the servers that exist on both sides, find those whose share changes relative to the others.
     both = (share > 0).all(axis=0)
     was, now = (row / row[both].sum() if both.any() else row for row in share)
     gives = ~(share[1] > 0) | (both & (now < was * (1 - 1e-12)))
     takes = ~(share[0] > 0) | (both & (now > was * (1 + 1e-12)))
     stays = np.trace(matrix)
-    vain = matrix[np.ix_(~gives, ~takes)].sum() - np.trace(matrix[np.ix_(~gives & ~takes, ~gives & ~takes)])
+    excess = matrix[np.ix_(~gives, ~takes)].sum() - np.trace(matrix[np.ix_(~gives & ~takes, ~gives & ~takes)])
     total = int(pairs.sum())
     return Movement(
         keys=total,
         moved=total - int(stays),
-        unnecessary=int(vain),
+        unnecessary=int(excess),
         mask=sides[0] != sides[1],
         nodes=nodes,
         matrix=matrix.astype(np.int64),

@@ -1,4 +1,4 @@
-"""Merkle trees, with which two replicas find the keys on which they differ without sending all of them."""
+"""Merkle trees for anti-entropy: two replicas find the keys on which they differ without sending all keys."""
 
 from __future__ import annotations
 
@@ -73,9 +73,9 @@ class TreeDiff(Savable):
     depth : int
         The number of levels below the root: log2 of the number of leaves.
     messages : list of Message
-        All messages, in order. The replicas take turns. The answer to hashes is one bit for each (does it differ?), and
-        the hashes of the two children of those that differ; for leaves that differ, their keys and the hashes of their
-        pairs. The answer to keys is the verdict. Numbers take 4 bytes.
+        All messages, in order. The replicas alternate. The response to a list of hashes has one bit per hash, set if it
+        differs, and the hashes of both children of each differing node. For differing leaves it has their keys and pair
+        hashes instead. The response to those keys is the final ``"verdict"`` message. Length fields take 4 bytes.
     hashes, bytes : int
         The number of node hashes, and the number of bytes, in all messages.
     scan_hashes, scan_bytes : int
@@ -187,18 +187,18 @@ class MerkleProof(Savable):
         """Return whether the tree with this root contains the pair. O(log n)."""
         if value is None:
             raise ParameterTypeError("value", value, "an int, float, str, bytes or uuid.UUID")
-        return self._leads(root, key, value=value)
+        return self._verify(root, key, value=value)
 
-    def verify_hash(self, root: bytes, hash: bytes) -> bool:  # noqa: A002 (what it is)
+    def verify_hash(self, root: bytes, hash: bytes) -> bool:  # noqa: A002
         """Return whether the tree with this root contains a pair with this hash."""
-        return self._leads(root, "", hash=_given(hash))
+        return self._verify(root, "", hash=_hash_bytes(hash))
 
-    def _leads(self, root: bytes, key: Key, **what: Any) -> bool:
+    def _verify(self, root: bytes, key: Key, **given: Any) -> bool:
         if not isinstance(root, bytes):
             raise ParameterTypeError("root", root, "bytes")
         kind = (self.hash, self.encoding, whole(self.width, "width", 1, 32))
         leaf = whole(self.leaf, "leaf", 0, 2**32 - 1)
-        return _core.merkle_verify(kind, leaf, self.before, self.after, self.siblings, root, key, **what)
+        return _core.merkle_verify(kind, leaf, self.before, self.after, self.siblings, root, key, **given)
 
     @property
     def size_bytes(self) -> int:
@@ -216,9 +216,9 @@ class MerkleTree:
     Parameters
     ----------
     pairs : mapping, iterable of pairs, or keys
-        The initial pairs. If a key occurs several times, the last pair counts. A key is an int, a str, bytes or a
-        ``uuid.UUID``; a value may also be a float. Text and its UTF-8 bytes are the same key, an integer and its bytes
-        are not.
+        The initial pairs. If a key occurs several times, the last pair wins. A key is an int, a str, bytes or a
+        ``uuid.UUID``; a value may also be a float. A text and its UTF-8 bytes are the same key, but an integer and its
+        bytes are not.
     values : array or iterable, optional
         The values, if ``pairs`` contains only keys. Numpy arrays are fastest.
     hash : {"sha256", "sha1", "blake3", "md5"}
@@ -240,9 +240,10 @@ class MerkleTree:
         The first and the last position that the tree covers, which may wrap around past 0; by default the whole ring.
         Dynamo keeps one tree for the range of each virtual node: see :class:`MerkleForest`.
     encoding : {"framed", "concatenated"}
-        What is hashed. ``"framed"`` (the default) first adds what kind of node it is and the length of the key (inner
-        nodes as in RFC 6962). ``"concatenated"`` is the lecture notes' ``H(key || value)`` and ``H(left || right)``,
-        which is ambiguous: ("ab", "c") and ("a", "bc") have the same hash, and a pair can have that of an inner node.
+        How pairs and nodes are encoded for hashing. ``"framed"`` (the default) adds a prefix with the node type and the
+        key length; inner nodes follow RFC 6962. ``"concatenated"`` is the textbook ``H(key || value)`` and
+        ``H(left || right)``, which is ambiguous: ("ab", "c") and ("a", "bc") have the same hash, and a pair can collide
+        with an inner node.
 
     Raises
     ------
@@ -252,8 +253,8 @@ class MerkleTree:
 
     Notes
     -----
-    ``put`` and ``delete`` hash one leaf and log2 L nodes. Building a tree of n pairs takes O(n log n) for sorting, and
-    hashes each pair and each node above one once. ``diff`` takes O(d log L) for d differences.
+    ``put`` and ``delete`` rehash one leaf and log2 L inner nodes. Building a tree of n pairs takes O(n log n) time for
+    sorting, and hashes each pair and each of its ancestors once. ``diff`` takes O(d log L) time for d differences.
 
     Sources: R. Merkle, A Digital Signature Based on a Conventional Encryption Function, CRYPTO 1987; DeCandia et
     al., Dynamo, SOSP 2007, section 4.7.
@@ -275,12 +276,12 @@ class MerkleTree:
         pairs: Pairs | None = None,
         values: Values | None = None,
         *,
-        hash: str = "sha256",  # noqa: A002 (the name that everybody uses)
+        hash: str = "sha256",  # noqa: A002
         leaves: int | None = None,
         order: Literal["hash", "key"] = "hash",
         splits: Sequence[Key] | npt.NDArray[Any] | None = None,
         ring: HashRing | None = None,
-        range: tuple[int, int] | Range | None = None,  # noqa: A002 (what it is)
+        range: tuple[int, int] | Range | None = None,  # noqa: A002
         encoding: Literal["framed", "concatenated"] = "framed",
     ) -> None:
         for name, word in (("hash", hash), ("order", order), ("encoding", encoding)):
@@ -290,17 +291,17 @@ class MerkleTree:
         columns = None if pairs is None else pair_columns(pairs, values)
         if order == "hash":
             if splits is not None:
-                raise ParameterError("splits", splits, "nothing with order='hash'")
+                raise ParameterError("splits", splits, "None with order='hash'")
             count = _DEFAULT_LEAVES if leaves is None else whole(leaves, "leaves", 1, 2**24)
             self._native = _core.merkle_hashed(hash, encoding, count, *_range(ring, range))
         elif order == "key":
             if ring is not None or range is not None:
-                raise ParameterError("range", range or ring, "nothing with order='key'")
+                raise ParameterError("range", range or ring, "None with order='key'")
             self._native = _core.merkle_sorted(hash, encoding, _splits(splits, leaves, columns))
         else:
             raise ParameterError("order", order, "'hash' or 'key'")
         if columns is not None:
-            with _of_pairs(values):
+            with _errors_name_pairs(values):
                 self._native.update(*columns)
 
     @classmethod
@@ -337,18 +338,18 @@ class MerkleTree:
         if encoding is not None:
             choice(encoding, "encoding", ("framed", "concatenated"))
         if isinstance(hashes, Mapping):
-            keys, found = list(hashes.keys()), [_given(it, f"hashes[{key!r}]") for key, it in hashes.items()]
+            keys, found = list(hashes.keys()), [_hash_bytes(it, f"hashes[{key!r}]") for key, it in hashes.items()]
         elif isinstance(hashes, Sequence) and not isinstance(hashes, (str, bytes, bytearray)):
-            keys, found = [*_range_of(len(hashes))], [_given(it, f"hashes[{at}]") for at, it in enumerate(hashes)]
+            keys, found = [*_range_of(len(hashes))], [_hash_bytes(it, f"hashes[{at}]") for at, it in enumerate(hashes)]
         else:
             raise ParameterTypeError("hashes", hashes, "a mapping or a sequence of hashes")
         if not found or len({len(it) for it in found}) > 1:
-            raise ParameterError("hashes", hashes, "at least one hash, and all of one length")
+            raise ParameterError("hashes", hashes, "at least one hash, all of the same length")
         width = len(found[0]) if hash == "concatenation" else None
         with called("hashes", "keys"):
             splits = _core.merkle_splits(("list", keys, 0))
         if len(splits) != len(keys) - 1:
-            raise ParameterError("hashes", hashes, "keys that differ")
+            raise ParameterError("hashes", hashes, "distinct keys")
         tree = object.__new__(cls)
         tree._native = _core.merkle_sorted("sha256" if width else hash, encoding or "framed", splits, width)
         for key, it in zip(keys, found, strict=True):
@@ -459,17 +460,17 @@ class MerkleTree:
         """
         return self._native.put(key, value)
 
-    def put_hash(self, key: Key, hash: bytes | str) -> bool:  # noqa: A002 (what it is)
+    def put_hash(self, key: Key, hash: bytes | str) -> bool:  # noqa: A002
         """Add or replace a pair by its hash alone, given as bytes or hexadecimal text."""
-        return self._native.put_hash(key, _given(hash))
+        return self._native.put_hash(key, _hash_bytes(hash))
 
     def update(self, pairs: Pairs, values: Values | None = None) -> None:
-        """Add or replace many pairs, and hash each node above them once. If an error is raised, none is added.
+        """Add or replace many pairs, rehashing each affected node once. If an error is raised, no pair is added.
 
-        Can be interrupted while pairs are read and hashed; into an empty tree, at any time.
+        Ctrl-C interrupts the call while pairs are read and hashed, and at any point if the tree was empty.
         """
         columns = pair_columns(pairs, values)
-        with _of_pairs(values):
+        with _errors_name_pairs(values):
             self._native.update(*columns)
 
     def delete(self, key: Key) -> None:
@@ -572,8 +573,8 @@ _range_of = range  # MerkleTree.__init__ has a parameter of that name.
 
 
 @contextmanager
-def _of_pairs(values: Values | None) -> Iterator[None]:
-    """Where values came with their keys, what is wrong with them is wrong with the pairs."""
+def _errors_name_pairs(values: Values | None) -> Iterator[None]:
+    """Report errors in the keys as errors in ``pairs``, and also errors in the values if they came from ``pairs``."""
     with called("pairs", "keys"):
         if values is not None:
             yield
@@ -582,12 +583,12 @@ def _of_pairs(values: Values | None) -> Iterator[None]:
                 yield
 
 
-def _given(hash_: Any, parameter: str = "hash") -> bytes:
+def _hash_bytes(hash_: Any, parameter: str = "hash") -> bytes:
     if isinstance(hash_, str):
         try:
             return bytes.fromhex(hash_)
         except ValueError:
-            raise ParameterError(parameter, hash_, "hexadecimal digits, two a byte") from None
+            raise ParameterError(parameter, hash_, "hexadecimal text with two digits per byte") from None
     if not isinstance(hash_, (bytes, bytearray)):
         raise ParameterTypeError(parameter, hash_, "bytes or hexadecimal text")
     return bytes(hash_)
@@ -599,15 +600,15 @@ def _range(ring: HashRing | None, given: tuple[int, int] | Range | None) -> tupl
         if not isinstance(ring, HashRing):
             raise ParameterTypeError("ring", ring, "a HashRing")
         if ring.placement not in ("hashed", "even", "given"):
-            raise ParameterError("ring", ring, "a ring that hashes keys as they are, not another library's")
+            raise ParameterError("ring", ring, "a native ring, not one that emulates another library")
         hash_, bits = ring.hash, ring.bits
     if given is None:
         return hash_, bits, 0, 2**bits - 1
-    first, last = (given.first, given.last) if isinstance(given, Range) else _two(given)
+    first, last = (given.first, given.last) if isinstance(given, Range) else _first_and_last(given)
     return hash_, bits, whole(first, "range", 0, 2**bits - 1), whole(last, "range", 0, 2**bits - 1)
 
 
-def _two(given: Any) -> tuple[Any, Any]:
+def _first_and_last(given: Any) -> tuple[Any, Any]:
     try:
         first, last = given
     except (TypeError, ValueError):
@@ -622,10 +623,10 @@ def _splits(splits: Any, leaves: int | None, columns: Any) -> list[Any]:
         with called("pairs", "keys"):
             found = _core.merkle_splits(keys, count)
         if count is not None and len(found) + 1 < count:
-            raise ParameterError("leaves", count, f"at most one a key, with order='key': {len(found) + 1}")
+            raise ParameterError("leaves", count, f"at most one leaf per key with order='key', here {len(found) + 1}")
         return found
     if leaves is not None:
-        raise ParameterError("leaves", leaves, "nothing beside splits")
+        raise ParameterError("leaves", leaves, "None when splits are given")
     if (
         isinstance(splits, str | bytes | bytearray | Mapping)
         or not isinstance(splits, Iterable)

@@ -11,7 +11,7 @@ import numpy.typing as npt
 from .. import _core
 from ..errors import ParameterTypeError
 from ..units import text
-from ._keys import Key, Keys, column, kept
+from ._keys import Key, Keys, column, reiterable
 from ._servers import Nodes, Racks, Servers, Weights, equal_servers_of, names_of, number
 from .measure import Load, Movement, load_of, movement
 
@@ -23,14 +23,14 @@ _P = TypeVar("_P", bound="Placement")
 class Placement:
     """The base class of placements, which assign keys to servers.
 
-    A key is an int, a str, bytes or a ``uuid.UUID``. Equal keys are treated alike in any container: 7 in a list is 7 in
-    an array of any integer type, and text is its UTF-8 bytes (so ``"a"`` and ``b"a"`` are one key). An integer is
-    hashed as eight bytes, little-endian, in two's complement; one of 2^64 or more as sixteen; a UUID as its sixteen
-    bytes.
+    A key is an int, a str, bytes or a ``uuid.UUID``. Its container does not matter: 7 in a list is the same key as 7 in
+    an array of any integer type. Text is hashed as its UTF-8 bytes, so ``"a"`` and ``b"a"`` are the same key. An
+    integer is hashed as eight bytes of little-endian two's complement, or sixteen if it is 2^64 or more, and a UUID as
+    its sixteen bytes.
 
     Placements are compared by value, and can be copied and pickled. ``add``, ``remove`` and ``reweight`` change them in
-    place. Use ``copy`` before to keep the old one; it copies data only when one of the two changes. Lookups that are
-    running in another thread do not see the changes.
+    place, so call ``copy`` first to keep the old one. Copies share their data until one of them changes. A lookup that
+    is already running in another thread does not see a change.
     """
 
     _native: _core.Placement
@@ -114,11 +114,11 @@ class Placement:
         Returns
         -------
         Movement
-            Which keys moved between which servers, and how many of them unnecessarily.
+            The keys that moved, their old and new servers, and the number of unnecessary moves.
         """
         if not isinstance(after, Placement):
             raise ParameterTypeError("after", after, "a placement")
-        taken = kept(keys)
+        taken = reiterable(keys)
         return movement(
             (self.nodes, self._native.weights(), self.lookup_many(taken)),
             (after.nodes, after._native.weights(), after.lookup_many(taken)),
@@ -133,7 +133,7 @@ class Placement:
             If a name exists already, a weight is not above zero, or the placement does not support weights or racks.
             Nothing is changed then.
         """
-        self._native.add(*self._servers(self._fresh(nodes), weights, racks))
+        self._native.add(*self._servers(self._require_names(nodes), weights, racks))
 
     @staticmethod
     def _servers(nodes: Nodes, weights: Weights, racks: Racks) -> Servers:
@@ -149,7 +149,7 @@ class Placement:
         ParameterError
             If no server would be left.
         """
-        self._native.remove(names_of(self._fresh(nodes)))
+        self._native.remove(names_of(self._require_names(nodes)))
 
     def reweight(self, node: str, weight: float) -> None:
         """Change the weight of a server."""
@@ -161,8 +161,8 @@ class Placement:
         return type(self)._of(self._native.copy())
 
     @staticmethod
-    def _fresh(nodes: Nodes) -> Nodes:
-        # A number of nodes says who they are when a placement is made, but not who joins or leaves.
+    def _require_names(nodes: Nodes) -> Nodes:
+        # A count can name the nodes of a new placement, but cannot say which nodes join or leave.
         if isinstance(nodes, (int, np.integer)):
             raise ParameterTypeError("nodes", nodes, "names as strings")
         return nodes
@@ -192,11 +192,11 @@ class Placement:
     def __contains__(self, node: object) -> bool:
         return isinstance(node, str) and node in self._native.nodes()
 
-    def _about(self) -> str:
+    def _summary(self) -> str:
         return ""
 
     def __repr__(self) -> str:
-        about = self._about()
+        about = self._summary()
         return f"<{type(self).__name__} of {len(self)} nodes{about and ', ' + about}>"
 
 

@@ -1,4 +1,4 @@
-"""Which data servers have to copy when a ring changes, and how long that takes."""
+"""Rebalancing plans: the data that servers must transfer when a ring changes, and how long that takes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..frames import Columns
 from ..units import Bandwidth, Size, choice, flag, real
-from ._keys import Keys, column, kept
+from ._keys import Keys, column, reiterable
 from ._servers import names_of, whole
 from .ring import HashRing
 
@@ -39,7 +39,7 @@ class MovementPlan(Savable):
     bytes : numpy.ndarray of uint64
         The size of each copy in bytes.
     survivors : numpy.ndarray of int32
-        How many of the servers that stored these keys before still do.
+        The number of surviving replicas of each transfer's keys.
     start, stop : numpy.ndarray of float64
         When each copy starts and ends, in seconds.
     lost_bytes : int
@@ -104,10 +104,12 @@ class MovementPlan(Savable):
             found[pair] = found.get(pair, 0) + int(size)
         return found
 
-    def under_way(self, at: float) -> npt.NDArray[np.intp]:
+    def in_progress(self, at: float) -> npt.NDArray[np.intp]:
         """Return the rows of the copies that are in progress at a time in seconds."""
         when = real(at, "at", "a time in seconds", least=-np.inf)
         return np.flatnonzero((self.start <= when) & (when < self.stop))
+
+    under_way = in_progress
 
     def columns(self) -> dict[str, Any]:
         """Return the columns by name, with the names of the servers, for a data frame."""
@@ -135,7 +137,7 @@ class MovementPlan(Savable):
 def movement_plan(
     before: HashRing,
     after: HashRing,
-    bytes: Size | None = None,  # noqa: A002 (what is counted)
+    bytes: Size | None = None,  # noqa: A002
     keys: Keys | None = None,
     sizes: Any = None,
     copies: int = 1,
@@ -147,9 +149,10 @@ def movement_plan(
 ) -> MovementPlan:
     """Plan which data to copy between servers when a ring changes.
 
-    Each server that newly has to store a key gets a copy: from a server that no longer has to store it, if there is
-    one, otherwise from the one that has sent the least so far. Neighbouring ranges with the same two servers are one
-    copy. A server sends one copy at a time and receives one at a time, and each copy starts as soon as both are free.
+    Every new replica of a key receives a copy. The source is a server that gives up the key, if there is one, and
+    otherwise the replica that has sent the least so far. Adjacent ranges between the same two servers are merged into
+    one copy. A server sends one copy at a time and receives one at a time, and each copy starts as soon as both servers
+    are free.
 
     Parameters
     ----------
@@ -160,16 +163,17 @@ def movement_plan(
     keys, sizes : array or iterable, optional
         Instead of ``bytes``: the keys, and the size of each in bytes; 1 by default, so that sizes count keys.
     copies : int
-        How many servers store each key: the first ``copies`` of its preference list.
+        The replication factor. Each key is stored on the first ``copies`` servers of its preference list.
     racks : bool
         Whether to place the copies in different racks where possible (on rings with racks).
     lost : str or iterable of str
         Servers that have crashed, and so cannot send.
     send, receive : float, str, or mapping of str to these
-        The limit for each server, in bytes per second or such as ``"1Gbps"``; ``receive`` equals ``send`` by default.
+        The bandwidth of each server, in bytes per second or as text such as ``"1Gbps"``. ``receive`` defaults to
+        ``send``.
     order : {"endangered", "largest", "ring"}
-        Which copies start first: those of data with the fewest remaining copies (and of these the largest), the
-        largest, or in order of position.
+        The priority of the copies: data with the fewest surviving replicas first (then the largest), the largest first,
+        or ring order.
 
     Returns
     -------
@@ -196,16 +200,16 @@ def movement_plan(
             raise ParameterTypeError(parameter, ring, "a HashRing")
     choice(order, "order", ("endangered", "largest", "ring"))
     if keys is not None and bytes is not None:
-        raise ParameterError("bytes", bytes, "nothing beside keys")
+        raise ParameterError("bytes", bytes, "None when keys are given")
     if keys is None and sizes is not None:
-        raise ParameterError("sizes", sizes, "nothing without keys")
-    gone = names_of(lost, "lost") if not isinstance(lost, tuple) or lost else []
+        raise ParameterError("sizes", sizes, "None unless keys are given")
+    failed = names_of(lost, "lost") if not isinstance(lost, tuple) or lost else []
     found = _core.transfers(
         before._native,
         after._native,
         copies=whole(copies, "copies", 1, min(len(before), len(after))),
         racks_apart=flag(racks, "racks"),
-        lost=gone,
+        lost=failed,
         bytes=units.size(2**30 if bytes is None else bytes, "bytes", least=0, most=2**63),
         **_content(keys, sizes),
     )
@@ -234,7 +238,7 @@ def movement_plan(
 def _content(keys: Keys | None, sizes: Any) -> dict[str, Any]:
     if keys is None:
         return {}
-    taken = column(kept(keys))
+    taken = column(reiterable(keys))
     count = len(taken[1]) // max(taken[2], 1)
     if sizes is None:
         return {"keys": taken, "sizes": np.ones(count, np.uint64)}
@@ -247,7 +251,7 @@ def _content(keys: Keys | None, sizes: Any) -> dict[str, Any]:
     if given.shape != (count,):
         raise ParameterError("sizes", given.shape, f"one for each of {count} keys")
     if given.dtype.kind == "i" and (given < 0).any():
-        raise ParameterError("sizes", given.min(), "no negative numbers")
+        raise ParameterError("sizes", given.min(), "sizes of at least 0")
     return {"keys": taken, "sizes": np.ascontiguousarray(given, np.uint64)}
 
 

@@ -72,8 +72,8 @@ class HashRing(Placement):
         The ring has 2^bits positions. From 1 to 128, by default 64 (32 for hash functions of 32 bits).
     hash : str
         The hash function. ``"xxh3"`` (the default), ``"xxh64"``, ``"md5"``, ``"sha1"``, ``"sha256"`` and ``"blake3"``
-        give the first ``bits`` bits of the hash, most significant first. ``"ketama"`` is the first four bytes of MD5 as
-        a little-endian number, ``"one-at-a-time"`` the 32-bit hash by Jenkins. With ``"identity"`` an integer is its
+        use the first ``bits`` bits of the hash, most significant first. ``"ketama"`` is the first four bytes of MD5 as
+        a little-endian number, and ``"one-at-a-time"`` is Jenkins's 32-bit hash. With ``"identity"``, an integer is its
         own position (modulo the size of the ring), which is useful for examples. With MD5, lookups are limited to about
         8 million keys per second and core.
     weights : mapping or sequence, optional
@@ -119,7 +119,7 @@ class HashRing(Placement):
         nodes: Nodes | None = None,
         vnodes: int | None = None,
         bits: int | None = None,
-        hash: str = "xxh3",  # noqa: A002 (the name that everybody uses)
+        hash: str = "xxh3",  # noqa: A002
         weights: Weights = None,
         racks: Racks = None,
         placement: Literal["hashed", "even"] | None = None,
@@ -131,9 +131,9 @@ class HashRing(Placement):
         if placement is not None:
             choice(placement, "placement", ("hashed", "even"))
             if tokens is not None:
-                raise ParameterError("placement", placement, "nothing beside tokens, which are positions by hand")
+                raise ParameterError("placement", placement, "None when tokens give the positions explicitly")
         if seed and (tokens is not None or placement == "even"):
-            raise ParameterError("seed", seed, "0 where positions are not drawn: with tokens, or placement='even'")
+            raise ParameterError("seed", seed, "0 with tokens or placement='even', which use no random positions")
         if nodes is None and tokens is None:
             raise ParameterError("nodes", nodes, "at least one node")
         bits = _BITS.get(hash, 64) if bits is None else whole(bits, "bits", 1, 128)
@@ -141,10 +141,10 @@ class HashRing(Placement):
         nodes = list(given or ()) if nodes is None else nodes
         names, weights_, racks_ = servers_of(nodes, weights, racks)
         if given is not None:
-            _one_for_each(given, names)
+            _check_token_names(given, names)
         if vnodes is None:
             vnodes = max(1, *map(len, given.values())) if given else bits
-        self._made(
+        self._build(
             names,
             weights_,
             racks_,
@@ -156,7 +156,7 @@ class HashRing(Placement):
             tokens=None if given is None else [given[name] for name in names],
         )
 
-    def _made(self, *servers: Any, **settings: Any) -> None:
+    def _build(self, *servers: Any, **settings: Any) -> None:
         self._native = _core.hash_ring(*servers, **settings)
 
     @classmethod
@@ -233,17 +233,18 @@ class HashRing(Placement):
             if hash is not None:
                 choice(hash, "hash", ("md5", "one-at-a-time"))
             hashed = "ketama" if hash == "md5" else "one-at-a-time"
-            return cls._of_others(nodes, weights, "ketama-unweighted", hashed, 32, 100)
+            return cls._of_library(nodes, weights, "ketama-unweighted", hashed, 32, 100)
         if hash is not None:
             choice(hash, "hash", ("md5",))
-        return cls._of_others(nodes, weights, "ketama", "ketama", 32, 40)
+        return cls._of_library(nodes, weights, "ketama", "ketama", 32, 40)
 
     @classmethod
     def libketama(cls, nodes: Nodes, weights: Weights = None) -> HashRing:
         """Create the ring of RJ's libketama, the original ketama library, bit for bit.
 
-        As :meth:`ketama`, but names are always hashed with their port, and the number of positions is rounded less:
-        with 25 equal servers each has 160 here, and 156 there. Weights are what a server file calls memory.
+        It differs from :meth:`ketama` in two ways: names are always hashed with their port, and the number of positions
+        is rounded differently. With 25 equal servers, each has 160 positions here and 156 with :meth:`ketama`. Weights
+        correspond to the memory column of libketama's server file.
 
         Examples
         --------
@@ -252,7 +253,7 @@ class HashRing(Placement):
         >>> len(ring.positions), ring.lookup("key:54")
         (4000, '10.0.0.14:11211')
         """
-        return cls._of_others(nodes, weights, "libketama", "ketama", 32, 40)
+        return cls._of_library(nodes, weights, "libketama", "ketama", 32, 40)
 
     @classmethod
     def uhashring(
@@ -272,15 +273,15 @@ class HashRing(Placement):
         'node2'
         """
         if flag(ketama, "ketama"):
-            return cls._of_others(nodes, weights, "uhashring-ketama", "ketama", 32, 40 if vnodes is None else vnodes)
-        return cls._of_others(nodes, weights, "uhashring", "md5", 128, 160 if vnodes is None else vnodes)
+            return cls._of_library(nodes, weights, "uhashring-ketama", "ketama", 32, 40 if vnodes is None else vnodes)
+        return cls._of_library(nodes, weights, "uhashring", "md5", 128, 160 if vnodes is None else vnodes)
 
     @classmethod
-    def _of_others(cls, nodes: Nodes, weights: Weights, whose: str, hash_: str, bits: int, vnodes: int) -> HashRing:
+    def _of_library(cls, nodes: Nodes, weights: Weights, rule: str, hash_: str, bits: int, vnodes: int) -> HashRing:
         ring = object.__new__(cls)
         servers = servers_of(nodes, weights)
         vnodes = whole(vnodes, "vnodes", 1, 2**24)
-        HashRing._made(ring, *servers, bits=bits, hash=hash_, vnodes=vnodes, placement=whose, seed=0)
+        HashRing._build(ring, *servers, bits=bits, hash=hash_, vnodes=vnodes, placement=rule, seed=0)
         return ring
 
     @property
@@ -311,7 +312,7 @@ class HashRing(Placement):
     @property
     def positions(self) -> npt.NDArray[Any]:
         """The positions of the virtual nodes, in order: uint64, or Python integers on rings of more than 64 bits."""
-        return self._wide(self._native.points()[0])
+        return self._position_array(self._native.points()[0])
 
     @property
     def owners(self) -> npt.NDArray[np.int32]:
@@ -319,14 +320,14 @@ class HashRing(Placement):
         return np.array(self._native.points()[1], np.int32)
 
     def tokens(self, node: str) -> npt.NDArray[Any]:
-        """Return the positions of a server's virtual nodes, in the order in which it got them."""
-        return self._wide(self._native.tokens(text(node, "node", "the name of a node")))
+        """Return the positions of a server's virtual nodes, in the order in which they were assigned."""
+        return self._position_array(self._native.tokens(text(node, "node", "the name of a node")))
 
     def position(self, key: Key) -> int:
         """Return the position of a key on the ring, from 0 to 2^bits - 1."""
         return self._native.position(key)
 
-    def _wide(self, numbers: list[int]) -> npt.NDArray[Any]:
+    def _position_array(self, numbers: list[int]) -> npt.NDArray[Any]:
         return np.array(numbers, np.uint64 if self.bits <= 64 else object)
 
     def ranges(self, node: str | None = None) -> list[Range]:
@@ -346,11 +347,11 @@ class HashRing(Placement):
         ]
 
     def shares(self) -> dict[str, float]:
-        """The share of the ring that each server owns. The shares add up to 1."""
+        """Return the fraction of the ring that each server owns. The fractions add up to 1."""
         return dict(zip(self.nodes, self._native.shares().tolist(), strict=True))
 
     def preference_list(self, key: Key, n: int, racks: bool = True) -> list[str]:
-        """Return the servers that store the ``n`` copies of a key: the first different ones clockwise from it.
+        """Return the servers that store the ``n`` replicas of a key: the first distinct servers clockwise from it.
 
         Parameters
         ----------
@@ -409,9 +410,9 @@ class HashRing(Placement):
         if tokens is None:
             super().add(nodes, weights, racks)
             return
-        names, weights_, racks_ = servers_of(self._fresh(nodes), weights, racks)
+        names, weights_, racks_ = servers_of(self._require_names(nodes), weights, racks)
         given = _positions(tokens, self.bits)
-        _one_for_each(given, names)
+        _check_token_names(given, names)
         self._native.add_given(names, weights_, racks_, [given[name] for name in names])
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
@@ -424,7 +425,7 @@ class HashRing(Placement):
     def _servers(nodes: Nodes, weights: Weights, racks: Racks) -> Servers:
         return servers_of(nodes, weights, racks)
 
-    def _about(self) -> str:
+    def _summary(self) -> str:
         bits, hash_, vnodes, placement = self._native.ring_settings()
         return f"{vnodes} vnodes each, {bits} bits, {hash_}, {placement}"
 
@@ -437,15 +438,15 @@ def _positions(tokens: Mapping[str, Sequence[int]], bits: int) -> dict[str, list
         text(name, "tokens", "a mapping of names to positions")
         place = f"tokens[{name!r}]"
         if not isinstance(given, Sequence | np.ndarray) or isinstance(given, str | bytes) or np.ndim(given) != 1:
-            raise ParameterTypeError(place, given, "a row of positions")
+            raise ParameterTypeError(place, given, "a sequence of positions")
         found[name] = [whole(it, place, 0, 2**bits - 1) for it in given]
     return found
 
 
-def _one_for_each(given: Mapping[str, list[int]], names: Sequence[str]) -> None:
+def _check_token_names(given: Mapping[str, list[int]], names: Sequence[str]) -> None:
     for name in given:
         if name not in names:
             raise UnknownNode(name, tuple(names))
     for name in names:
         if name not in given:
-            raise ParameterError("tokens", given, f"positions of every node; {name!r} has none")
+            raise ParameterError("tokens", given, f"positions for every node; {name!r} has none")

@@ -103,7 +103,7 @@ def dynamo_loads(
     strategy = whole(strategy, "strategy", 1, 3)
     for name, value, needed in (("tokens", tokens, strategy != 3), ("partitions", partitions, strategy != 1)):
         if needed == (value is None):
-            raise ParameterError(name, value, f"{'a number' if needed else 'nothing'} with strategy {strategy}")
+            raise ParameterError(name, value, f"{'a number' if needed else 'None'} with strategy {strategy}")
     return _core.dynamo_loads(
         strategy,
         whole(nodes, "nodes", 1, 2**20),
@@ -190,10 +190,10 @@ def dynamo_metadata(
     ((3000, 54000), (3000, 6000))
     """
     nodes, strategy = whole(nodes, "nodes", 1, 2**20), whole(strategy, "strategy", 1, 3)
-    needless = {"tokens": tokens, "token_bytes": token_bytes} if strategy == 3 else {"partitions": partitions}
-    for name, value in needless.items():
+    unused = {"tokens": tokens, "token_bytes": token_bytes} if strategy == 3 else {"partitions": partitions}
+    for name, value in unused.items():
         if value is not None:
-            raise ParameterError(name, value, f"nothing with strategy {strategy}")
+            raise ParameterError(name, value, f"None with strategy {strategy}")
     each = units.size(node_bytes, "node_bytes", least=0, most=2**20)
     if strategy == 3:
         if partitions is None:
@@ -255,7 +255,7 @@ class DynamoFigure(Savable):
         off = np.abs(self.efficiency - self.published)[known].max() if known.any() else float("nan")
         return (
             f"<DynamoFigure of {len(self.strategy)} points, {self.nodes} nodes, {self.copies} copies, {self.rings} "
-            f"rings each: at most {off:.3f} off what is published>"
+            f"rings each: at most {off:.3f} from the published values>"
         )
 
     def _repr_html_(self) -> str:
@@ -307,19 +307,21 @@ def dynamo_figure(
     ([1, 1, 3, 3], [0.521, 0.821, 0.861, 0.941])
     """
     nodes = whole(nodes, "nodes", 1, 2**20)
-    chosen = [whole(it, f"strategies[{at}]", 1, 3) for at, it in enumerate(_several(strategies, "strategies"))]
-    usual = [2 * nodes << doubled for doubled in range(10)]
-    wanted = [whole(it, f"sizes[{at}]", nodes, 2**26) for at, it in enumerate(_several(sizes, "sizes", usual))]
-    for at, size in enumerate(wanted):
+    chosen = [whole(it, f"strategies[{at}]", 1, 3) for at, it in enumerate(_nonempty_list(strategies, "strategies"))]
+    default = [2 * nodes << doubled for doubled in range(10)]
+    metadata_sizes = [
+        whole(it, f"sizes[{at}]", nodes, 2**26) for at, it in enumerate(_nonempty_list(sizes, "sizes", default))
+    ]
+    for at, size in enumerate(metadata_sizes):
         if size % nodes and chosen != [3]:
-            raise ParameterError(f"sizes[{at}]", size, f"multiples of {nodes}, the nodes, for strategies 1 and 2")
+            raise ParameterError(f"sizes[{at}]", size, f"a multiple of the {nodes} nodes for strategies 1 and 2")
     if 2 in chosen:
         partitions = 1000 if partitions is None else whole(partitions, "partitions", 1, 2**26)
     elif partitions is not None:
-        raise ParameterError("partitions", partitions, "nothing without strategy 2")
+        raise ParameterError("partitions", partitions, "None unless strategy 2 is included")
     rows = []
     for strategy in chosen:
-        for size in wanted:
+        for size in metadata_sizes:
             options: dict[str, Any] = {"rings": rings, "seed": seed}
             if strategy != 3:
                 options["tokens"] = size // nodes
@@ -343,16 +345,16 @@ def dynamo_figure(
     )
 
 
-def _several(given: Any, parameter: str, usual: list[int] | None = None) -> list[Any]:
-    """At least one of something."""
-    if given is None and usual is not None:
-        return usual
+def _nonempty_list(given: Any, parameter: str, default: list[int] | None = None) -> list[Any]:
+    """Return ``given`` as a non-empty list, or ``default`` if ``given`` is None."""
+    if given is None and default is not None:
+        return default
     if isinstance(given, str | bytes | bytearray):
-        raise ParameterTypeError(parameter, given, "several whole numbers")
+        raise ParameterTypeError(parameter, given, "a sequence of whole numbers")
     try:
         found = collected(given, parameter)
     except TypeError:
-        raise ParameterTypeError(parameter, given, "several whole numbers") from None
+        raise ParameterTypeError(parameter, given, "a sequence of whole numbers") from None
     if not found:
         raise ParameterError(parameter, given, "at least one whole number")
     return found
@@ -378,9 +380,9 @@ class Transfer(NamedTuple):
 class EqualPartitions(Placement):
     """Dynamo's third strategy: Q equal partitions of the key space, of which each of S nodes owns Q/S (or one more).
 
-    A node that joins takes random partitions from the nodes that have most; one that leaves gives its partitions at
-    random to those that have fewest. The load stays balanced, and no other partitions move. A partition moves as a
-    whole, with its file and its Merkle tree.
+    A new node takes random partitions from the nodes that own the most. The partitions of a leaving node go at random
+    to the nodes that own the fewest. The load stays balanced, and no other partitions move. In Dynamo, a partition can
+    therefore be transferred as a whole, with its file and its Merkle tree.
 
     Parameters
     ----------
@@ -416,7 +418,7 @@ class EqualPartitions(Placement):
         nodes: Nodes,
         partitions: int = 1024,
         copies: int = 3,
-        hash: str = "xxh3",  # noqa: A002 (the name that everybody uses)
+        hash: str = "xxh3",  # noqa: A002
         seed: int = 0,
     ) -> None:
         text(hash, "hash", "the name of a hash function")
@@ -449,7 +451,7 @@ class EqualPartitions(Placement):
         return dict(zip(self.nodes, counts, strict=True))
 
     def shares(self) -> dict[str, float]:
-        """The share of the key space that each node stores, copies included; the shares add up to ``copies``."""
+        """Return the fraction of the key space that each node replicates. The fractions add up to ``copies``."""
         return dict(zip(self.nodes, self._native.loads().tolist(), strict=True))
 
     @property
@@ -467,7 +469,7 @@ class EqualPartitions(Placement):
         return self._native.partitions(*column(keys))
 
     def preference_list(self, key: Key, n: int | None = None) -> list[str]:
-        """Return the first ``n`` different owners from the key's partition on; ``copies`` of them by default."""
+        """Return the first ``n`` distinct owners, starting at the key's partition. ``n`` defaults to ``copies``."""
         n = self.copies if n is None else whole(n, "n", 1, len(self))
         return [self.nodes[it] for it in self._native.holders(self.partition(key), n)]
 
@@ -483,7 +485,7 @@ class EqualPartitions(Placement):
         return load_of(self.nodes, counts, np.ones(len(self)))
 
     def join(self, node: str) -> list[Transfer]:
-        """Add a node. Returns which partitions move.
+        """Add a node, and return the partitions that move.
 
         Raises
         ------
@@ -493,7 +495,7 @@ class EqualPartitions(Placement):
         return _transfers(self._native.join(_name(node)))
 
     def leave(self, node: str) -> list[Transfer]:
-        """Remove a node. Returns which partitions move.
+        """Remove a node, and return the partitions that move.
 
         Raises
         ------
@@ -506,24 +508,24 @@ class EqualPartitions(Placement):
 
     def add(self, nodes: Nodes, weights: Weights = None, racks: Racks = None) -> None:
         changed = self._native.copy()
-        for name in equal_servers_of(self._fresh(nodes), weights, racks)[0]:
+        for name in equal_servers_of(self._require_names(nodes), weights, racks)[0]:
             changed.join(name)
         self._native = changed
 
     def remove(self, nodes: Nodes) -> None:
         changed = self._native.copy()
-        for name in names_of(self._fresh(nodes)):
+        for name in names_of(self._require_names(nodes)):
             changed.leave(name)
         self._native = changed
 
     def reweight(self, node: str, weight: float) -> None:
         """Not supported: always raises an error, since all nodes have equal shares."""
-        raise ParameterError("weight", weight, "no weights: all parts are equal")
+        raise ParameterError("weight", weight, "no weights, because all nodes own equal shares")
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _load, (type(self), self._native.save())
 
-    def _about(self) -> str:
+    def _summary(self) -> str:
         return f"{self.partitions} partitions, {self.copies} copies"
 
 

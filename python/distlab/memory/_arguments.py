@@ -21,40 +21,40 @@ from ..units import text as text
 from ..units import whole as whole
 
 KINDS = ("read", "write", "fetch")
-"""The kinds of access, at the places of their codes."""
+"""The names of the access kinds, indexed by their codes."""
 
 Time = float | str | timedelta | np.timedelta64
 """Nanoseconds as a number, text such as ``"8ms"``, or a ``timedelta``."""
 
-_SHOWN = {"B": 0, "KiB": 10, "MiB": 20, "GiB": 30, "TiB": 40}
+_UNIT_SHIFTS = {"B": 0, "KiB": 10, "MiB": 20, "GiB": 30, "TiB": 40}
 _TIME = "nanoseconds as a number, text such as '8ms', or a timedelta; 0 or more"
 
 
 def address(value: Any, parameter: str = "address") -> int:
-    """An address: the geometry decides whether it is one of its own."""
+    """Validate a 64-bit address. The geometry checks later whether it is canonical."""
     return whole(value, parameter, "an address: a whole number from 0 to 2^64 - 1")
 
 
 def process(value: Any, parameter: str = "process") -> int:
-    """The number of a process."""
+    """Validate a process number."""
     return whole(value, parameter, "the number of a process", most=2**32 - 1)
 
 
 def kind(value: Any, parameter: str = "kind") -> int:
-    """The code of a kind of access."""
+    """Return the code of an access kind that is given by name."""
     return KINDS.index(choice(value, parameter, KINDS))
 
 
 def show_size(count: int) -> str:
-    """A number of bytes in the largest unit that leaves a whole number."""
-    for unit, shift in reversed(_SHOWN.items()):
+    """Format a number of bytes in the largest unit that divides it exactly."""
+    for unit, shift in reversed(_UNIT_SHIFTS.items()):
         if count and count % (1 << shift) == 0:
             return f"{count >> shift:,} {unit}"
     return f"{count:,} B"
 
 
 def time(value: Any, parameter: str) -> float:
-    """A time in nanoseconds."""
+    """Convert a time to nanoseconds."""
     if not isinstance(value, str | timedelta | np.timedelta64):
         return real(value, parameter, _TIME, most=1e18)
     try:
@@ -64,7 +64,7 @@ def time(value: Any, parameter: str) -> float:
 
 
 def service(value: Any, parameter: str) -> dict[str, Any]:
-    """A time, or a distribution of times, as the core takes it."""
+    """Convert a time or a distribution of times to the native module's format."""
     if isinstance(value, Constant):
         return {"constant": float(nanoseconds(value.value, parameter))}
     if isinstance(value, Distribution):
@@ -73,10 +73,10 @@ def service(value: Any, parameter: str) -> dict[str, Any]:
 
 
 def row(values: Any, parameter: str, allowed: str) -> NDArray[Any]:
-    """One row of whole numbers that are not negative.
+    """Convert values to a one-dimensional array of non-negative integers.
 
-    Of a list that has numbers from 2^63 on among smaller ones numpy makes floating-point numbers, which do not hold
-    them: such lists are taken number by number.
+    numpy converts a list that mixes small integers with integers of 2^63 or more to floats, which loses precision. Such
+    lists are converted element by element.
     """
     range_fits(values, parameter)
     try:
@@ -89,9 +89,9 @@ def row(values: Any, parameter: str, allowed: str) -> NDArray[Any]:
             raise
         raise ParameterTypeError(parameter, values, allowed) from None
     if np.ma.is_masked(values):
-        raise ParameterError(parameter, values, f"{allowed}, without masked ones")
+        raise ParameterError(parameter, values, f"{allowed}, without masked elements")
     if found.shape == (0,) and found.dtype.kind == "f":
-        return np.zeros(0, np.uint64)  # what numpy makes of an empty list
+        return np.zeros(0, np.uint64)  # numpy converts an empty list to floats.
     if found.ndim != 1 or found.dtype.kind not in "iu":
         raise ParameterTypeError(parameter, values, allowed)
     if found.dtype.kind == "i" and found.size and found.min() < 0:
@@ -101,14 +101,14 @@ def row(values: Any, parameter: str, allowed: str) -> NDArray[Any]:
 
 
 def _exact(values: list[Any], parameter: str, allowed: str) -> NDArray[Any]:
-    """Whole numbers of 64 bits, one by one."""
+    """Validate the values one by one, and convert them to uint64 without loss."""
     for at, value in enumerate(values):
         whole(value, f"{parameter}[{at}]", allowed)
     return np.array(values, np.uint64)
 
 
 def integers(values: ArrayLike, parameter: str, dtype: type[np.unsignedinteger[Any]], allowed: str) -> NDArray[Any]:
-    """A column of whole numbers that fit the type, without a copy where they are."""
+    """Convert values to a contiguous array of ``dtype``, checking their range and avoiding a copy if possible."""
     found = row(values, parameter, allowed)
     most = np.iinfo(dtype).max
     if found.size and np.iinfo(found.dtype).max > most and int(found.max()) > most:
@@ -120,20 +120,20 @@ def integers(values: ArrayLike, parameter: str, dtype: type[np.unsignedinteger[A
 
 
 def addresses(values: ArrayLike, parameter: str = "addresses") -> NDArray[np.uint64]:
-    """A column of addresses."""
+    """Convert addresses to a uint64 array."""
     return integers(values, parameter, np.uint64, "whole numbers from 0 to 2^64 - 1")
 
 
 def kinds(
     values: ArrayLike | None, length: int, parameter: str = "kinds", of: str = "addresses"
 ) -> NDArray[np.uint8] | None:
-    """A column of kinds of access: codes, words, or (of bools) whether each one writes."""
+    """Convert access kinds to an array of codes. They can be codes, names, or booleans that are True for writes."""
     if values is None:
         return None
-    allowed = "0 (read), 1 (write), 2 (fetch), these words, or whether each access writes"
+    allowed = "0 (read), 1 (write), 2 (fetch), one of these names, or True for a write"
     try:
         found: NDArray[Any] = np.asarray(values)
-        if found.dtype.kind in "OT":  # as the columns of data frames hold words
+        if found.dtype.kind in "OT":  # Data frames store strings as objects or as numpy's variable-width strings.
             found = np.asarray(found.tolist())
     except ValueError:
         raise ParameterTypeError(parameter, values, allowed) from None
@@ -155,14 +155,14 @@ def kinds(
 
 
 def processes(values: ArrayLike | None, length: int, parameter: str = "processes") -> NDArray[np.uint32] | None:
-    """A column of numbers of processes."""
+    """Convert process numbers to a uint32 array of the given length."""
     if values is None:
         return None
-    return same_length(integers(values, parameter, np.uint32, "numbers of processes"), length, parameter)
+    return same_length(integers(values, parameter, np.uint32, "process numbers"), length, parameter)
 
 
 def same_length(column: NDArray[Any], length: int, parameter: str, of: str = "addresses") -> NDArray[Any]:
-    """A column as long as that of the addresses."""
+    """Check that ``column`` has ``length`` elements, one for each of the items named by ``of``."""
     if len(column) != length:
-        raise ParameterError(parameter, f"{len(column)} of them", f"one for each of the {length} {of}")
+        raise ParameterError(parameter, f"{len(column)} values", f"one for each of the {length} {of}")
     return column

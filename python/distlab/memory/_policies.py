@@ -34,7 +34,7 @@ ALIASES = {
     "modified-clock": "enhanced-second-chance",
     "enhanced-clock": "enhanced-second-chance",
 }
-"""Other names of policies."""
+"""Alternative policy names, mapped to the canonical ones."""
 
 _OPTIONS: dict[str, tuple[str, ...]] = {
     "clock": ("insert_referenced",),
@@ -47,7 +47,7 @@ _OPTIONS: dict[str, tuple[str, ...]] = {
 
 
 def policy(value: Any, parameter: str = "policy", known: Sequence[str] = POLICIES) -> str:
-    """The name of a policy; the usual one, where it has several."""
+    """Validate a policy name, and return its canonical form."""
     allowed = f"one of {', '.join(known)}"
     if not isinstance(value, str):
         raise ParameterTypeError(parameter, value, allowed)
@@ -58,27 +58,27 @@ def policy(value: Any, parameter: str = "policy", known: Sequence[str] = POLICIE
 
 
 def options(given: Any, policies: Sequence[str]) -> dict[str, Any]:
-    """What is set on policies, each where one of them has it."""
+    """Validate policy options. Each must belong to at least one of ``policies``."""
     if given is None:
         return {}
     if not isinstance(given, Mapping):
         raise ParameterTypeError("policy_options", given, "a mapping from names of options to values, or None")
-    have = [name for it in policies for name in _OPTIONS.get(it, ())]
+    supported = [name for it in policies for name in _OPTIONS.get(it, ())]
     for name, value in given.items():
-        place = f"policy_options[{name!r}]"
-        if name not in have:
-            what = f"can be set are {', '.join(have)}" if have else "nothing can be set"
-            raise ParameterError(place, value, f"left out: of {', '.join(policies)} {what}")
+        parameter = f"policy_options[{name!r}]"
+        if name not in supported:
+            known = ", ".join(supported) if supported else "there are none"
+            raise ParameterError(parameter, value, f"an option of {', '.join(policies)} ({known})")
         if name in ("insert_referenced", "fill_main"):
-            arguments.flag(value, place)
+            arguments.flag(value, parameter)
         elif name == "move_to_main":
-            arguments.whole(value, place, "a number of uses from 1 to 255", least=1, most=255)
+            arguments.whole(value, parameter, "a number of uses from 1 to 255", least=1, most=255)
         elif name == "tick":
-            arguments.whole(value, place, "a number of references from 1 to 2^63 - 1", least=1, most=2**63 - 1)
+            arguments.whole(value, parameter, "a number of references from 1 to 2^63 - 1", least=1, most=2**63 - 1)
         elif name == "counter_bits":
-            arguments.whole(value, place, "a number of bits from 1 to 32", least=1, most=32)
+            arguments.whole(value, parameter, "a number of bits from 1 to 32", least=1, most=32)
         elif name in ("in_ratio", "small_ratio"):
-            arguments.real(value, place, "a share of the frames, from 0 to 1", most=1)
+            arguments.real(value, parameter, "a share of the frames, from 0 to 1", most=1)
         else:
-            arguments.real(value, place, "a ratio to the frames, from 0 to 16", most=16)
+            arguments.real(value, parameter, "a multiple of the number of frames, from 0 to 16", most=16)
     return {name: value.item() if isinstance(value, np.generic) else value for name, value in given.items()}

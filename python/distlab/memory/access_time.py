@@ -33,7 +33,7 @@ _DEFAULTS: Final = {
     "cache_hit_rate": 0.0,
     "cache_time": 0.0,
 }
-"""Every term, in the order in which the core knows them, and what it is where nothing is said."""
+"""All terms with their defaults, in the order that the native module expects."""
 
 _REQUIRED: Final = ("h", "t", "m", "n")
 
@@ -181,7 +181,7 @@ class Emat:
         cache_hit_rate: ArrayLike = 0.0,
         cache_time: ArrayLike = 0.0,
     ) -> float | _Floats:
-        """The average time of an access."""
+        """Return the mean time of an access."""
         given = (h, t, m, n, p, S, dirty_fraction, write_back, h2, t2, cache_hit_rate, cache_time)
         columns, shape = _columns(dict(zip(_DEFAULTS, given, strict=True)))
         return _shaped(emat_times(_form(form), columns, _rows(shape)), shape)
@@ -205,7 +205,7 @@ class Emat:
         >>> dl.memory.emat.parts(h=0.75, t=5, m=100, n=3)
         EmatParts(tlb=5.0, walk=75.0, data=100.0, fault=0.0)
         """
-        columns, shape = _columns(_completed(terms))
+        columns, shape = _columns(_with_defaults(terms))
         parts = emat_parts(_form(form), columns, _rows(shape))
         return EmatParts(*(_shaped(it, shape) for it in parts))
 
@@ -242,10 +242,10 @@ class Emat:
         """
         arguments.choice(term, "term", tuple(_DEFAULTS))
         if term in terms:
-            raise ParameterTypeError(term, terms[term], problem="is what is asked for, so it cannot be given")
-        columns, shape = _columns(_completed(terms | {term: _DEFAULTS[term]}), target)
-        wanted = columns.pop()
-        return _shaped(emat_solve(_form(form), columns, _rows(shape), term, wanted), shape)
+            raise ParameterTypeError(term, terms[term], problem="is the term to solve for, so it cannot be given")
+        columns, shape = _columns(_with_defaults(terms | {term: _DEFAULTS[term]}), target)
+        targets = columns.pop()
+        return _shaped(emat_solve(_form(form), columns, _rows(shape), term, targets), shape)
 
     def __repr__(self) -> str:
         return "distlab.memory.emat"
@@ -257,18 +257,18 @@ class Emat:
 emat: Final = Emat()
 
 
-def _completed(terms: dict[str, ArrayLike]) -> dict[str, ArrayLike]:
-    """All terms, those that were not given with their defaults."""
+def _with_defaults(terms: dict[str, ArrayLike]) -> dict[str, ArrayLike]:
+    """Check the names of the terms, and fill in defaults for the optional ones."""
     for name, value in terms.items():
         if name not in _DEFAULTS:
-            raise ParameterTypeError(name, value, problem=f"is no term; the terms are {', '.join(_DEFAULTS)}")
+            raise ParameterTypeError(name, value, problem=f"is not a term; the terms are {', '.join(_DEFAULTS)}")
     if missing := [name for name in _REQUIRED if name not in terms]:
         raise ParameterTypeError(missing[0], problem="is missing, and has no default")
     return _DEFAULTS | terms
 
 
 def _columns(terms: dict[str, ArrayLike], *more: ArrayLike) -> tuple[list[_Floats], tuple[int, ...]]:
-    """Flat columns, broadcast against each other; a number stays one number."""
+    """Broadcast the terms against each other, and return them as flat columns with the shape. Scalars stay scalar."""
     named = list(terms.items()) + [("target", it) for it in more]
     arrays = [_numbers(name, value) for name, value in named]
     try:

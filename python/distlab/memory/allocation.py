@@ -17,12 +17,12 @@ Fit: TypeAlias = Literal["first", "best", "worst", "next"]
 
 
 class _Memory:
-    """What the two kinds share: they are values that can be copied, compared and pickled."""
+    """Base class of both allocators, which makes them copyable, comparable and picklable."""
 
     _core: Any
 
     def copy(self) -> Self:
-        """The same memory again, independent of this one."""
+        """Return an independent copy."""
         return copy.copy(self)
 
     def __eq__(self, other: object) -> bool:
@@ -49,8 +49,8 @@ class ContiguousMemory(_Memory):
     size : int
         The size of the memory, in any unit (bytes, pages, GiB).
     fit : {"first", "best", "worst", "next"}
-        Which hole to allocate from: the lowest that is large enough, the smallest, the largest, or the first one above
-        the last allocation. Among equal holes, the lowest.
+        Which hole to allocate from: the lowest that is large enough, the smallest that is large enough, the largest, or
+        the first large enough one after the last allocation. Ties go to the lowest address.
 
     Raises
     ------
@@ -91,7 +91,7 @@ class ContiguousMemory(_Memory):
 
     @property
     def fit(self) -> str:
-        """How a hole is chosen: ``"first"``, ``"best"``, ``"worst"`` or ``"next"``."""
+        """The placement policy: ``"first"``, ``"best"``, ``"worst"`` or ``"next"``."""
         return self._core.fit
 
     def allocate(self, owner: str, size: Size) -> int:
@@ -158,7 +158,7 @@ class ContiguousMemory(_Memory):
         return 1 - self.largest_hole / free if free else 0.0
 
     def layout(self) -> list[str | None]:
-        """The owner of each unit, in order of address.
+        """Return the owner of each unit in address order, with None for free units.
 
         Raises
         ------
@@ -188,7 +188,7 @@ class PagedMemory(_Memory):
     Parameters
     ----------
     size : int
-        The size of the memory: a whole number of pages, at most 2**26 units.
+        The size of the memory: a whole number of pages, at most 2**26 of them.
     page_size : int
         The size of a page, in the same unit.
 
@@ -265,11 +265,11 @@ class PagedMemory(_Memory):
 
     @property
     def wasted_units(self) -> int:
-        """Internal fragmentation: how many units are in allocated pages but were not asked for."""
+        """Internal fragmentation: the number of allocated units that were not requested."""
         return self._core.wasted_units
 
     def layout(self) -> list[str | None]:
-        """The owner of each frame, in order of address."""
+        """Return the owner of each frame in address order, with None for free frames."""
         frames = _empty(self.size // self.page_size)
         for owner, held in self.page_table.items():
             for frame in held:
@@ -302,7 +302,7 @@ def _name(value: Any, parameter: str) -> str:
 
 
 def _strip(extents: list[tuple[int, int, str | None]], size: int, title: str) -> str:
-    """A bar of the whole memory, each piece as wide as it is large."""
+    """Return an HTML bar of the whole memory, in which each extent's width is proportional to its size."""
     cells = "".join(
         f'<div style="flex:{extent / size};min-width:1px;overflow:hidden;text-align:center;border:1px solid #8C8C8C;'
         f'background:{"#DEDEDE" if owner is None else "#56B4E9"}">{html.escape(owner or "")}</div>'

@@ -17,7 +17,7 @@ from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
 from .geometry import Geometry
-from .mmu import Mmu, configuration, refusal
+from .mmu import Mmu, configuration, fault_error
 from .replayed import Counters
 from .tlb import TLB_POLICIES, Tlb, TlbHierarchy
 
@@ -26,13 +26,13 @@ if TYPE_CHECKING:
 
 __all__ = ["GeometryComparison", "TlbComparison", "compare_geometries", "compare_tlbs"]
 
-_MOST = 4096
+_MAX_MACHINES = 4096
 _MEASURED = ("tlb_miss_ratio", "emat_ns", "page_faults", "walks", "walk_references", "evictions", "table_bytes")
 
 
 @dataclass(frozen=True, eq=False, repr=False)
 class _Comparison(Savable):
-    """What machines made of one trace; in every array a row for each value of the first thing that was varied."""
+    """The results of several machines on one trace. Each array is indexed by the two parameters that were varied."""
 
     tlb_miss_ratio: NDArray[np.float64]
     emat_ns: NDArray[np.float64]
@@ -44,11 +44,11 @@ class _Comparison(Savable):
     accesses: int
 
     def _varied(self) -> dict[str, NDArray[np.int64]]:
-        """What was varied, in the shape of the arrays."""
+        """Return the two varied parameters by name, each as an array with the shape of the results."""
         raise NotImplementedError
 
     def columns(self) -> dict[str, Any]:
-        """One row for each machine, as columns that pandas and polars take."""
+        """Return columns for pandas or polars, one row for each machine."""
         varied = {name: it.ravel() for name, it in self._varied().items()}
         return varied | {name: getattr(self, name).ravel() for name in _MEASURED}
 
@@ -71,7 +71,7 @@ class _Comparison(Savable):
         )
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
-        """A line for each value of the second thing that was varied: :func:`distlab.plot.mmu_comparison`."""
+        """Plot one result against the varied parameters: see :func:`distlab.plot.mmu_comparison`."""
         from .. import plot
 
         return plot.mmu_comparison(self, ax, **options)
@@ -159,9 +159,9 @@ def compare_tlbs(
     ways : sequence of (int or None)
         The associativities to try; None for fully associative. Each must be possible with each size.
     geometry : Geometry or str
-        How virtual addresses are divided, or the name of a preset.
+        The layout of virtual addresses, or the name of a preset.
     tlb_policy : {"lru", "fifo", "random", "tree-plru"}
-        Which entry of a full set is replaced.
+        The replacement policy within a set.
     split : bool
         Whether instructions have a second TLB of the same shape; otherwise they share one with data.
     **options
@@ -194,16 +194,16 @@ def compare_tlbs(
     >>> bool((found.tlb_miss_ratio[0] > found.tlb_miss_ratio[1]).all())
     True
     """
-    cut = Geometry.of(geometry, "geometry")
-    sizes = _several(entries, "entries")
+    layout = Geometry.of(geometry, "geometry")
+    sizes = _number_list(entries, "entries")
     arguments.choice(tlb_policy, "tlb_policy", TLB_POLICIES)
-    shapes = _several(ways, "ways", optional=True)
+    shapes = _number_list(ways, "ways", optional=True)
     split = arguments.flag(split, "split")
     machines = []
     for count in sizes:
         for associativity in shapes:
             tlb = Tlb(count, associativity, tlb_policy)
-            machines.append((cut, {"tlb": TlbHierarchy(data=tlb, instruction=tlb if split else None)}))
+            machines.append((layout, {"tlb": TlbHierarchy(data=tlb, instruction=tlb if split else None)}))
     measured = _measure(addresses, kinds, processes, machines, (len(sizes), len(shapes)), options, ("tlb",))
     return TlbComparison(**measured, entries=np.array(sizes, np.int64), ways=tuple(shapes))
 
@@ -262,7 +262,7 @@ def compare_geometries(
     >>> found.page_faults.tolist(), found.walk_references[:, 0].tolist()
     ([[1024, 64], [1024, 64]], [2048, 4096])
     """
-    depths, widths = _several(levels, "levels"), _several(page_bits, "page_bits")
+    depths, widths = _number_list(levels, "levels"), _number_list(page_bits, "page_bits")
     whole = arguments.whole(address_bits, "address_bits", "a whole number from 2 to 64", least=2, most=64)
     total = None if memory is None else arguments.size(memory, "memory")
     machines = []
@@ -272,35 +272,33 @@ def compare_geometries(
             if total is not None:
                 frames, rest = divmod(total, 1 << arguments.whole(width, "page_bits", "from 1 to 40", least=1, most=40))
                 if rest:
-                    raise ParameterError("memory", memory, f"a multiple of pages of 2^{width} bytes")
-            machines.append((_shared_out(depth, width, whole), {"frames": frames}))
+                    raise ParameterError("memory", memory, f"a multiple of the page size, 2^{width} bytes")
+            machines.append((_even_geometry(depth, width, whole), {"frames": frames}))
     measured = _measure(addresses, kinds, processes, machines, (len(depths), len(widths)), options, ("frames",))
     return GeometryComparison(**measured, levels=np.array(depths, np.int64), page_bits=np.array(widths, np.int64))
 
 
-def _shared_out(levels: int, page_bits: int, address_bits: int) -> Geometry:
-    """A geometry of so many levels; the lower ones have a bit more where it does not come out even."""
+def _even_geometry(levels: int, page_bits: int, address_bits: int) -> Geometry:
+    """Return a geometry that divides the index bits evenly among the levels, with extra bits in the lower levels."""
     levels = arguments.whole(levels, "levels", "a whole number from 1 to 8", least=1, most=8)
     page_bits = arguments.whole(page_bits, "page_bits", "a whole number from 1 to 40", least=1, most=40)
     above = address_bits - page_bits
     if not levels <= above <= 24 * levels:
-        problem = (
-            f"{levels} levels of 1 to 24 bits do not share out the {above} bits above a page of 2^{page_bits} bytes"
-        )
+        problem = f"{levels} levels of 1 to 24 bits cannot cover the {above} bits above a page of 2^{page_bits} bytes"
         raise ParameterError("levels", levels, problem=problem)
     each, more = divmod(above, levels)
     return Geometry(levels, [each + (at >= levels - more) for at in range(levels)], page_bits, address_bits)
 
 
-def _several(given: Any, parameter: str, *, optional: bool = False) -> list[Any]:
-    """One number at least, and not too many; None where that means something."""
-    allowed = f"from 1 to {_MOST} whole numbers"
+def _number_list(given: Any, parameter: str, *, optional: bool = False) -> list[Any]:
+    """Validate a non-empty sequence of whole numbers. With ``optional``, its elements may also be None."""
+    allowed = f"from 1 to {_MAX_MACHINES} whole numbers"
     if isinstance(given, str | bytes) or not isinstance(given, Sequence | np.ndarray):
         raise ParameterTypeError(parameter, given, allowed)
     range_fits(given, parameter)
     if np.ndim(given) != 1:
         raise ParameterTypeError(parameter, given, allowed)
-    if not 1 <= len(given) <= _MOST:
+    if not 1 <= len(given) <= _MAX_MACHINES:
         raise ParameterError(parameter, given, allowed)
     found = given.tolist() if isinstance(given, np.ndarray) else list(given)
     for at, it in enumerate(found):
@@ -316,43 +314,47 @@ def _measure(
     machines: list[tuple[Geometry, dict[str, Any]]],
     shape: tuple[int, int],
     options: dict[str, Any],
-    taken: tuple[str, ...],
+    varied: tuple[str, ...],
 ) -> dict[str, Any]:
-    """What each machine made of the trace, as arrays."""
-    usual = {
+    """Replay the trace on each machine in parallel, and return the results as arrays of the given shape."""
+    defaults = {
         name: it.default
         for name, it in inspect.signature(Mmu.__init__).parameters.items()
         if name not in ("self", "geometry", "processes")
     }
     for name, value in options.items():
-        if name not in usual or name in taken:
+        if name not in defaults or name in varied:
             raise ParameterTypeError(
-                name, value, problem=f"cannot be set; what can is {', '.join(sorted(usual.keys() - set(taken)))}"
+                name,
+                value,
+                problem=f"cannot be set; the options are {', '.join(sorted(defaults.keys() - set(varied)))}",
             )
-    if len(machines) > _MOST:
-        raise ParameterError("machines", len(machines), f"at most {_MOST} in all")
+    if len(machines) > _MAX_MACHINES:
+        raise ParameterError("machines", len(machines), f"at most {_MAX_MACHINES} in total")
     if kinds is None and hasattr(addresses, "kinds"):
         kinds = addresses.kinds
     column = arguments.addresses(getattr(addresses, "addresses", addresses))
     codes = arguments.kinds(kinds, len(column))
     owners = arguments.processes(processes, len(column))
     count = 1 if owners is None or not len(owners) else int(owners.max()) + 1
-    configs = [configuration(cut, **(usual | options | special), processes=count) for cut, special in machines]
+    configs = [
+        configuration(layout, **(defaults | options | overrides), processes=count) for layout, overrides in machines
+    ]
     found = _core.mmu_compare(configs, column, codes, owners)
     for it in found:
         if it["replayed"]["stopped"] is not None:
             at, reason = it["replayed"]["stopped"]
             process = 0 if owners is None else int(owners[at])
             kind = arguments.KINDS[0 if codes is None else int(codes[at])]
-            raise refusal(reason, int(column[at]), process, kind, None, at)
+            raise fault_error(reason, int(column[at]), process, kind, None, at)
     counted = [Counters(**it["replayed"]["counters"]) for it in found]
     spent = np.array([it["replayed"]["time_ns"] for it in found], np.float64)
-    many = len(column)
+    accesses = len(column)
     columns = {
         "tlb_miss_ratio": np.array([1 - it.tlb_hit_rate for it in counted], np.float64),
-        "emat_ns": spent / many if many else np.full(len(found), np.nan),
+        "emat_ns": spent / accesses if accesses else np.full(len(found), np.nan),
         "table_bytes": np.array([it["usage"]["table_bytes"] for it in found], np.uint64),
     }
     for name in ("page_faults", "walks", "walk_references", "evictions"):
         columns[name] = np.array([getattr(it, name) for it in counted], np.uint64)
-    return {name: it.reshape(shape) for name, it in columns.items()} | {"accesses": many}
+    return {name: it.reshape(shape) for name, it in columns.items()} | {"accesses": accesses}

@@ -70,7 +70,7 @@ class Exercise(Savable):
         if isinstance(self.answer, int):
             return given == self.answer
         if abs(given) > 1e300:
-            return False  # also integers that no float holds
+            return False  # This also avoids an overflow for integers that are too large for a float.
         return math.isclose(given, self.answer, rel_tol=5e-3 if self.answer > 1 else 5e-4)
 
     def __str__(self) -> str:
@@ -113,22 +113,22 @@ def exercise(kind: Kind, seed: int = 0, *, policy: str | None = None) -> Exercis
     >>> import distlab as dl
     >>> found = dl.memory.exercise("replacement", seed=3)
     >>> print(found.question)  # doctest: +ELLIPSIS
-    A process refers to its pages in this order:
+    A process references its pages in this order:
     ...
     >>> found.check(found.answer), found.check(-1)
     (True, False)
     """
     arguments.choice(kind, "kind", KINDS)
     seed = _seed(seed)
-    # Text seeds are spread over the whole state, and mean the same on every version of Python.
+    # A string seed is hashed into the whole state, and gives the same sequence on every Python version.
     rng = Random(f"{kind} {seed}")
     if policy is not None:
         if kind != "replacement":
             raise ParameterError("policy", policy, f"None for an exercise on {kind}")
-        made = _replacement(rng, _policies.policy(policy, known=tuple(_TAUGHT)))
+        parts = _replacement(rng, _policies.policy(policy, known=tuple(_POLICY_DESCRIPTIONS)))
     else:
-        made = _MAKERS[kind](rng)
-    question, answer, solution, data = made
+        parts = _GENERATORS[kind](rng)
+    question, answer, solution, data = parts
     return Exercise(kind, question, answer, solution, seed, data)
 
 
@@ -165,7 +165,7 @@ def _seed(seed: Any) -> int:
 
 
 def _number(answer: Any) -> float:
-    """What somebody answered; whole numbers exactly, as far as text and integers go."""
+    """Convert an answer to a number. Integers, also as text, are kept exact."""
     allowed = "a number, or the text of one"
     if isinstance(answer, str):
         for read in (lambda it: int(it, 0), float):
@@ -183,7 +183,7 @@ def _not_nan(number: float, answer: Any, allowed: str) -> float:
     return number
 
 
-_Made: TypeAlias = tuple[str, int | float, str, dict[str, Any]]
+_Parts: TypeAlias = tuple[str, int | float, str, dict[str, Any]]
 
 _GEOMETRIES = (
     (1, (4,), 8, 12),
@@ -196,11 +196,11 @@ _GEOMETRIES = (
 )
 
 
-def _translation(rng: Random) -> _Made:
+def _translation(rng: Random) -> _Parts:
     levels, bits, page_bits, word_bits = rng.choice(_GEOMETRIES)
     table = PageTable(levels, bits, page_bits, word_bits)
     used = sum(bits) + page_bits
-    # Without the highest bit, which a canonical address would repeat.
+    # Leave the highest bit clear, so that the address is canonical without sign extension.
     address = rng.getrandbits(used - 1)
     frame = rng.randrange(1, 1 << min(20, used - page_bits))
     page = address >> page_bits << page_bits
@@ -232,7 +232,7 @@ def _path(indices: tuple[int, ...]) -> str:
 
 
 def _split(address: int, groups: tuple[int, ...]) -> str:
-    """The bits of an address, a gap between the groups."""
+    """Format an address in binary, with a space between the groups of bits."""
     bits, parts = f"{address:0{sum(groups)}b}", []
     for group in groups:
         parts.append(bits[:group])
@@ -240,56 +240,56 @@ def _split(address: int, groups: tuple[int, ...]) -> str:
     return " ".join(parts)
 
 
-_TAUGHT = {
+_POLICY_DESCRIPTIONS = {
     "fifo": "first in, first out (FIFO)",
     "lru": "least recently used (LRU)",
     "opt": "the optimal policy (OPT)",
-    "clock": "second chance (CLOCK; a page counts as used when it comes in)",
-    "lfu": "least frequently used (LFU; of equals, who became so first leaves)",
+    "clock": "second chance (CLOCK; a page's reference bit is set when it is loaded)",
+    "lfu": "least frequently used (LFU; ties evict the page that reached its count first)",
     "mru": "most recently used (MRU)",
-    "nru": "not recently used (NRU; no clock interrupt comes meanwhile, and of equals who came first leaves)",
+    "nru": "not recently used (NRU; no clock interrupt occurs, and ties evict the page that was loaded first)",
     "enhanced-second-chance": (
-        "enhanced second chance (the hand first looks once round for a page that was neither used nor written to, then "
-        "for one that was not used, clearing bits on its way, and so on; a page counts as used when it comes in)"
+        "enhanced second chance (the hand makes one pass for an unreferenced clean page, then one for any unreferenced "
+        "page while clearing reference bits, and repeats; a page's reference bit is set when it is loaded)"
     ),
-    "aging": "aging (counters of 8 bits, a clock interrupt after each reference, and of equals who came first leaves)",
+    "aging": "aging (8-bit counters, a clock interrupt after each reference; ties evict the page loaded first)",
     "arc": "adaptive replacement (ARC)",
-    "2q": "2Q (a quarter of the frames for new pages, half as many remembered as there are frames)",
+    "2q": "2Q (a quarter of the frames for new pages, and a ghost queue half as long as the number of frames)",
     "s3-fifo": "S3-FIFO (with the settings of libCacheSim)",
     "sieve": "SIEVE",
 }
-_DRAWN = ("fifo", "lru", "opt", "clock", "lfu")
-_WRITTEN = ("nru", "enhanced-second-chance")
+_DEFAULT_POLICIES = ("fifo", "lru", "opt", "clock", "lfu")
+_POLICIES_WITH_WRITES = ("nru", "enhanced-second-chance")
 
 
-def _replacement(rng: Random, asked: str | None = None) -> _Made:
-    drawn = rng.choice(_DRAWN)
-    policy = drawn if asked is None else asked
+def _replacement(rng: Random, requested: str | None = None) -> _Parts:
+    drawn = rng.choice(_DEFAULT_POLICIES)
+    policy = drawn if requested is None else requested
     frames, pages, length = rng.randrange(3, 5), rng.randrange(5, 8), rng.randrange(12, 19)
     refs = [rng.randrange(1, pages + 1)]
     while len(refs) < length:
-        # Some locality, and no page twice in a row.
+        # Draw references with some locality, and never the same page twice in a row.
         near = refs[-3:] if rng.random() < 0.35 else range(1, pages + 1)
         refs += [page for page in [rng.choice(list(near))] if page != refs[-1]]
-    writes = [rng.random() < 0.35 for _ in refs] if policy in _WRITTEN else None
+    writes = [rng.random() < 0.35 for _ in refs] if policy in _POLICIES_WITH_WRITES else None
     found = paging.simulate(refs, frames, policy, kinds=writes, outcomes=True)
     shown = map(str, refs) if writes is None else (f"{it}{'w' * wrote}" for it, wrote in zip(refs, writes, strict=True))
     question = (
-        f"A process refers to its pages in this order{'' if writes is None else ' (w: it writes)'}:\n"
+        f"A process references its pages in this order{'' if writes is None else ' (w marks a write)'}:\n"
         f"  {', '.join(shown)}\nIt has {frames} frames, all free at the beginning. "
-        f"How many page faults are there with {_TAUGHT[policy]}?"
+        f"How many page faults are there with {_POLICY_DESCRIPTIONS[policy]}?"
     )
     lines = [f"{'page':>4}  {'frames':<{4 * frames}}"]
     for step in found.steps():
         held = " ".join("  -" if page is None else f"{page:>3}" for page in step.frames)
-        fault = "" if step.outcome == "hit" else "fault" if step.victim is None else f"fault, {step.victim} leaves"
+        fault = "" if step.outcome == "hit" else "fault" if step.victim is None else f"fault, evicts {step.victim}"
         lines.append(f"{step.page:>4}  {held}  {fault}".rstrip())
     lines.append(f"{found.faults} page faults in {length} references")
     data = {"refs": refs, "frames": frames, "policy": policy}
     return question, found.faults, "\n".join(lines), data if writes is None else data | {"writes": writes}
 
 
-def _emat(rng: Random) -> _Made:
+def _emat(rng: Random) -> _Parts:
     terms: dict[str, Any] = {
         "h": rng.choice((0.8, 0.9, 0.95, 0.98, 0.99)),
         "t": rng.choice((1, 2, 5, 10)),
@@ -300,15 +300,15 @@ def _emat(rng: Random) -> _Made:
     if faults:
         terms |= {"p": rng.choice((0.999, 0.9995, 0.9999)), "S": rng.choice((1e6, 5e6, 8e6))}
     given = (
-        f"A look into the TLB takes {terms['t']:g} ns, an access to memory {terms['m']:g} ns, and the page table has "
+        f"A TLB lookup takes {terms['t']:g} ns, a memory access {terms['m']:g} ns, and the page table has "
         f"{terms['n']:g} level{'s' if terms['n'] > 1 else ''}."
     )
     if faults:
         share = f"{1 - terms['p']:.2%}".replace(".00%", "%")
-        given += f" Of the walks {share} end in a page fault, whose service takes {terms['S'] / 1e6:g} ms more."
+        given += f" {share} of the page walks cause a page fault, which takes another {terms['S'] / 1e6:g} ms."
     if rng.random() < 0.3 and not faults:
-        return _wanted_hit_rate(terms, given)
-    question = f"{given}\nThe TLB answers {terms['h']:.0%} of the accesses. What does an access take on average, in ns?"
+        return _solve_hit_rate(terms, given)
+    question = f"{given}\nThe TLB hit rate is {terms['h']:.0%}. What is the effective access time in ns?"
     answer = emat(**terms)
     return question, answer, _emat_steps(terms, answer), {"terms": terms}
 
@@ -329,13 +329,13 @@ def _emat_steps(terms: dict[str, Any], answer: float) -> str:
     return "\n".join(lines)
 
 
-def _wanted_hit_rate(terms: dict[str, Any], given: str) -> _Made:
+def _solve_hit_rate(terms: dict[str, Any], given: str) -> _Parts:
     others: dict[str, Any] = {name: value for name, value in terms.items() if name != "h"}
     target = round(emat(**terms))
     answer = emat.solve_for("h", target=target, **others)
     t, m, n = (terms[name] for name in ("t", "m", "n"))
     hit, miss = t + m, t + n * m + m
-    question = f"{given}\nWhich share of the accesses must the TLB answer, for {target} ns on average?"
+    question = f"{given}\nWhich TLB hit rate gives an effective access time of {target} ns?"
     lines = [
         f"TLB hit: t + m = {hit:g} ns; TLB miss: t + n m + m = {miss:g} ns",
         f"h * {hit:g} + (1 - h) * {miss:g} = {target}",
@@ -344,7 +344,7 @@ def _wanted_hit_rate(terms: dict[str, Any], given: str) -> _Made:
     return question, float(answer), "\n".join(lines), {"terms": others, "target": target}
 
 
-_MAKERS: dict[str, Callable[[Random], _Made]] = {
+_GENERATORS: dict[str, Callable[[Random], _Parts]] = {
     "translation": _translation,
     "replacement": _replacement,
     "emat": _emat,

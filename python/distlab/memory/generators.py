@@ -29,7 +29,7 @@ _Refs: TypeAlias = NDArray[np.uint64]
 
 
 def sequential(count: int, *, pages: int | None = None, start: int = 0) -> _Refs:
-    """Pages in order, again and again: with fewer frames than pages, LRU misses every time.
+    """Generate pages in order, optionally as a loop. With fewer frames than looped pages, LRU misses every time.
 
     Parameters
     ----------
@@ -46,16 +46,16 @@ def sequential(count: int, *, pages: int | None = None, start: int = 0) -> _Refs
     >>> generators.sequential(7, pages=3).tolist()
     [0, 1, 2, 0, 1, 2, 0]
     """
-    many = _count(count)
-    period = max(many, 1) if pages is None else _positive(pages, "pages")
+    length = _count(count)
+    period = max(length, 1) if pages is None else _positive(pages, "pages")
     first = arguments.address(start, "start")
-    if first + min(period, max(many, 1)) - 1 >= 2**64:
-        raise ParameterError("start", start, "one from which all pages are below 2^64")
-    return _core.generate_steps(many, first, 1, period)
+    if first + min(period, max(length, 1)) - 1 >= 2**64:
+        raise ParameterError("start", start, "a start for which all pages are below 2^64")
+    return _core.generate_steps(length, first, 1, period)
 
 
 def strided(count: int, *, stride: Size, start: int = 0, span: Size | None = None) -> _Refs:
-    """Addresses ``start``, ``start + stride``, ``start + 2 * stride`` and so on.
+    """Generate the addresses ``start``, ``start + stride``, ``start + 2 * stride`` and so on.
 
     Parameters
     ----------
@@ -75,21 +75,21 @@ def strided(count: int, *, stride: Size, start: int = 0, span: Size | None = Non
     >>> generators.strided(5, stride=64, span=192).tolist()
     [0, 64, 128, 0, 64]
     """
-    many, first = _count(count), arguments.address(start, "start")
+    length, first = _count(count), arguments.address(start, "start")
     step = arguments.size(stride, "stride", least=0) if isinstance(stride, str) else _integer(stride, "stride")
     if not -(2**63) <= step < 2**63:
         raise ParameterError("stride", stride, "a whole number of 64 bits")
-    period = max(many, 1)
+    period = max(length, 1)
     if span is not None:
         period = min(-(-arguments.size(span, "span", most=2**64 - 1) // max(abs(step), 1)), period)
-    last = first + step * (min(period, max(many, 1)) - 1)
+    last = first + step * (min(period, max(length, 1)) - 1)
     if not 0 <= last < 2**64:
-        raise ParameterError("stride", stride, "one with which all addresses are from 0 to 2^64 - 1")
-    return _core.generate_steps(many, first, step, period)
+        raise ParameterError("stride", stride, "a stride for which all addresses are from 0 to 2^64 - 1")
+    return _core.generate_steps(length, first, step, period)
 
 
 def uniform(count: int, *, pages: int, seed: int = 0) -> _Refs:
-    """Pages from ``0`` to ``pages - 1`` with equal probability: no locality that a policy could use.
+    """Generate uniformly random pages from ``0`` to ``pages - 1``, with no locality for a policy to exploit.
 
     Examples
     --------
@@ -101,7 +101,7 @@ def uniform(count: int, *, pages: int, seed: int = 0) -> _Refs:
 
 
 def zipf(count: int, *, pages: int, alpha: float = 1.0, permute: bool = False, seed: int = 0) -> _Refs:
-    """Some pages are much more popular than others: page ``k`` has a probability proportional to ``(k + 1) ** -alpha``.
+    """Generate Zipf-distributed pages: page ``k`` has a probability proportional to ``(k + 1) ** -alpha``.
 
     Parameters
     ----------
@@ -117,8 +117,8 @@ def zipf(count: int, *, pages: int, alpha: float = 1.0, permute: bool = False, s
 
     Notes
     -----
-    Up to 2^20 pages with an alias table (Walker 1977; Vose 1991), which takes one random number for each reference;
-    above with rejection-inversion (Hoermann and Derflinger 1996), which needs no memory.
+    Up to 2^20 pages are sampled from an alias table (Walker 1977; Vose 1991), with one random number per reference.
+    Larger distributions use rejection-inversion (Hoermann and Derflinger 1996), which needs no table.
 
     Examples
     --------
@@ -142,7 +142,7 @@ def working_set(
     outside: float = 0.0,
     seed: int = 0,
 ) -> _Refs:
-    """Phases, each of which uses only a few random pages, its working set, with equal probability (Denning 1968).
+    """Generate phases, each of which draws uniformly from its own random working set (Denning 1968).
 
     Parameters
     ----------
@@ -185,7 +185,7 @@ def matrix(
     base: int = 0,
     passes: int = 1,
 ) -> _Refs:
-    """The addresses of all elements of a matrix that is stored row by row.
+    """Generate the addresses of all elements of a row-major matrix, by rows or by columns.
 
     Parameters
     ----------
@@ -208,13 +208,13 @@ def matrix(
     """
     arguments.choice(order, "order", ("row", "column"))
     height, width = _positive(rows, "rows"), _positive(columns, "columns")
-    many = _count(height * width * _positive(passes, "passes"), "rows * columns * passes")
+    length = _count(height * width * _positive(passes, "passes"), "rows * columns * passes")
     size = arguments.size(element_size, "element_size", most=2**64 - 1)
-    return _core.generate_matrix(many, height, width, size, arguments.address(base, "base"), order == "column")
+    return _core.generate_matrix(length, height, width, size, arguments.address(base, "base"), order == "column")
 
 
 def pointer_chase(count: int, *, nodes: int, node_size: Size = 64, base: int = 0, seed: int = 0) -> _Refs:
-    """The nodes of a circular linked list that lies in memory in random order: unpredictable until the second round.
+    """Generate the addresses of a circular linked list whose nodes lie in memory in random order.
 
     Parameters
     ----------
@@ -242,7 +242,7 @@ def pointer_chase(count: int, *, nodes: int, node_size: Size = 64, base: int = 0
 
 
 def mixed_loop(count: int, *, loop: int, pages: int, random_fraction: float = 0.1, seed: int = 0) -> _Refs:
-    """A loop over the pages ``0 ... loop - 1``, interrupted by random references to ``loop ... pages - 1``.
+    """Generate a loop over the pages ``0 ... loop - 1``, mixed with random references to ``loop ... pages - 1``.
 
     Parameters
     ----------
@@ -251,7 +251,7 @@ def mixed_loop(count: int, *, loop: int, pages: int, random_fraction: float = 0.
     loop : int
         How many pages the loop has.
     pages : int
-        How many pages there are in all.
+        The total number of pages.
     random_fraction : float
         The probability that a reference is a random one; afterwards the loop continues where it was.
     seed : int

@@ -1,4 +1,4 @@
-"""How virtual addresses are divided into page table indices and a page offset."""
+"""The layout of virtual addresses: page table indices and a page offset."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _BITS = "the bits of an index as a whole number from 1 to 24, or one such number
 
 @dataclass(frozen=True)
 class Geometry(Savable):
-    """How virtual addresses are divided: an index for each level of page tables, and an offset within the page.
+    """The layout of a virtual address: an index for each page table level, and an offset within the page.
 
     The offset is the lowest ``page_bits`` bits. The bits just above it index the table of the *last* level.
 
@@ -45,8 +45,8 @@ class Geometry(Savable):
     page_bits : int
         A page has ``2 ** page_bits`` bytes.
     word_bits : int
-        The width of an address. All bits must be used, except in a word of 64 bits. There an address is *canonical* if
-        the bits above those in use repeat the highest one in use.
+        The width of an address. The indices and the offset must use all its bits, unless it is 64. A 64-bit address is
+        *canonical* if its unused upper bits are a sign extension of the highest used bit.
 
     Attributes
     ----------
@@ -132,7 +132,7 @@ class Geometry(Savable):
 
     @classmethod
     def of(cls, given: Geometry | str, parameter: str = "given") -> Geometry:
-        """Return a geometry, given as such or by name. Errors name ``parameter``."""
+        """Return ``given`` if it is a geometry, or else the preset with that name. Errors name ``parameter``."""
         return given if isinstance(given, Geometry) else cls._named(given, parameter)
 
     @property
@@ -156,22 +156,22 @@ class Geometry(Savable):
         return 1 << self.address_bits
 
     def span(self, level: int) -> int:
-        """How many bytes of the address space one entry of a level covers; level 0 is the root."""
+        """Return the number of bytes that one entry at ``level`` covers. The root is level 0."""
         level = arguments.whole(level, "level", f"from 0 to {self.levels - 1}", most=self.levels - 1)
         return 1 << (self.page_bits + sum(self.bits_per_level[level + 1 :]))
 
     def table_bytes(self, level: int) -> int:
-        """The size of one table of a level, in bytes."""
+        """Return the size of one table at ``level``, in bytes."""
         level = arguments.whole(level, "level", f"from 0 to {self.levels - 1}", most=self.levels - 1)
         return self.entry_bytes << self.bits_per_level[level]
 
     def is_canonical(self, address: int) -> bool:
-        """Whether the bits above those in use repeat the highest of them (are zero in words below 64 bits)."""
+        """Return whether the unused upper bits are a sign extension (in 64-bit words) or zero (in narrower ones)."""
         above = arguments.address(address) >> (self.address_bits - (self.word_bits == 64))
         return above in (0, (1 << (65 - self.address_bits)) - 1 if self.word_bits == 64 else 0)
 
     def page(self, address: int) -> int:
-        """The number of the page that contains an address.
+        """Return the number of the page that contains an address.
 
         Raises
         ------
@@ -179,15 +179,15 @@ class Geometry(Savable):
             If the address is outside the geometry.
         """
         if not self.is_canonical(address):
-            raise ParameterError("address", hex(address), "an address of the geometry")
+            raise ParameterError("address", hex(address), "a canonical address of the geometry")
         return (address & (self.reach - 1)) >> self.page_bits
 
     def offset(self, address: int) -> int:
-        """The offset of an address within its page, in bytes."""
+        """Return the offset of an address within its page, in bytes."""
         return arguments.address(address) & (self.page_size - 1)
 
     def indices(self, address: int) -> tuple[int, ...]:
-        """The index into the table of each level, the root's first."""
+        """Return the table index of an address at each level, starting with the root."""
         page, found = self.page(address), []
         for bits in reversed(self.bits_per_level):
             found.append(page & ((1 << bits) - 1))
@@ -195,7 +195,7 @@ class Geometry(Savable):
         return tuple(reversed(found))
 
     def to_data(self) -> dict[str, Any]:
-        """Return the geometry as the native module takes it."""
+        """Return the geometry in the native module's format."""
         return {
             "bits": list(self.bits_per_level),
             "page_bits": self.page_bits,

@@ -62,14 +62,14 @@ class Swap(Savable):
 class Nested(Savable):
     """The host of a virtual machine, whose page tables translate the guest's physical addresses (nested paging).
 
-    Without caches, a walk through the guest's ``n`` levels takes ``(n + 1) * (m + 1) - 1`` references, with ``m``
-    levels of the host: the host translates the address of every table of the guest, and of the page itself. The host
-    has unlimited memory.
+    Without caches, a walk through the guest's ``n`` levels and the host's ``m`` levels takes ``(n + 1) * (m + 1) - 1``
+    references, because the host translates the address of every guest table and of the page itself. The host has
+    unlimited memory.
 
     Parameters
     ----------
     geometry : Geometry or str
-        How the host divides the guest's physical addresses, or the name of a preset.
+        The host's layout of guest-physical addresses, or the name of a preset.
     tlb : Tlb, optional
         A TLB for the host's translations; None: there is none.
 
@@ -101,12 +101,13 @@ class Nested(Savable):
 class Mmu:
     """A memory management unit (MMU), with the physical memory and the operating system behind it.
 
-    An access looks the page up in the TLBs. On a miss it walks the page tables, and if the page is not in memory it
-    causes a page fault: *minor* if no device is needed (a page of zeros, a page that another process has in memory, the
-    copy after a fork), *major* if the page is read from disk or swap. If no frame is free, the replacement policy,
-    which sees every access, chooses a page to evict; a clean page is dropped, a dirty one is written to swap first.
-    After a page fault the walk continues where it stopped, so each level is read once. Times are in **nanoseconds**, as
-    in :func:`emat`. With one level of TLB and no walk cache an access takes:
+    An access looks up the page in the TLBs, and walks the page tables on a miss. If the page is not in memory, it
+    causes a page fault. The fault is *minor* if no device is needed (a zero page, a page that another process has in
+    memory, or the copy after a fork), and *major* if the page is read from disk or swap. If no frame is free, the
+    replacement policy, which sees every access, chooses a page to evict. A clean page is dropped, and a dirty one is
+    written to swap first. After a page fault the walk resumes where it stopped, so each level is read once.
+
+    Times are in **nanoseconds**, as in :func:`emat`. With one TLB level and no walk cache, an access takes:
 
     - ``t + m`` on a TLB hit;
     - ``t + n*m + m`` on a TLB miss, with ``n`` levels of page tables;
@@ -115,8 +116,8 @@ class Mmu:
     Parameters
     ----------
     geometry : Geometry, PageTable or str
-        How virtual addresses are divided. Of a :class:`PageTable` only the geometry is used; a name is one of
-        :meth:`Geometry.preset`.
+        The layout of virtual addresses, or the name of a :meth:`Geometry.preset`. For a :class:`PageTable`, only its
+        geometry is used.
     frames : int, optional
         How many (small) pages fit into physical memory; None: unlimited. Huge pages are kept in separate memory above
         it, and are never evicted.
@@ -154,13 +155,12 @@ class Mmu:
     Attributes
     ----------
     geometry : Geometry
-        How virtual addresses are divided.
+        The layout of virtual addresses.
 
     Notes
     -----
-    Lecture notes, section 2.7. A refused access changes only the order of use in the TLBs, and takes the time of its
-    lookups. The walk cache is searched from the level nearest to the page up to the root, and only the entry that is
-    found counts as used.
+    Lecture notes, section 2.7. A denied access changes only the recency order in the TLBs, and costs only its lookups.
+    The walk cache is searched from the lowest level up to the root, and only the entry that hits counts as used.
 
     Examples
     --------
@@ -172,7 +172,7 @@ class Mmu:
     >>> mmu.map(0x2000, frame=0)
     >>> found = mmu.translate(0x1000)
     >>> print(found.fault, "fault;", found.victim)
-    major fault; 0x0 of process 0 leaves frame 0x1, dropped clean
+    major fault; 0x0 of process 0 evicted from frame 0x1, dropped clean
     >>> hex(found.physical_address)
     '0x1000'
 
@@ -222,7 +222,7 @@ class Mmu:
         address : int
             The virtual address.
         kind : {"read", "write", "fetch"}
-            What the access is for.
+            The type of access.
         process : int, optional
             The process that makes the access; None: the current one. Another process becomes the current one (a context
             switch, whose time is not included in the translation's).
@@ -259,7 +259,7 @@ class Mmu:
         data = self._core.translate(process, arguments.address(address), code, supervisor)
         found = Translation._from_data(data, str(self.geometry))
         if found.denial is not None:
-            raise refusal(found.denial, found.virtual_address, process, kind, found, None)
+            raise fault_error(found.denial, found.virtual_address, process, kind, found, None)
         return found
 
     def replay(
@@ -287,7 +287,7 @@ class Mmu:
         supervisor : bool
             Whether the operating system makes the accesses.
         on_fault : {"raise", "count"}
-            What to do about an access that is refused: raise an exception, or count it and go on.
+            Whether an invalid access raises an exception or is only counted.
         outcomes : bool
             Whether to return the outcome of each access: an index into :data:`OUTCOMES`, as an array of uint8.
         latencies : bool
@@ -337,7 +337,7 @@ class Mmu:
             at, reason = data["stopped"]
             process = self.current_process if owners is None else int(owners[at])
             kind = arguments.KINDS[0 if kinds is None else int(np.asarray(kinds)[at])]
-            raise refusal(reason, int(column[at]), process, kind, None, at)
+            raise fault_error(reason, int(column[at]), process, kind, None, at)
         return Replay(Counters(**data["counters"]), data["time_ns"], codes, times)
 
     def schedule(
@@ -358,9 +358,9 @@ class Mmu:
             Whether the device transfers pages by itself (direct memory access) while another process runs; otherwise
             the processor waits for each transfer.
         quantum : float, str or timedelta, optional
-            How long a process may run before the next one's turn; None: until it waits or ends.
+            The time slice of a process. With None, a process runs until it blocks or finishes.
         turns : int
-            How many turns of the processor to record, for plots.
+            The maximum number of time slices to record for plots.
 
         Returns
         -------
@@ -376,9 +376,9 @@ class Mmu:
 
         Notes
         -----
-        Processes run in the order in which they became ready. The device makes one transfer at a time, and writes a
-        dirty page back before it reads the new one. An access counts as made when its transfer begins, so another
-        process may take the frame away again during the transfer.
+        Ready processes run in FIFO order. The device makes one transfer at a time, and writes a dirty page back before
+        it reads the new one. An access takes effect when its transfer begins, so another process may evict the page
+        again during the transfer.
 
         Examples
         --------
@@ -408,7 +408,7 @@ class Mmu:
             process, at, reason = data["stopped"]
             _, addresses, codes = next(it for it in columns if it[0] == process)
             kind = arguments.KINDS[0 if codes is None else int(codes[at])]
-            raise refusal(reason, int(addresses[at]), process, kind, None, at)
+            raise fault_error(reason, int(addresses[at]), process, kind, None, at)
         return Timetable._from_data(data["timetable"], [number for number, *_ in columns])
 
     def emat_terms(self, replay: Replay) -> dict[str, float]:
@@ -526,8 +526,8 @@ class Mmu:
         shared : bool
             Whether the pages stay shared when the process forks.
         backing : {"disk", "zero", "file"}
-            Where the pages are read from after they were evicted clean. Pages that were written to go to swap, those of
-            a ``"file"`` back into it.
+            Where a page is reloaded from after it was evicted while clean. Dirty pages go to swap, except that
+            ``"file"`` pages are written back to their file.
         process : int, optional
             The process to map the pages for; None: the current one.
 
@@ -537,12 +537,12 @@ class Mmu:
             If something is mapped there already, the frame is not free, or sizes do not fit. Pages before the one that
             failed stay mapped.
         """
-        wanted = self._mapping(page_size, writable, user, executable, global_, shared, backing)
+        mapping = self._mapping(page_size, writable, user, executable, global_, shared, backing)
         if frame is not None:
             frame = arguments.whole(frame, "frame", "the number of a free frame, from 0 to 2^30 - 1", most=2**30 - 1)
-        count = wanted["page_size"] or self.geometry.page_size
+        count = mapping["page_size"] or self.geometry.page_size
         count = count if length is None else arguments.size(length, "length")
-        self._core.map(self._process(process), arguments.address(address), count, wanted, frame)
+        self._core.map(self._process(process), arguments.address(address), count, mapping, frame)
 
     def mmap(
         self,
@@ -581,9 +581,9 @@ class Mmu:
         >>> mmu.translate(heap + 5000, kind="write").fault
         'minor'
         """
-        wanted = self._mapping(page_size, writable, user, executable, False, shared, backing)
+        mapping = self._mapping(page_size, writable, user, executable, False, shared, backing)
         at = None if address is None else arguments.address(address)
-        return self._core.reserve(self._process(process), at, arguments.size(length, "length"), wanted)
+        return self._core.reserve(self._process(process), at, arguments.size(length, "length"), mapping)
 
     def unmap(self, address: int, length: int | str | None = None, *, process: int | None = None) -> None:
         """Unmap pages and regions. Page tables that become empty are freed.
@@ -648,11 +648,11 @@ class Mmu:
         """
         start = arguments.address(address)
         count = self.geometry.page_size if length is None else arguments.size(length, "length")
-        there = start if at is None else arguments.address(at, "at")
+        target_address = start if at is None else arguments.address(at, "at")
         if rights is not None and (not isinstance(rights, tuple | list) or len(rights) != 3):
-            raise ParameterTypeError("rights", rights, "three truth values: writable, user, executable")
+            raise ParameterTypeError("rights", rights, "three booleans: writable, user, executable")
         allowed = None if rights is None else _rights(*rights, names=("rights[0]", "rights[1]", "rights[2]"))
-        self._core.share((self._process(process), start, count), (arguments.process(to, "to"), there), allowed)
+        self._core.share((self._process(process), start, count), (arguments.process(to, "to"), target_address), allowed)
 
     def entry(self, address: int, *, process: int | None = None) -> PageTableEntry | None:
         """Return the page table entry for an address, or None if there is none. This is not an access."""
@@ -667,10 +667,10 @@ class Mmu:
         address : int, optional
             Remove only the entries of the page there, of ``process`` or of the current process.
         process : int, optional
-            Without ``address``: remove all entries of this process except global ones. Without both: remove all
-            entries.
+            Without ``address``: remove all non-global entries of this process. If neither is given, all entries are
+            removed.
         keep_global : bool
-            Without both: whether to keep global entries.
+            Whether to keep global entries when neither ``address`` nor ``process`` is given.
         """
         at = None if address is None else arguments.address(address)
         owner = None if process is None else arguments.process(process)
@@ -678,7 +678,7 @@ class Mmu:
             raise ParameterError("keep_global", keep_global, "False, unless everything is invalidated")
         return self._core.invalidate(owner, at, arguments.flag(keep_global, "keep_global"))
 
-    # What there is
+    # Statistics
 
     @property
     def counters(self) -> Counters:
@@ -716,7 +716,7 @@ class Mmu:
 
     def __repr__(self) -> str:
         frames, policy = self._config["frames"], self._config["policy"]
-        memory = "all the frames" if frames is None else f"{frames:,} frames"
+        memory = "unlimited frames" if frames is None else f"{frames:,} frames"
         counts = f"{len(self.processes)} processes, {self.counters.accesses:,} accesses"
         return f"<Mmu {self.geometry}, {memory}, {policy}, {counts}>"
 
@@ -736,9 +736,9 @@ class Mmu:
         >>> other.translate(0x1008).outcome, mmu.counters.accesses, other.counters.accesses
         ('tlb-hit', 1, 2)
         """
-        made = object.__new__(type(self))
-        made.geometry, made._config, made._core = self.geometry, self._config, self._core.copy()
-        return made
+        other = object.__new__(type(self))
+        other.geometry, other._config, other._core = self.geometry, self._config, self._core.copy()
+        return other
 
     def __copy__(self) -> Mmu:
         return self.copy()
@@ -747,7 +747,7 @@ class Mmu:
         return self.copy()
 
     def __reduce__(self) -> tuple[Any, ...]:
-        raise SerializationError("mmu", self, problem="cannot be pickled: its state has no form as data; see copy()")
+        raise SerializationError("mmu", self, problem="cannot be pickled, because it is not serializable; use copy()")
 
     def _process(self, process: int | None) -> int:
         return self._core.current() if process is None else arguments.process(process)
@@ -771,7 +771,7 @@ class Mmu:
         size = None if page_size is None else arguments.size(page_size, "page_size")
         if size is not None and size not in self.geometry.page_sizes:
             known = ", ".join(arguments.show_size(it) for it in self.geometry.page_sizes)
-            raise ParameterError("page_size", page_size, f"a size of pages of this geometry: {known}")
+            raise ParameterError("page_size", page_size, f"a page size of this geometry: {known}")
         writable, user, executable = _rights(writable, user, executable)
         return {
             "rights": {"writable": writable, "user": user, "executable": executable},
@@ -797,7 +797,7 @@ def configuration(
     seed: Any,
     **times: Any,
 ) -> dict[str, Any]:
-    """What an MMU is made of, in the form in which the core takes it; the arguments are those of :class:`Mmu`."""
+    """Validate the arguments of :class:`Mmu`, and return them as the native module's configuration."""
     swap = Swap() if swap is None else swap
     if not isinstance(swap, Swap):
         raise ParameterTypeError("swap", swap, "a Swap, or None")
@@ -843,9 +843,9 @@ def _rights(
     return writable, user, executable
 
 
-def refusal(
+def fault_error(
     reason: str, address: int, process: int, kind: str, translation: Translation | None, at: int | None
 ) -> MemoryFault:
-    """The exception for an access that is refused."""
+    """Return the exception for a denied access."""
     kind_of = PageFault if reason == "unmapped" else ProtectionFault
     return kind_of(reason, address, process, kind, translation, at)

@@ -33,7 +33,7 @@ class PageTable:
     Attributes
     ----------
     geometry : Geometry
-        How virtual addresses are divided.
+        The layout of virtual addresses.
 
     Examples
     --------
@@ -57,9 +57,9 @@ class PageTable:
     """
 
     def __init__(self, levels: int, bits_per_level: int | Sequence[int], page_bits: int, word_bits: int) -> None:
-        self._begin(Geometry(levels, bits_per_level, page_bits, word_bits))
+        self._initialize(Geometry(levels, bits_per_level, page_bits, word_bits))
 
-    def _begin(self, geometry: Geometry) -> None:
+    def _initialize(self, geometry: Geometry) -> None:
         self.geometry = geometry
         self._mmu = Mmu(geometry, tlb=None, demand=None, t=0, m=0, S=0)
 
@@ -67,14 +67,14 @@ class PageTable:
     def preset(cls, name: str) -> PageTable:
         """Create an empty page table with the geometry of a known architecture: see :meth:`Geometry.preset`."""
         found = cls.__new__(cls)
-        found._begin(Geometry.preset(name))
+        found._initialize(Geometry.preset(name))
         return found
 
     @classmethod
     def of(cls, geometry: Geometry | str) -> PageTable:
-        """Create an empty page table with a geometry, given as such or by name."""
+        """Create an empty page table from a :class:`Geometry` or the name of a preset."""
         found = cls.__new__(cls)
-        found._begin(Geometry.of(geometry, "geometry"))
+        found._initialize(Geometry.of(geometry, "geometry"))
         return found
 
     @property
@@ -118,11 +118,11 @@ class PageTable:
         return self._mmu.tables
 
     def indices(self, address: int) -> tuple[int, ...]:
-        """The index into the table of each level, the root's first."""
+        """Return the table index of an address at each level, starting with the root."""
         return self.geometry.indices(address)
 
     def offset(self, address: int) -> int:
-        """The offset of an address within its page, in bytes."""
+        """Return the offset of an address within its page, in bytes."""
         return self.geometry.offset(address)
 
     def map(
@@ -183,9 +183,9 @@ class PageTable:
 
     def copy(self) -> PageTable:
         """Return an independent copy."""
-        made = object.__new__(type(self))
-        made.geometry, made._mmu = self.geometry, self._mmu.copy()
-        return made
+        other = object.__new__(type(self))
+        other.geometry, other._mmu = self.geometry, self._mmu.copy()
+        return other
 
     def __copy__(self) -> PageTable:
         return self.copy()
@@ -194,7 +194,7 @@ class PageTable:
         return self.copy()
 
     def __reduce__(self) -> tuple[Any, ...]:
-        raise SerializationError("table", self, problem="cannot be pickled: its state has no form as data; see copy()")
+        raise SerializationError("table", self, problem="cannot be pickled, because it is not serializable; use copy()")
 
     def __repr__(self) -> str:
         counts = "+".join(str(it) for it in self.tables)

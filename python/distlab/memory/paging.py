@@ -1,4 +1,4 @@
-"""Page replacement: policies that choose which page to evict, applied to reference strings.
+"""Page replacement (cache eviction) policies, simulated on reference strings.
 
 >>> from distlab.memory import paging
 >>> belady = [1, 2, 3, 4, 1, 2, 5, 1, 2, 3, 4, 5]
@@ -48,11 +48,11 @@ OUTCOMES = ("hit", "filled", "replaced", "wrote back")
 
 _Pages: TypeAlias = NDArray[np.uint64]
 
-_SHOWN = 60
+_MAX_HTML_SIZE = 60
 
 
 class _Equal(Savable):
-    """Equal where all fields are, arrays by what is in them."""
+    """Base class of results that are equal if all their fields are. Arrays are compared by content."""
 
     def _compared(self) -> tuple[Any, ...]:
         return tuple(getattr(self, it.name) for it in fields(self) if it.compare)  # type: ignore[arg-type]
@@ -135,7 +135,7 @@ class Simulation(_Equal):
 
     @cached_property
     def pages(self) -> int:
-        """How many different pages there are."""
+        """The number of distinct pages."""
         return _core.paging_distinct(self._pages, self._page_bits)
 
     @property
@@ -154,7 +154,7 @@ class Simulation(_Equal):
         if self.outcomes is None or self.victims is None:
             raise ParameterError("outcomes", False, "True when simulating")
         if len(self) * self.frames > 100_000:
-            raise ParameterError("refs", len(self), "references times frames at most 100,000, to show each step")
+            raise ParameterError("refs", len(self), "at most 100,000 for references times frames, to list the steps")
         frames: list[int | None] = [None] * self.frames
         where: dict[int, int] = {}
         found = []
@@ -189,7 +189,7 @@ class Simulation(_Equal):
 
     def _repr_html_(self) -> str:
         title = html.escape(repr(self))
-        if self.outcomes is None or len(self) > _SHOWN or self.frames > _SHOWN:
+        if self.outcomes is None or len(self) > _MAX_HTML_SIZE or self.frames > _MAX_HTML_SIZE:
             return f"<p>{title}</p>"
         steps = self.steps()
         marks = {"hit": "", "filled": "F", "replaced": "F", "wrote back": "F, W"}
@@ -289,7 +289,7 @@ def simulate(
     frames : int, or sequence of int
         The number of frames. Several numbers are simulated in parallel.
     policy : str
-        Which page to evict when a frame is needed:
+        The page replacement policy:
 
         - ``"fifo"``: the page that was loaded first; ``"lru"``: the least recently used page; ``"mru"``: the most
           recently used page;
@@ -362,15 +362,15 @@ def simulate(
     written = _writes(refs, kinds, len(pages))
     policy = _policies.policy(policy)
     settings = _settings(policy_options, [policy], seed)
-    wanted = None if outcomes is None else arguments.flag(outcomes, "outcomes")
+    record = None if outcomes is None else arguments.flag(outcomes, "outcomes")
     if isinstance(frames, Sequence | np.ndarray) and not isinstance(frames, str | bytes) and np.ndim(frames) > 0:
-        if wanted:
+        if record:
             raise ParameterError("outcomes", outcomes, "False for several numbers of frames")
         sizes = _sizes(frames)
         columns_of_all = _core.paging_compare(pages, bits, written, [policy], sizes.tolist(), settings)
         return Series(policy, sizes, *columns_of_all)
     count = _frames(frames)
-    details = len(pages) <= 10_000 if wanted is None else wanted
+    details = len(pages) <= 10_000 if record is None else record
     counts = _core.paging_simulate(pages, bits, written, policy, count, settings, details)
     hits, faults, evictions, write_backs, columns = counts
     codes, victims = columns if columns is not None else (None, None)
@@ -500,17 +500,17 @@ class Curve(_Equal):
 
     @property
     def pages(self) -> int:
-        """How many different pages there are."""
+        """The number of distinct pages."""
         return len(self.frames)
 
     def misses(self, frames: ArrayLike) -> Any:
         """Return how many references fault with this many frames; with 0 frames, all do."""
-        allowed = "a number of frames from 0 up, or a row of them"
-        all_of_them = np.concatenate([np.asarray([self.references], np.uint64), self.faults])
+        allowed = "a number of frames of at least 0, or a sequence of them"
+        faults_from_zero = np.concatenate([np.asarray([self.references], np.uint64), self.faults])
         if isinstance(frames, int | np.integer):
-            return int(all_of_them[min(arguments.whole(frames, "frames", allowed, most=2**63 - 1), self.pages)])
+            return int(faults_from_zero[min(arguments.whole(frames, "frames", allowed, most=2**63 - 1), self.pages)])
         sizes = arguments.row(frames, "frames", allowed)
-        return all_of_them[np.minimum(sizes, self.pages).astype(np.int64)]
+        return faults_from_zero[np.minimum(sizes, self.pages).astype(np.int64)]
 
     def frames_for(self, miss_ratio: float) -> int | None:
         """Return the smallest number of frames with at most this miss ratio; None if no number is enough."""
@@ -565,7 +565,10 @@ def miss_ratio_curve(refs: _Refs, *, page_bits: int = 0) -> Curve:
 
 
 def stack_distances(refs: _Refs, *, page_bits: int = 0) -> NDArray[np.uint32]:
-    """For each reference, count the different pages used since the last one to the same page, itself included.
+    """Return the LRU stack distance of each reference.
+
+    The stack distance is the number of distinct pages used since the previous reference to the same page, including
+    that page.
 
     Parameters
     ----------
@@ -588,19 +591,19 @@ def stack_distances(refs: _Refs, *, page_bits: int = 0) -> NDArray[np.uint32]:
 
 
 def _ratio(faults: NDArray[np.uint64], references: Any) -> NDArray[np.float64]:
-    """A share of references; nan where there are none, and so nothing to share."""
+    """Return ``faults / references``, with nan where there are no references."""
     ratio = np.full(faults.shape, np.nan)
     np.divide(faults, references, out=ratio, where=np.greater(references, 0))
     return ratio
 
 
 def _references(refs: Any, page_bits: Any) -> tuple[_Pages, int]:
-    """The references, and how many low bits of them belong to the place in the page."""
+    """Validate a reference string, and return it with the number of offset bits to drop from each element."""
     bits = arguments.whole(page_bits, "page_bits", "a number of bits from 0 to 63", most=63)
     if hasattr(refs, "addresses") and not bits:
-        raise ParameterError("page_bits", page_bits, "from 1 to 63 bits, such as 12, as a trace has addresses")
+        raise ParameterError("page_bits", page_bits, "from 1 to 63 bits, such as 12, because a trace holds addresses")
     column = getattr(refs, "addresses", getattr(refs, "objects", refs))
-    return arguments.integers(column, "refs", np.uint64, "one row of whole numbers from 0 to 2^64 - 1"), bits
+    return arguments.integers(column, "refs", np.uint64, "a sequence of whole numbers from 0 to 2^64 - 1"), bits
 
 
 def _writes(refs: Any, kinds: ArrayLike | None, references: int) -> NDArray[np.bool_] | None:
@@ -612,7 +615,7 @@ def _writes(refs: Any, kinds: ArrayLike | None, references: int) -> NDArray[np.b
 def _sizes(frames: Any) -> NDArray[np.int64]:
     found = arguments.row(frames, "frames", "numbers of frames from 1 to 2^63 - 1")
     if not found.size:
-        raise ParameterError("frames", frames, "one number of frames at least")
+        raise ParameterError("frames", frames, "at least one number of frames")
     return np.asarray([_frames(it) for it in found.tolist()], np.int64)
 
 

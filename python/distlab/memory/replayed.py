@@ -35,7 +35,7 @@ class Counters(Savable):
     Attributes
     ----------
     accesses, writes, fetches : int
-        All accesses, and those that wrote data or fetched an instruction.
+        The number of all accesses, of writes, and of instruction fetches.
     itlb_hits, itlb_misses, dtlb_hits, dtlb_misses : int
         Lookups in the first-level TLB for instructions, and in that for data (or in one that serves both).
     second_tlb_hits, second_tlb_misses : int
@@ -43,12 +43,11 @@ class Counters(Savable):
     walks, walk_references, host_references : int
         Page table walks, the entries they read, and how many of these were in tables of a host.
     walk_cache_hits, walk_cache_misses : int
-        Walks that the walk cache let begin below the root, and walks for which it had no entry.
+        Walks that started below the root after a walk cache hit, and walks that started at the root.
     minor_faults, major_faults : int
-        Page faults that needed no device, and those that read a page from one.
+        Page faults handled without I/O (minor), and page faults that read the page from a device (major).
     copies, reuses : int
-        First writes after a fork that copied the page, and those that did not, since no other process shared it any
-        more.
+        Copy-on-write faults that copied the page, and those that reused it because it was no longer shared.
     evictions, clean_drops, dirty_write_backs : int
         Pages that were evicted; of these, clean pages that were dropped, and dirty pages that were written back.
     protection_faults, unmapped_faults : int
@@ -59,7 +58,7 @@ class Counters(Savable):
     context_switches, flushes : int
         Switches to another process, and TLB flushes because of them.
     fault_ns, write_back_ns : int
-        The time of page faults and of write-backs where it is random, in nanoseconds.
+        The total time of major faults and of write-backs in nanoseconds, if that time is random; otherwise 0.
     """
 
     accesses: int
@@ -219,7 +218,7 @@ class Replay(Savable):
         if self.latencies_ns is not None:
             columns["latency_ns"] = self.latencies_ns
         if not columns:
-            raise ParameterError("outcomes", False, "True when replaying, or latencies")
+            raise ParameterError("outcomes", False, "True when replaying, or latencies=True")
         return columns
 
     def __repr__(self) -> str:
@@ -249,8 +248,7 @@ class Timetable(Savable):
     processes : dict of int to dict
         For each process ``cpu_ns``, ``blocked_ns``, ``finished_ns`` and ``transfers``.
     turns : list of (process or None, begin, end, waiting)
-        What the processor did and when, in nanoseconds, for the first turns, as many as ``schedule`` was asked to
-        record.
+        The processor's timeline, with times in nanoseconds. It is truncated to the ``turns`` argument of ``schedule``.
     """
 
     total_ns: float
@@ -295,8 +293,8 @@ class Timetable(Savable):
         head = "".join(f"<th>{it}</th>" for it in ("process", "cpu (ns)", "blocked (ns)", "finished (ns)", "transfers"))
         names = ("cpu_ns", "blocked_ns", "finished_ns", "transfers")
         rows = "".join(
-            f"<tr><th>{process}</th>" + "".join(f"<td>{fared[name]:,.10g}</td>" for name in names) + "</tr>"
-            for process, fared in self.processes.items()
+            f"<tr><th>{process}</th>" + "".join(f"<td>{stats[name]:,.10g}</td>" for name in names) + "</tr>"
+            for process, stats in self.processes.items()
         )
         return f"<p>{self.__repr__()[1:-1]}</p><table><thead><tr>{head}</tr></thead><tbody>{rows}</tbody></table>"
 
@@ -308,26 +306,28 @@ class Timetable(Savable):
 
 
 def emat_terms(counters: Counters, times: dict[str, Any]) -> dict[str, float]:
-    """The terms of the closed form that stand for what was counted: see :meth:`Mmu.emat_terms`."""
+    """Derive the arguments of :func:`emat` from the counters of a replay: see :meth:`Mmu.emat_terms`."""
     count = counters
-    looks = {"walk_cache": count.walk_cache_hits + count.walk_cache_misses, "context_switch": count.context_switches}
+    events = {"walk_cache": count.walk_cache_hits + count.walk_cache_misses, "context_switch": count.context_switches}
     second = count.second_tlb_hits + count.second_tlb_misses
-    without = next((name for name, many in looks.items() if many and times[name]), None)
+    unmodelled = next((name for name, many in events.items() if many and times[name]), None)
     if not count.accesses or count.protection_faults or count.unmapped_faults:
-        raise ParameterError("replay", count.accesses, "accesses, none of which was refused")
-    if without is not None or (second and count.rewalks):
-        what = without or "first writes after a fork behind two levels of TLB"
-        raise ParameterError("replay", what, "nothing that takes time for which there is no term")
+        raise ParameterError("replay", count.accesses, "a replay with at least one access, none of which was refused")
+    if unmodelled is not None or (second and count.rewalks):
+        cause = unmodelled or "first writes after a fork with two TLB levels"
+        raise ParameterError("replay", cause, "only costs for which emat() has a term")
     faults, misses = count.page_faults, count.walks + count.second_tlb_hits
-    fault_ns = count.minor_faults * times["minor_fault"] + _spent(times["fault"], count.major_faults, count.fault_ns)
-    back_ns = _spent(times["write_back"], count.dirty_write_backs, count.write_back_ns)
+    fault_ns = count.minor_faults * times["minor_fault"] + _total_time(
+        times["fault"], count.major_faults, count.fault_ns
+    )
+    back_ns = _total_time(times["write_back"], count.dirty_write_backs, count.write_back_ns)
     dirty = min(count.dirty_write_backs / faults, 1.0) if faults else 0.0
-    if not fault_ns:  # nothing to be a multiple of
+    if not fault_ns:  # write_back is a multiple of S, so it cannot be expressed when S is 0.
         fault_ns, back_ns, dirty = fault_ns + back_ns, 0.0, 0.0
-    looked = count.itlb_hits + count.itlb_misses + count.dtlb_hits + count.dtlb_misses
+    lookups = count.itlb_hits + count.itlb_misses + count.dtlb_hits + count.dtlb_misses
     return {
         "h": 1 - misses / count.accesses,
-        "t": times["tlb"] if looked else 0.0,
+        "t": times["tlb"] if lookups else 0.0,
         "m": times["memory"],
         "n": count.walk_references / count.walks if count.walks else 0.0,
         "p": 1 - faults / count.walks if count.walks else 1.0,
@@ -339,6 +339,6 @@ def emat_terms(counters: Counters, times: dict[str, Any]) -> dict[str, float]:
     }
 
 
-def _spent(service: dict[str, Any], count: int, random_ns: int) -> float:
-    """What a service took in all."""
+def _total_time(service: dict[str, Any], count: int, random_ns: int) -> float:
+    """Return the total time of ``count`` operations: ``count`` times a constant, or the sum of the random times."""
     return float(count * service["constant"] if "constant" in service else random_ns)

@@ -30,7 +30,7 @@ class Tlb(Savable):
         The associativity: how many entries a set has. ``entries / ways``, the number of sets, must be a power of two.
         None: fully associative.
     policy : {"lru", "fifo", "random", "tree-plru"}
-        Which entry of a full set is replaced. ``"tree-plru"`` needs a power of two of at most 64 ways.
+        The replacement policy within a set. ``"tree-plru"`` needs a power of two of at most 64 ways.
     sizes : sequence of (int or str), optional
         The page sizes it holds, such as ``["4KiB", "2MiB"]``; None: all. Pages of a size that no part holds always need
         a walk.
@@ -48,7 +48,7 @@ class Tlb(Savable):
     sizes: tuple[int | str, ...] | int | str | None = None
 
     def __post_init__(self) -> None:
-        # Numpy's integers become Python's, which know how many bits they have.
+        # Convert numpy integers to Python integers, which have bit_count().
         entries = arguments.whole(self.entries, "entries", _ENTRIES, least=1, most=2**20)
         object.__setattr__(self, "entries", entries)
         allowed = "a divisor of entries that makes the number of sets a power of two"
@@ -66,7 +66,7 @@ class Tlb(Savable):
             if isinstance(self.sizes, str | Integral):
                 object.__setattr__(self, "sizes", (self.sizes,))
             if not isinstance(self.sizes, Sequence) or isinstance(self.sizes, bytes | bytearray) or not self.sizes:
-                raise ParameterTypeError("sizes", self.sizes, "sizes of pages")
+                raise ParameterTypeError("sizes", self.sizes, "page sizes")
             object.__setattr__(self, "sizes", tuple(self.sizes))
             for size in self.sizes:
                 arguments.size(size, "sizes")
@@ -94,7 +94,7 @@ class Tlb(Savable):
             count = arguments.size(size, "sizes")
             if count not in geometry.page_sizes:
                 known = ", ".join(arguments.show_size(it) for it in geometry.page_sizes)
-                raise ParameterError("sizes", size, f"sizes of pages of the geometry: {known}")
+                raise ParameterError("sizes", size, f"page sizes of the geometry: {known}")
             known_levels = (geometry.levels - 1, *geometry.huge_levels)
             levels.append(next(it for it in known_levels if geometry.span(it) == count))
         return {"shape": self._shape(), "levels": levels}
@@ -135,7 +135,7 @@ class TlbHierarchy(Savable):
     def __post_init__(self) -> None:
         arguments.flag(self.tagged, "tagged")
         if self.data is None:
-            raise ParameterError("data", None, "a Tlb: there is no hierarchy without a first level for data")
+            raise ParameterError("data", None, "a Tlb, because a hierarchy needs a first-level data TLB")
         for name in ("data", "instruction", "second"):
             if isinstance(level := getattr(self, name), Sequence):
                 object.__setattr__(self, name, tuple(_parts(level, name)))
@@ -170,7 +170,7 @@ class TlbHierarchy(Savable):
         raise ParameterTypeError("tlb", given, allowed)
 
     def to_data(self, geometry: Geometry) -> dict[str, Any]:
-        """Return the TLBs as the native module takes them."""
+        """Return the TLBs in the native module's format."""
         names = ("data", "instruction", "second")
         levels = {name: [it._to_data(geometry) for it in _parts(getattr(self, name), name)] for name in names}
         return {**levels, "tagged": bool(self.tagged)}
@@ -178,7 +178,7 @@ class TlbHierarchy(Savable):
 
 def _parts(level: Level, name: str) -> Sequence[Tlb]:
     parts = () if level is None else (level,) if isinstance(level, Tlb) else level
-    allowed = "a Tlb, or a sequence of them with different sizes of pages"
+    allowed = "a Tlb, or a sequence of them for different page sizes"
     if (
         not isinstance(parts, Sequence)
         or isinstance(parts, str | bytes)
@@ -186,13 +186,13 @@ def _parts(level: Level, name: str) -> Sequence[Tlb]:
     ):
         raise ParameterTypeError(name, level, allowed)
     if level is not None and not parts:
-        raise ParameterError(name, level, f"{allowed}; one at least")
+        raise ParameterError(name, level, f"{allowed}; at least one")
     return parts
 
 
 @dataclass(frozen=True)
 class WalkCache(Savable):
-    """A walk cache (page-structure cache): remembers page tables, so that walks can skip the levels above them.
+    """A page walk cache (paging-structure cache), which lets a walk skip the upper levels of the page table.
 
     A walk begins at the cached table that is nearest to the last level. Entries are tagged with their process.
 
@@ -235,7 +235,7 @@ class WalkCache(Savable):
 
     @classmethod
     def of(cls, given: WalkCache | Tlb | str | None) -> WalkCache | None:
-        """Return a walk cache, given as such, as a :class:`Tlb` or by name."""
+        """Convert a :class:`Tlb` or a preset name to a walk cache. A walk cache or None is returned unchanged."""
         if given is None or isinstance(given, WalkCache):
             return given
         if isinstance(given, Tlb):
@@ -246,13 +246,13 @@ class WalkCache(Savable):
         raise ParameterTypeError("walk_cache", given, allowed)
 
     def to_data(self, geometry: Geometry) -> list[dict[str, Any] | None]:
-        """Return the walk cache as the native module takes it."""
+        """Return the walk cache in the native module's format."""
         above = geometry.levels - 1
         shapes: list[dict[str, Any] | None]
         if isinstance(self.levels, Tlb):
             shapes = [self.levels._shape()]
             return shapes * above
-        if self == WALK_CACHES["champsim"]:  # also one that comes from another process
+        if self == WALK_CACHES["champsim"]:  # Compare by value, because an unpickled preset is a different object.
             chosen = self.levels[max(len(self.levels) - above, 0) :]
             shapes = [None if it is None else it._shape() for it in chosen]
             return [None for _ in range(above - len(chosen))] + shapes

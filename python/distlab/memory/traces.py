@@ -109,7 +109,7 @@ class MemoryTrace(Savable):
         if codes is None:
             codes = np.zeros(count, np.uint8)
         skipped = arguments.whole(skipped, "skipped", "a whole number, 0 or more")
-        columns = {"addresses": starts, "kinds": codes, "sizes": _small(sizes, count, "sizes", 1)}
+        columns = {"addresses": starts, "kinds": codes, "sizes": _uint32_column(sizes, count, "sizes", 1)}
         for name, value in (*columns.items(), ("skipped", skipped)):
             object.__setattr__(self, name, value)
 
@@ -129,7 +129,7 @@ class MemoryTrace(Savable):
         addresses, kinds, sizes : array_like
             As for :class:`MemoryTrace`.
         page_bits : int, optional
-            Split accesses that cross the border of a page of ``2**page_bits`` bytes, see :meth:`split`; None: do not
+            Split accesses that cross the boundary of a page of ``2**page_bits`` bytes, see :meth:`split`; None: do not
             split.
 
         Examples
@@ -142,7 +142,7 @@ class MemoryTrace(Savable):
         return trace if page_bits is None else trace.split(page_bits)
 
     def split(self, page_bits: int = 12) -> MemoryTrace:
-        """Return the trace with every access that crosses a page border split into one for each page.
+        """Return the trace with every access that crosses a page boundary split into one for each page.
 
         Parameters
         ----------
@@ -165,7 +165,7 @@ class MemoryTrace(Savable):
     def pages(self, page_bits: int = 12) -> NDArray[np.uint64]:
         """Return the numbers of the pages that are accessed, in order.
 
-        An access that crosses a page border counts for both pages, so there may be more pages than accesses;
+        An access that crosses a page boundary counts for both pages, so there may be more pages than accesses;
         :meth:`split` gives a trace with exactly one page for each access.
 
         Parameters
@@ -225,10 +225,10 @@ class MemoryTrace(Savable):
         if len(self):
             for at in (int(np.argmin(self.sizes)), int(np.argmax(self.sizes))):
                 if not 1 <= self.sizes[at] <= 65536:
-                    raise ParameterError(f"sizes[{at}]", int(self.sizes[at]), "1 to 65536, in a file of Lackey's")
-        packing, effort = _packing(path, compression, level)
+                    raise ParameterError(f"sizes[{at}]", int(self.sizes[at]), "1 to 65536 in Lackey's format")
+        packing, compression_level = _packing(path, compression, level)
         with replacing(path) as draft:
-            _core.trace_save(os.fspath(draft), packing, effort, self.addresses, self.kinds, self.sizes)
+            _core.trace_save(os.fspath(draft), packing, compression_level, self.addresses, self.kinds, self.sizes)
 
     def __len__(self) -> int:
         return len(self.addresses)
@@ -250,9 +250,9 @@ class MemoryTrace(Savable):
         return [(count, name) for count, name in zip(counts, ("read", "write", "fetch"), strict=True)]
 
     def __repr__(self) -> str:
-        counts = ", ".join(_many(*it) for it in self._counts())
-        skipped = f", {_many(self.skipped, 'line')} skipped" if self.skipped else ""
-        return f"MemoryTrace({_many(len(self), 'reference')}: {counts}{skipped})"
+        counts = ", ".join(_counted(*it) for it in self._counts())
+        skipped = f", {_counted(self.skipped, 'line')} skipped" if self.skipped else ""
+        return f"MemoryTrace({_counted(len(self), 'reference')}: {counts}{skipped})"
 
     def _repr_html_(self) -> str:
         head = "".join(f"<th>{name}</th>" for name in ("", "references", "bytes", "distinct 4 KiB pages"))
@@ -311,11 +311,11 @@ class RequestTrace(Savable):
         times: ArrayLike | None = None,
         next: ArrayLike | None = None,  # noqa: A002
     ) -> None:
-        asked = arguments.integers(objects, "objects", np.uint64, "whole numbers from 0 to 2^64 - 1")
-        count = len(asked)
-        following = _core.requests_next(asked) if next is None else _signed(next, count, "next")
-        small = {"sizes": _small(sizes, count, "sizes", 1), "times": _small(times, count, "times", 0)}
-        for name, column in ({"objects": asked, "next": following} | small).items():
+        object_ids = arguments.integers(objects, "objects", np.uint64, "whole numbers from 0 to 2^64 - 1")
+        count = len(object_ids)
+        following = _core.requests_next(object_ids) if next is None else _signed(next, count, "next")
+        small = {"sizes": _uint32_column(sizes, count, "sizes", 1), "times": _uint32_column(times, count, "times", 0)}
+        for name, column in ({"objects": object_ids, "next": following} | small).items():
             object.__setattr__(self, name, column)
 
     def save(
@@ -326,9 +326,11 @@ class RequestTrace(Savable):
         level: int | None = None,
     ) -> None:
         """Write the trace in libCacheSim's format ``oracleGeneral``; parameters as for :meth:`MemoryTrace.save`."""
-        packing, effort = _packing(path, compression, level)
+        packing, compression_level = _packing(path, compression, level)
         with replacing(path) as draft:
-            _core.requests_save(os.fspath(draft), packing, effort, self.times, self.objects, self.sizes, self.next)
+            _core.requests_save(
+                os.fspath(draft), packing, compression_level, self.times, self.objects, self.sizes, self.next
+            )
 
     def __len__(self) -> int:
         return len(self.objects)
@@ -346,7 +348,9 @@ class RequestTrace(Savable):
     __hash__ = None  # type: ignore[assignment]
 
     def __repr__(self) -> str:
-        return f"RequestTrace({_many(len(self), 'request')}, {_many(int((self.next == -1).sum()), 'last one')})"
+        return (
+            f"RequestTrace({_counted(len(self), 'request')}, {int((self.next == -1).sum()):,} without a next request)"
+        )
 
 
 def read_lackey(
@@ -369,7 +373,7 @@ def read_lackey(
     path : str, os.PathLike or file object
         The file to read, or an object with a method ``read``, binary or text.
     page_bits : int, optional
-        Split accesses that cross the border of a page of ``2**page_bits`` bytes into one for each page; None: do not
+        Split accesses that cross the boundary of a page of ``2**page_bits`` bytes into one for each page; None: do not
         split.
     modify : {"both", "write"}
         Whether a modification (``M``) counts as a read and a write, as in Lackey, or only as a write.
@@ -418,23 +422,23 @@ def iter_lackey(
     fetches: bool = True,
     malformed: Literal["error", "skip"] = "error",
 ) -> Iterator[MemoryTrace]:
-    r"""Read a trace like :func:`read_lackey`, but in pieces, for traces that do not fit into memory.
+    r"""Read a trace like :func:`read_lackey`, but in chunks, for traces that do not fit into memory.
 
     Parameters
     ----------
     path, page_bits, modify, fetches, malformed
         As for :func:`read_lackey`.
     chunk : int
-        How many accesses each piece has; the last may have fewer.
+        The number of accesses per chunk. The last chunk may have fewer.
 
     Yields
     ------
     MemoryTrace
-        The next piece. Its ``skipped`` counts from the beginning of the file.
+        The next chunk. Its ``skipped`` counts from the beginning of the file.
 
     Notes
     -----
-    Needs memory for one piece and a few MiB.
+    Needs memory for one chunk, plus a few MiB.
 
     Examples
     --------
@@ -445,7 +449,7 @@ def iter_lackey(
     [2, 2, 1]
     """
     size = arguments.whole(chunk, "chunk", "a positive whole number", least=1, most=_ALL)
-    return _pieces(_lackey(path, page_bits, modify, fetches, malformed), size)
+    return _chunks(_lackey(path, page_bits, modify, fetches, malformed), size)
 
 
 def read_csv(
@@ -484,7 +488,7 @@ def read_csv(
         the first rows can only be hexadecimal (``0040f1a0``). Other numbers with a leading 0 are ambiguous, and raise
         an error.
     page_bits : int, optional
-        Split accesses that cross the border of a page of ``2**page_bits`` bytes; None: do not split.
+        Split accesses that cross the boundary of a page of ``2**page_bits`` bytes; None: do not split.
     limit : int, optional
         How many accesses to read at most.
 
@@ -519,9 +523,9 @@ def iter_csv(
     base: int | None = None,
     page_bits: int | None = None,
 ) -> Iterator[MemoryTrace]:
-    """Read a trace like :func:`read_csv`, but in pieces of ``chunk`` accesses."""
-    many = arguments.whole(chunk, "chunk", "a positive whole number", least=1, most=_ALL)
-    return _pieces(_csv(path, address, kind, size, header, delimiter, base, page_bits), many)
+    """Read a trace like :func:`read_csv`, but in chunks of ``chunk`` accesses."""
+    size_limit = arguments.whole(chunk, "chunk", "a positive whole number", least=1, most=_ALL)
+    return _chunks(_csv(path, address, kind, size, header, delimiter, base, page_bits), size_limit)
 
 
 def read_oracle_general(path: TracePath, *, limit: int | None = None) -> RequestTrace:
@@ -557,15 +561,15 @@ def read_oracle_general(path: TracePath, *, limit: int | None = None) -> Request
 
 
 def iter_oracle_general(path: TracePath, *, chunk: int = _CHUNK) -> Iterator[RequestTrace]:
-    """Read a trace like :func:`read_oracle_general`, but in pieces of ``chunk`` requests."""
+    """Read a trace like :func:`read_oracle_general`, but in chunks of ``chunk`` requests."""
     size = arguments.whole(chunk, "chunk", "a positive whole number", least=1, most=_ALL)
     reader = _core.RequestReader(path)
 
-    def pieces() -> Iterator[RequestTrace]:
+    def chunks() -> Iterator[RequestTrace]:
         while (columns := reader.next(size)) is not None:
             yield _requests(columns)
 
-    return pieces()
+    return chunks()
 
 
 def _requests(columns: tuple[Any, Any, Any, Any]) -> RequestTrace:
@@ -590,7 +594,7 @@ def _csv(
     page_bits: int | None,
 ) -> _core.TraceReader:
     for name, column in (("address", address), ("kind", kind), ("size", size)):
-        allowed = "the name of a column, or its number from 0 on"
+        allowed = "the name of a column, or its number counted from 0"
         if isinstance(column, str):
             arguments.text(column, name, allowed)
         elif column is not None:
@@ -602,16 +606,16 @@ def _csv(
     if base is not None and arguments.whole(base, "base", "10, 16 or None") not in (10, 16):
         raise ParameterError("base", base, "10, 16 or None")
     if address is None and _is_lackey(path):
-        raise ParameterError("path", path, "a table; this is a trace of Lackey's, for read_lackey")
+        raise ParameterError("path", path, "a CSV file; this is a Lackey trace, so use read_lackey")
     head = None if header is None else arguments.flag(header, "header")
-    told, between = "" if base is None else str(base), None if delimiter is None else ord(delimiter)
-    return _core.TraceReader.csv(path, address, kind, size, head, between, told, _bits(page_bits))
+    base_name, delimiter_byte = "" if base is None else str(base), None if delimiter is None else ord(delimiter)
+    return _core.TraceReader.csv(path, address, kind, size, head, delimiter_byte, base_name, _bits(page_bits))
 
 
 def _is_lackey(path: Any) -> bool:
-    """Whether it begins as Lackey's traces do, which :meth:`MemoryTrace.save` writes, too.
+    """Return whether the file starts like a Lackey trace, the format that :meth:`MemoryTrace.save` writes.
 
-    Taken for a table, such a trace has sizes where addresses should be. What can be read only once is not looked at.
+    Read as CSV, such a trace would give its sizes as addresses. Streams that cannot seek are not inspected.
     """
     is_path = isinstance(path, str | os.PathLike)
     if not (os.path.isfile(path) if is_path else hasattr(path, "seekable") and path.seekable()):
@@ -642,7 +646,7 @@ def _all(reader: _core.TraceReader, limit: int | None) -> MemoryTrace:
     return MemoryTrace(*columns, reader.skipped)
 
 
-def _pieces(reader: _core.TraceReader, chunk: int) -> Iterator[MemoryTrace]:
+def _chunks(reader: _core.TraceReader, chunk: int) -> Iterator[MemoryTrace]:
     while (columns := reader.next(chunk)) is not None:
         yield MemoryTrace(*columns, reader.skipped)
 
@@ -656,14 +660,14 @@ def _packing(path: Any, compression: str | None, level: int | None) -> tuple[str
         if compression is None
         else arguments.choice(compression, "compression", _PACKINGS)
     )
-    least, most, usual = {"none": (0, 0, 0), "gzip": (0, 9, 6), "zstd": (1, 22, 3)}[name]
+    least, most, default = {"none": (0, 0, 0), "gzip": (0, 9, 6), "zstd": (1, 22, 3)}[name]
     if level is None:
-        return name, usual
+        return name, default
     return name, arguments.whole(level, "level", f"{least} to {most} for {name}", least=least, most=most)
 
 
 def _rows(rows: Any) -> Any:
-    """Rows that leave a column one: a slice, a mask, or numbers."""
+    """Validate an index that keeps a column one-dimensional: a slice, a mask or a list of indices."""
     if isinstance(rows, slice):
         return rows
     found = np.asarray(rows)
@@ -674,10 +678,10 @@ def _rows(rows: Any) -> Any:
     return found
 
 
-def _small(values: ArrayLike | None, count: int, parameter: str, usual: int) -> NDArray[np.uint32]:
-    """A column of 32 bits, or the usual value everywhere."""
+def _uint32_column(values: ArrayLike | None, count: int, parameter: str, default: int) -> NDArray[np.uint32]:
+    """Convert values to a uint32 column of length ``count``, or fill one with ``default`` if there are none."""
     if values is None:
-        return np.full(count, usual, np.uint32)
+        return np.full(count, default, np.uint32)
     column = arguments.integers(values, parameter, np.uint32, "whole numbers from 0 to 2^32 - 1")
     return arguments.same_length(column, count, parameter)
 
@@ -695,13 +699,13 @@ def _signed(values: ArrayLike, count: int, parameter: str) -> NDArray[np.int64]:
     return arguments.same_length(np.ascontiguousarray(column, np.int64), count, parameter)
 
 
-def _many(count: int, what: str) -> str:
+def _counted(count: int, what: str) -> str:
     plural = what if count == 1 else f"{what}es" if what.endswith("ch") else f"{what}s"
     return f"{count:,} {plural}"
 
 
 def sample_trace() -> MemoryTrace:
-    """Load a sample trace: the first 2.3 million accesses of the assembler GNU ``as`` 2.40, given ten lines of C.
+    """Load a sample trace: the first 2.3 million accesses of GNU ``as`` 2.40 assembling a ten-line C program.
 
     The program starts, is linked to its libraries, builds its tables of instructions, and reads its input. It accesses
     481 pages of 4 KiB. The trace was recorded on x86-64 Linux with Valgrind 3.19's Lackey, and holds only addresses and
@@ -710,7 +714,7 @@ def sample_trace() -> MemoryTrace:
     Returns
     -------
     MemoryTrace
-        Accesses that cross a border of 4 KiB pages are split.
+        Accesses that cross a 4 KiB page boundary are split.
 
     Examples
     --------
@@ -718,7 +722,7 @@ def sample_trace() -> MemoryTrace:
     >>> dl.memory.sample_trace()
     MemoryTrace(2,309,231 references: 406,966 reads, 211,746 writes, 1,690,519 fetches)
     """
-    import importlib.resources  # costs a few milliseconds that only this needs
+    import importlib.resources  # Imported here because it takes a few milliseconds.
 
     with (importlib.resources.files("distlab.samples") / "sample.lackey.zst").open("rb") as file:
         return read_lackey(file)

@@ -36,7 +36,7 @@ class PageTableEntry(Savable):
     shared : bool
         Whether the page stays shared when its process forks.
     frame, table, swap_slot : int or None
-        What it points to: the page's frame or its slot on the swap device, or on upper levels the next table.
+        The entry's target: the page's frame or swap slot or, on upper levels, the next table.
     """
 
     present: bool
@@ -119,12 +119,13 @@ class Victim(Savable):
     def __str__(self) -> str:
         owners = ", ".join(f"{address:#x} of process {process}" for process, address in self.owners)
         where = "" if self.swap_slot is None else f" (swap slot {self.swap_slot})"
-        return f"{owners} leaves frame {self.frame:#x}, {'written back' if self.dirty else 'dropped clean'}{where}"
+        action = "written back" if self.dirty else "dropped clean"
+        return f"{owners} evicted from frame {self.frame:#x}, {action}{where}"
 
 
 @dataclass(frozen=True)
 class Translation(Savable):
-    """One memory access, with every step of its address translation. Printed, or shown in a notebook, it is a table.
+    """The record of one memory access, with every step of its address translation. It prints as a table.
 
     Attributes
     ----------
@@ -171,7 +172,7 @@ class Translation(Savable):
     time_ns, device_ns : float
         The time of the access, and how much of it was spent waiting for devices, in nanoseconds.
     geometry : str
-        How virtual addresses are divided.
+        The layout of virtual addresses.
     """
 
     virtual_address: int

@@ -12,7 +12,7 @@ import numpy as np
 import numpy.typing as npt
 
 from ..errors import ParameterError, ParameterTypeError
-from ..hashing._keys import kept
+from ..hashing._keys import reiterable
 from ..units import text, whole
 from . import _arguments as given
 from . import _style as style
@@ -25,13 +25,13 @@ if TYPE_CHECKING:
 
 _Floats = npt.NDArray[np.float64]
 
-#: More colours than the palette has, for rings of many servers: the palette, then paler.
+#: Tints that extend the palette for rings with many servers. Each is the fraction of white that is mixed in.
 _SHADES = (0.0, 0.45, 0.7)
 
 _INNER, _OUTER = 0.78, 1.0
 
-#: How many parts of a ring are patches of their own. One collection of all takes a hundredth of the time.
-_PATCHES = 500
+#: Maximum number of arcs drawn as separate patches. More are drawn as one collection, which is 100 times faster.
+_MAX_PATCHES = 500
 
 
 def _colour(number: int) -> tuple[float, float, float]:
@@ -60,7 +60,7 @@ def ring(
         The ring to draw. Each arc ends at the virtual node that owns it. Names are written where they fit, positions if
         there are at most 16 virtual nodes.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     keys : iterable of keys, optional
         Keys to draw as dots inside the ring, in the colours of the servers that own them.
     before : HashRing, optional
@@ -87,31 +87,31 @@ def ring(
     if before is not None:
         given.an(HashRing, before, "before")
         if ring.bits != before.bits:
-            raise ParameterError("before", before, f"a ring of as many bits: {ring.bits}")
-    dots = None if keys is None else list(kept(keys))
+            raise ParameterError("before", before, f"a ring with the same number of bits, {ring.bits}")
+    dots = None if keys is None else list(reiterable(keys))
     owners = [] if dots is None else ring.lookup_many(dots).tolist()
     title = given.words(title, "title")
     ax = given.axes(ax, (3.6, 3.6))
     ax.set(aspect="equal", xlim=(-1.45, 1.45), ylim=(-1.45, 1.45))
     ax.axis("off")
-    everybody = {*(before.nodes if before is not None else ()), *ring.nodes}
-    known = sorted(everybody, key=lambda name: (len(name), name))  # n2 before n10
+    servers = {*(before.nodes if before is not None else ()), *ring.nodes}
+    known = sorted(servers, key=lambda name: (len(name), name))  # n2 before n10
     colours = {name: _colour(i) for i, name in enumerate(known)}
     arcs = _arcs(ring)
     named = len(arcs) <= 40
-    _parts(ax, arcs, colours, _OUTER, _OUTER - _INNER, edgecolor="white", linewidth=1.2 if named else 0.2)
+    _draw_arcs(ax, arcs, colours, _OUTER, _OUTER - _INNER, edgecolor="white", linewidth=1.2 if named else 0.2)
     for start, stop, name in arcs if named else ():
         if (stop - start) > 0.025:
             x, y = _at((start + stop) / 2, (_INNER + _OUTER) / 2)
             ax.text(x, y, name, color="white", ha="center", va="center", fontsize=style.SMALL, fontweight="bold")
     if before is not None:
-        _former(ax, ring, before, colours)
+        _draw_previous_owners(ax, ring, before, colours)
     if len(ring.positions) <= 16:
         _positions(ax, ring)
     if dots is not None:
         _dots(ax, ring, dots, [colours[ring.nodes[it]] for it in owners])
     if not named:
-        _names(ax, [name for name in known if name in ring], colours, title)
+        _draw_legend(ax, [name for name in known if name in ring], colours, title)
     elif title:
         ax.text(0, 0, title, ha="center", va="center", fontsize=style.SMALL + 1)
     return ax
@@ -133,7 +133,7 @@ def ring_change(
     before, after : HashRing
         The two rings.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     keys : iterable of keys, optional
         Keys to draw as dots in both rings.
     titles : (str, str)
@@ -160,12 +160,12 @@ def ring_change(
     for name, it in (("before", before), ("after", after)):
         given.an(HashRing, it, name)
     if before.bits != after.bits:
-        raise ParameterError("after", after, f"a ring of as many bits as the other: {before.bits}")
+        raise ParameterError("after", after, f"a ring with the same number of bits as before, {before.bits}")
     if not isinstance(titles, tuple | list) or len(titles) != 2:
         raise ParameterTypeError("titles", titles, "two titles")
     for at, title in enumerate(titles):
         text(title, f"titles[{at}]", "text")
-    dots = None if keys is None else list(kept(keys))
+    dots = None if keys is None else list(reiterable(keys))
     if dots is not None:
         before.lookup_many(dots)
     ax = given.axes(ax, (6.8, 3.5))
@@ -176,7 +176,7 @@ def ring_change(
 
 
 def _arcs(ring: HashRing) -> list[tuple[float, float, str]]:
-    """Begin, end (in turns; the first may begin below 0) and owner of the range of every virtual node that has one."""
+    """Return ``(start, stop, owner)`` for each non-empty range, in turns of the ring. The first may start below 0."""
     size = 2**ring.bits
     positions = [int(it) for it in ring.positions]
     owners, nodes = ring.owners, ring.nodes
@@ -193,7 +193,7 @@ def _at(turn: float, radius: float) -> tuple[float, float]:
     return radius * math.sin(angle), radius * math.cos(angle)
 
 
-def _parts(
+def _draw_arcs(
     ax: Axes,
     arcs: Sequence[tuple[float, float, str]],
     colours: Mapping[str, Any],
@@ -205,7 +205,7 @@ def _parts(
     from matplotlib.collections import PolyCollection
     from matplotlib.patches import Wedge
 
-    if len(arcs) <= _PATCHES:
+    if len(arcs) <= _MAX_PATCHES:
         for start, stop, name in arcs:
             span: dict[str, Any] = {"theta1": 90 - 360 * stop, "theta2": 90 - 360 * start}
             ax.add_patch(Wedge((0, 0), outer, width=width, facecolor=colours[name], **span, **edge))
@@ -213,24 +213,24 @@ def _parts(
     outlines = []
     for start, stop, _ in arcs:
         angles = 2 * np.pi * np.linspace(start, stop, 2 + int(100 * (stop - start)))
-        way = np.column_stack([np.sin(angles), np.cos(angles)])
-        outlines.append(np.concatenate([way * outer, way[::-1] * (outer - width)]))
+        directions = np.column_stack([np.sin(angles), np.cos(angles)])
+        outlines.append(np.concatenate([directions * outer, directions[::-1] * (outer - width)]))
     faces = [colours[name] for _, _, name in arcs]
-    # Between arcs as narrow as these, white edges would hide them.
+    # White edges would hide arcs this narrow.
     ax.add_collection(PolyCollection(outlines, facecolors=faces, edgecolors="face", linewidths=0.2), autolim=False)
 
 
-def _former(ax: Axes, ring: HashRing, before: HashRing, colours: Mapping[str, Any]) -> None:
+def _draw_previous_owners(ax: Axes, ring: HashRing, before: HashRing, colours: Mapping[str, Any]) -> None:
     new, old = _arcs(ring), _arcs(before)
     cuts = sorted({turn % 1 for start, stop, _ in (*new, *old) for turn in (start, stop)} | {0.0, 1.0})
     middles = [(start + stop) / 2 for start, stop in pairwise(cuts)]
     owners = zip(pairwise(cuts), _owners(old, middles), _owners(new, middles), strict=True)
     changed = [(*span, was) for span, was, now in owners if was != now]
-    _parts(ax, changed, colours, 1.1, 0.07, linewidth=0)
+    _draw_arcs(ax, changed, colours, 1.1, 0.07, linewidth=0)
 
 
 def _owners(arcs: Sequence[tuple[float, float, str]], turns: Sequence[float]) -> list[str]:
-    """The owner of each of these places; those behind the last arc belong to the first."""
+    """Return the owner at each of these angles, in turns. Angles past the last arc wrap around to the first."""
     stops = [stop for _, stop, _ in arcs]
     return [arcs[bisect_left(stops, turn) % len(arcs)][2] for turn in turns]
 
@@ -253,8 +253,8 @@ def _dots(ax: Axes, ring: HashRing, keys: list[Any], faces: list[Any]) -> None:
     ax.scatter(0.7 * np.sin(angle), 0.7 * np.cos(angle), s=size, c=faces, linewidths=0.4, edgecolors="white", zorder=3)
 
 
-def _names(ax: Axes, names: Sequence[str], colours: Mapping[str, Any], title: str | None) -> None:
-    """Write whose colour is whose into the middle, as far as colours differ."""
+def _draw_legend(ax: Axes, names: Sequence[str], colours: Mapping[str, Any], title: str | None) -> None:
+    """Draw a legend in the middle of the ring, for as many servers as have distinct colours."""
     differing = len(style.PALETTE) * len(_SHADES)
     for name in names[:differing]:
         ax.plot([], [], "s", color=colours[name], label=name)
@@ -263,7 +263,7 @@ def _names(ax: Axes, names: Sequence[str], colours: Mapping[str, Any], title: st
     columns = 1 + min(len(names), differing) // 8
     sizes: dict[str, Any] = {"fontsize": style.SMALL - 1, "title_fontsize": style.SMALL + 1, "handletextpad": 0.2}
     if made := legend(ax, frameon=False, loc="center", ncols=columns, columnspacing=0.8, title=title, **sizes):
-        made.set_in_layout(False)  # Long names may cross the ring, but not push it aside.
+        made.set_in_layout(False)  # Long names may overlap the ring, but must not shift it.
 
 
 @literal_text
@@ -285,7 +285,7 @@ def vnode_balance(
         For each number of virtual nodes per server, the shares of the servers (:meth:`HashRing.shares`), one row for
         each ring.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     label : str, optional
         The name in the legend; "rings" by default.
     seed : int, optional
@@ -310,16 +310,16 @@ def vnode_balance(
         whole(seed, "seed", "a whole number, or None")
     ax = given.axes(ax, (5.2, 3.4))
     grid = np.geomspace(min(tables), max(tables), 200) if len(tables) > 1 else np.array([*tables], np.float64)
-    law = np.sqrt((n - 1) / (n * grid + 1))
+    theory = np.sqrt((n - 1) / (n * grid + 1))
     spread = _spread_of_spread(grid, n)
-    band = (law * np.maximum(1 - 2 * spread, 0), law * (1 + 2 * spread))
-    ax.fill_between(grid, *band, color=style.BLACK, alpha=0.1, linewidth=0, label="about 95 % of rings, by the law")
-    ax.plot(grid, law, color=style.BLACK, linewidth=1.2, label="law: √((n - 1) / (nv + 1))")
+    band = (theory * np.maximum(1 - 2 * spread, 0), theory * (1 + 2 * spread))
+    ax.fill_between(grid, *band, color=style.BLACK, alpha=0.1, linewidth=0, label="expected range of 95 % of rings")
+    ax.plot(grid, theory, color=style.BLACK, linewidth=1.2, label="theory: √((n - 1) / (nv + 1))")
     for i, (v, table) in enumerate(tables.items()):
         each = table.std(axis=1) / table.mean(axis=1)
         jitter = v * np.exp(np.linspace(-0.06, 0.06, len(each)))
         ax.plot(jitter, each, ".", color=style.SKY, markersize=3, zorder=2)
-        # The mean of squares has the law's expectation; that of roots would be a little below.
+        # The root mean square matches the theory; the mean of the deviations would be slightly lower.
         mean = math.sqrt(float((each**2).mean()))
         mark: dict[str, Any] = {
             "color": style.BLUE,
@@ -340,18 +340,18 @@ def vnode_balance(
 
 
 def _tables(shares: Any) -> tuple[dict[int, _Floats], int]:
-    """The parts of the ring by number of virtual nodes, and how many servers there are."""
+    """Validate ``shares``, and return its arrays sorted by number of virtual nodes, and the number of servers."""
     if not isinstance(shares, Mapping):
-        raise ParameterTypeError("shares", shares, "a mapping of numbers of virtual nodes to parts of rings")
+        raise ParameterTypeError("shares", shares, "a mapping of numbers of virtual nodes to arrays of shares")
     if not shares:
         raise ParameterError("shares", shares, "at least one number of virtual nodes")
     tables = {}
     for v, parts in shares.items():
-        place = f"shares[{v!r}]"
-        count = whole(v, place, "a positive number of virtual nodes", least=1)
-        tables[count] = np.atleast_2d(given.numbers(parts, place, "parts of the ring, a row a ring"))
+        parameter = f"shares[{v!r}]"
+        count = whole(v, parameter, "a positive number of virtual nodes", least=1)
+        tables[count] = np.atleast_2d(given.numbers(parts, parameter, "shares of the servers, one row per ring"))
         if tables[count].ndim != 2 or not tables[count].size or not np.isfinite(tables[count]).all():
-            raise ParameterError(place, tables[count].shape, "finite parts of the ring, a row a ring")
+            raise ParameterError(parameter, tables[count].shape, "finite shares of the servers, one row per ring")
     nodes = {it.shape[1] for it in tables.values()}
     if len(nodes) != 1 or min(nodes) < 2:
         raise ParameterError("shares", nodes, "rings with the same number of servers, at least two")
@@ -359,9 +359,9 @@ def _tables(shares: Any) -> tuple[dict[int, _Floats], int]:
 
 
 def _spread_of_spread(v: _Floats, n: int) -> _Floats:
-    """The standard deviation of a ring's relative standard deviation, relative to it, in first order.
+    """Return the relative standard error of a ring's standard deviation of load, to first order.
 
-    From the variance of a sample variance, with the excess kurtosis of Beta(a, b).
+    It follows from the variance of a sample variance, using the excess kurtosis of Beta(a, b).
     """
     a, b = v, (n - 1) * v
     excess = 6 * ((a - b) ** 2 * (a + b + 1) - a * b * (a + b + 2)) / (a * b * (a + b + 2) * (a + b + 3))
@@ -370,7 +370,7 @@ def _spread_of_spread(v: _Floats, n: int) -> _Floats:
 
 
 def _log_axis(axis: Any, factor: float, unit: str) -> None:
-    """Ticks at 1, 2 and 5 times powers of ten, written as numbers."""
+    """Put ticks at 1, 2 and 5 times the powers of ten, and label them with plain numbers."""
     from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
 
     axis.set_major_locator(LogLocator(subs=(1.0, 2.0, 5.0)))
@@ -387,7 +387,7 @@ def dynamo_efficiency(figure: DynamoFigure, ax: Axes | None = None) -> Axes:
     figure : DynamoFigure
         From :func:`distlab.hashing.dynamo_figure`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
 
     Returns
     -------
@@ -449,7 +449,7 @@ def dynamo_efficiency(figure: DynamoFigure, ax: Axes | None = None) -> Axes:
 
 
 def _caption_above(ax: Axes, *parts: str | None) -> None:
-    """A caption where slanted labels of ticks are in the way below."""
+    """Write the caption above the axes, for plots whose rotated tick labels take the space below."""
     text = ", ".join(part for part in parts if part)
     style.write(ax, text, (1, 1), (0, 4), "axes fraction", ha="right", va="bottom", color=style.GREY)
 
@@ -463,7 +463,7 @@ def comparison(found: Comparison, ax: Axes | None = None) -> Axes:
     found : Comparison
         From :func:`distlab.hashing.compare`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
 
     Returns
     -------
@@ -476,7 +476,7 @@ def comparison(found: Comparison, ax: Axes | None = None) -> Axes:
     >>> import distlab as dl
     >>> ax = dl.plot.comparison(dl.hashing.compare(10, 5_000, ["ring", "jump", "modulo"], repeats=1))
     >>> [panel.get_title() for panel in ax.child_axes]
-    ['fullest / mean', 'moved when one joins', 'ns per look-up', 'memory (bytes)']
+    ['max / mean load', 'keys moved on a join', 'ns per lookup', 'memory (bytes)']
     """
     from ..hashing import Comparison
 
@@ -484,18 +484,18 @@ def comparison(found: Comparison, ax: Axes | None = None) -> Axes:
     ax = given.axes(ax, (9.4, 0.9 + 0.28 * len(found.scheme)))
     rows = np.arange(len(found.scheme))
     bars: dict[str, Any] = {"height": 0.66, "color": style.BLUE, "linewidth": 0}
-    in_vain: dict[str, Any] = bars | {"color": style.VERMILLION}
+    unnecessary: dict[str, Any] = bars | {"color": style.VERMILLION}
     panels = balance, movement, cost, memory = style.panels(ax, 4)
     balance.barh(rows, found.max_over_mean - 1, left=1, **bars)
-    balance.set(title="fullest / mean", xlim=(1, None))
+    balance.set(title="max / mean load", xlim=(1, None))
     movement.barh(rows, 100 * found.join_moved, **bars)
     needed = found.join_moved - found.join_unnecessary
-    movement.barh(rows, 100 * found.join_unnecessary, left=100 * needed, **in_vain)
+    movement.barh(rows, 100 * found.join_unnecessary, left=100 * needed, **unnecessary)
     for row, ideal in zip(rows, found.join_ideal, strict=True):
         movement.plot([100 * ideal] * 2, [row - 0.42, row + 0.42], color=style.BLACK, linewidth=1.2)
-    movement.set(title="moved when one joins", xlabel="% of the keys", xlim=(0, 100))
+    movement.set(title="keys moved on a join", xlabel="% of the keys", xlim=(0, 100))
     cost.barh(rows, found.lookup_ns, **bars)
-    cost.set(title="ns per look-up", xscale="log")
+    cost.set(title="ns per lookup", xscale="log")
     _log_axis(cost.xaxis, 1, "")
     memory.barh(rows, found.size_bytes, **bars)
     memory.set(title="memory (bytes)", xscale="log")
@@ -509,10 +509,10 @@ def comparison(found: Comparison, ax: Axes | None = None) -> Axes:
     return ax
 
 
-#: Trees of at most so many leaves are drawn whole, others only where they were compared.
-_WHOLE = 32
+#: Trees with at most this many leaves are drawn in full. Larger ones show only the compared nodes.
+_MAX_FULL_LEAVES = 32
 
-_MOST = 400
+_MAX_COMPARED = 400
 
 
 @literal_text
@@ -531,7 +531,7 @@ def merkle_descent(
     diff : TreeDiff
         From :meth:`MerkleTree.diff`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     tree : MerkleTree, optional
         One of the two trees, to write hashes at its nodes and keys below its leaves where they fit.
     digits : int
@@ -569,25 +569,27 @@ def merkle_descent(
             raise ParameterError("tree", tree, f"one of the two trees, of {2**diff.depth} leaves")
     digits = whole(digits, "digits", "a positive number of digits", least=1)
     title = given.words(title, "title")
-    if len(diff.level) > _MOST:
-        raise ParameterError("diff", diff, f"at most {_MOST} nodes compared; {len(diff.level)} are too many to see")
+    if len(diff.level) > _MAX_COMPARED:
+        raise ParameterError(
+            "diff", diff, f"at most {_MAX_COMPARED} nodes compared; {len(diff.level)} are too many to draw"
+        )
     compared = {
         (level, index): differs
         for level, index, differs in zip(diff.level.tolist(), diff.index.tolist(), diff.differs.tolist(), strict=True)
     }
-    is_whole = 2**diff.depth <= _WHOLE
-    places = _layout(compared, diff.depth, is_whole)
-    slots = 1 + max(x for x, _ in places.values())
+    is_whole = 2**diff.depth <= _MAX_FULL_LEAVES
+    positions = _layout(compared, diff.depth, is_whole)
+    slots = 1 + max(x for x, _ in positions.values())
     high = 0.62 if diff.depth < 6 else 0.36
     ax = given.axes(ax, (min(max(3.2, (0.62 if slots < 20 else 0.26) * slots), 12), 1.0 + high * (diff.depth + 1)))
     ax.axis("off")
-    _edges(ax, places, compared)
+    _edges(ax, positions, compared)
     named = tree if tree is not None and slots <= 20 else None
     if not is_whole:
-        _pruned(ax, places, compared, diff.depth)
-    _nodes(ax, places, compared, named, digits)
+        _pruned(ax, positions, compared, diff.depth)
+    _nodes(ax, positions, compared, named, digits)
     if named is not None:
-        _leaf_keys(ax, places, named, diff)
+        _leaf_keys(ax, positions, named, diff)
     ax.set(xlim=(-0.7, slots - 0.3), ylim=(diff.depth + (0.9 if named is not None else 0.6), -0.5))
     if title:
         ax.set_title(title, fontsize=style.SMALL + 2)
@@ -599,8 +601,8 @@ _Node = tuple[int, int]
 
 
 def _layout(compared: Mapping[_Node, bool], depth: int, is_whole: bool) -> dict[_Node, tuple[float, float]]:
-    """Where nodes are: those without drawn children side by side, parents above the middle of theirs."""
-    places: dict[_Node, tuple[float, float]] = {}
+    """Return the position of each node. Nodes without drawn children are side by side, and parents are centred."""
+    positions: dict[_Node, tuple[float, float]] = {}
     slot = 0
 
     def place(level: int, index: int) -> float:
@@ -610,27 +612,29 @@ def _layout(compared: Mapping[_Node, bool], depth: int, is_whole: bool) -> dict[
             x = sum(place(*it) for it in below) / 2
         else:
             x, slot = float(slot), slot + 1
-        places[level, index] = (x, float(level))
+        positions[level, index] = (x, float(level))
         return x
 
     place(0, 0)
-    return places
+    return positions
 
 
-def _edges(ax: Axes, places: Mapping[_Node, tuple[float, float]], compared: Mapping[_Node, bool]) -> None:
-    for (level, index), (x, y) in places.items():
+def _edges(ax: Axes, positions: Mapping[_Node, tuple[float, float]], compared: Mapping[_Node, bool]) -> None:
+    for (level, index), (x, y) in positions.items():
         if level:
-            above = places[level - 1, index // 2]
+            above = positions[level - 1, index // 2]
             differs = compared.get((level, index), False)
-            look: dict[str, Any] = {
+            appearance: dict[str, Any] = {
                 "color": style.VERMILLION if differs else style.GREY,
                 "linewidth": 1.6 if differs else 0.8,
             }
-            ax.plot([above[0], x], [above[1], y], zorder=1, **look)
+            ax.plot([above[0], x], [above[1], y], zorder=1, **appearance)
 
 
-def _pruned(ax: Axes, places: Mapping[_Node, tuple[float, float]], compared: Mapping[_Node, bool], depth: int) -> None:
-    for node, (x, y) in places.items():
+def _pruned(
+    ax: Axes, positions: Mapping[_Node, tuple[float, float]], compared: Mapping[_Node, bool], depth: int
+) -> None:
+    for node, (x, y) in positions.items():
         if node[0] < depth and not compared[node]:
             ax.fill([x, x - 0.3, x + 0.3], [y, y + 0.62, y + 0.62], color=style.PALE, linewidth=0, zorder=0.5)
             if depth - node[0] > 0:
@@ -646,12 +650,12 @@ def _pruned(ax: Axes, places: Mapping[_Node, tuple[float, float]], compared: Map
 
 def _nodes(
     ax: Axes,
-    places: Mapping[_Node, tuple[float, float]],
+    positions: Mapping[_Node, tuple[float, float]],
     compared: Mapping[_Node, bool],
     tree: MerkleTree | None,
     digits: int,
 ) -> None:
-    for node, (x, y) in places.items():
+    for node, (x, y) in positions.items():
         differs = compared.get(node)
         colour = style.PALE if differs is None else style.VERMILLION if differs else style.GREEN
         if tree is None:
@@ -665,25 +669,30 @@ def _nodes(
             "edgecolor": "white",
             "linewidth": 0.6,
         }
-        look: dict[str, Any] = {"ha": "center", "va": "center", "family": "monospace", "fontsize": style.SMALL - 1}
-        ax.text(x, y, text, color=ink, bbox=box, zorder=2, **look)
+        appearance: dict[str, Any] = {
+            "ha": "center",
+            "va": "center",
+            "family": "monospace",
+            "fontsize": style.SMALL - 1,
+        }
+        ax.text(x, y, text, color=ink, bbox=box, zorder=2, **appearance)
 
 
-def _leaf_keys(ax: Axes, places: Mapping[_Node, tuple[float, float]], tree: MerkleTree, diff: TreeDiff) -> None:
-    unlike = set(diff.leaves.tolist())
-    for (level, index), (x, y) in places.items():
+def _leaf_keys(ax: Axes, positions: Mapping[_Node, tuple[float, float]], tree: MerkleTree, diff: TreeDiff) -> None:
+    differing_leaves = set(diff.leaves.tolist())
+    for (level, index), (x, y) in positions.items():
         if level == diff.depth:
             keys = tree.keys(index)
             text = f"{keys[0]}, +{len(keys) - 1}" if len(keys) > 1 else "".join(map(str, keys))
-            colour = style.VERMILLION if index in unlike else style.GREY
+            colour = style.VERMILLION if index in differing_leaves else style.GREY
             style.write(ax, text, (x, y), (0, -13), ha="center", va="top", color=colour, fontsize=style.SMALL - 1)
 
 
 def _descent_legend(ax: Axes, is_whole: bool) -> None:
-    looks = [("differs", style.VERMILLION), ("compared, equal", style.GREEN)]
-    for name, colour in looks:
+    entries = [("differs", style.VERMILLION), ("compared, equal", style.GREEN)]
+    for name, colour in entries:
         ax.plot([], [], "o", color=colour, markersize=6.5, label=name)
-    rest = "not looked at" if is_whole else "not looked at (leaves)"
+    rest = "not compared" if is_whole else "not compared (leaves)"
     ax.plot([], [], "o" if is_whole else "^", color=style.PALE, markersize=6.5, label=rest)
     ax.legend(
         frameon=False,

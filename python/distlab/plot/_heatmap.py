@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
+from .._aliases import aliases
 from .._expect import CALLABLE, LIST, NONE, NUMBER, TEXT, expect
 from ..errors import ParameterError, ParameterTypeError
 from ..units import text
@@ -18,10 +19,11 @@ from ._text import literal_text
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-#: Up to so many cells have their value written into them.
-WRITTEN = 200
+#: Maximum number of cells for which the values are written into the cells.
+_MAX_LABELLED_CELLS = 200
 
 
+@aliases(words="formatter")
 @literal_text
 def heatmap(
     x: Sequence[Any],
@@ -32,7 +34,7 @@ def heatmap(
     xlabel: str = "",
     ylabel: str = "",
     label: str = "",
-    words: Callable[[float], str] | None = None,
+    formatter: Callable[[float], str] | None = None,
     low: float | None = None,
     high: float | None = None,
     seed: int | None = None,
@@ -49,11 +51,11 @@ def heatmap(
     values : array_like, shape (len(y), len(x))
         The measured values.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     xlabel, ylabel, label : str
         Labels of the axes and of the colour scale, with their units.
-    words : callable, optional
-        Returns the text for a value; by default its first three significant digits.
+    formatter : callable, optional
+        Returns the text for a value. By default, a value is shown with three significant digits.
     low, high : float, optional
         The values at the ends of the colour scale; the least and the greatest value by default.
     seed : int, optional
@@ -81,7 +83,7 @@ def heatmap(
     """
     expect(LIST, x=x, y=y)
     expect(TEXT, xlabel=xlabel, ylabel=ylabel, label=label)
-    expect(CALLABLE, NONE, words=words)
+    expect(CALLABLE, NONE, formatter=formatter)
     expect(NUMBER, NONE, low=low, high=high)
     given.check_common(ax, seed)
     grid = given.numbers(values, "values", "an array of numbers")
@@ -102,8 +104,8 @@ def heatmap(
     ax.patch.set(hatch="////", edgecolor=style.PALE)
     shown = np.ma.masked_invalid(grid)
     mesh = ax.imshow(shown, origin="lower", aspect="auto", cmap="YlGnBu", vmin=bounds[0], vmax=bounds[1])
-    if grid.size <= WRITTEN:
-        _write_values(ax, grid, mesh, words or (lambda value: f"{value:.3g}"))
+    if grid.size <= _MAX_LABELLED_CELLS:
+        _write_values(ax, grid, mesh, formatter or (lambda value: f"{value:.3g}"))
     ax.set_xticks(range(len(columns)), columns)
     ax.set_yticks(range(len(rows)), rows)
     ax.tick_params(length=0)
@@ -115,9 +117,9 @@ def heatmap(
 
 
 def _settings(values: Any, parameter: str) -> list[str]:
-    """Settings as words."""
+    """Validate the settings of one axis, and return them as tick labels."""
     if isinstance(values, str | bytes) or not hasattr(values, "__len__") or not hasattr(values, "__iter__"):
-        raise ParameterTypeError(parameter, values, "a sequence of numbers or words")
+        raise ParameterTypeError(parameter, values, "a sequence of numbers or strings")
     if not len(values):
         raise ParameterError(parameter, values, "at least one setting")
     return [f"{it:g}" if isinstance(it, float | np.floating) else str(it) for it in values]
@@ -132,10 +134,10 @@ def _bound(value: Any, parameter: str, otherwise: Any) -> float:
     return float(found)
 
 
-def _write_values(ax: Axes, grid: NDArray[np.float64], mesh: Any, words: Callable[[float], str]) -> None:
-    """The values in their cells, in black on light colours and in white on dark ones."""
+def _write_values(ax: Axes, grid: NDArray[np.float64], mesh: Any, formatter: Callable[[float], str]) -> None:
+    """Write the values into their cells, in black on light colours and in white on dark ones."""
     for (row, column), value in np.ndenumerate(grid):
         if np.isfinite(value):
             dark = float(np.dot(mesh.cmap(mesh.norm(value))[:3], (0.299, 0.587, 0.114))) < 0.5
-            look: dict[str, Any] = {"color": "white" if dark else "black", "fontsize": style.SMALL - 1}
-            ax.text(column, row, words(float(value)), ha="center", va="center", **look)
+            appearance: dict[str, Any] = {"color": "white" if dark else "black", "fontsize": style.SMALL - 1}
+            ax.text(column, row, formatter(float(value)), ha="center", va="center", **appearance)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 _Floats = NDArray[np.float64]
 
-#: How the policies are drawn: each has its colour in every picture, the optimum is the line that nobody crosses.
+#: The colour and line style of each policy, which are the same in every plot.
 _POLICIES = {
     "opt": (style.BLACK, "--"),
     "lru": (style.BLUE, "-"),
@@ -40,7 +40,7 @@ _POLICIES = {
     "aging": (style.BLUE, ":"),
 }
 
-#: The most columns and rows of a picture of references.
+#: Maximum resolution of a reference pattern, as (columns, rows).
 _CELLS = (400, 200)
 
 
@@ -57,10 +57,10 @@ def miss_ratio_curves(
     Parameters
     ----------
     data : Comparison, Curve, or mapping of str to (frames, miss ratios)
-        What :func:`distlab.memory.paging.compare` or :func:`distlab.memory.paging.miss_ratio_curve` returned, or curves
+        The result of :func:`distlab.memory.paging.compare` or :func:`distlab.memory.paging.miss_ratio_curve`, or curves
         by name.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     logarithmic : bool
         Whether the axis of frames is logarithmic.
     title : str, optional
@@ -86,7 +86,7 @@ def miss_ratio_curves(
         colour, line = _POLICIES.get(name, (None, "-"))
         few: dict[str, Any] = {"marker": "o", "markersize": 3} if len(frames) <= 24 else {}
         step = "default" if few else "steps-post"
-        ax.plot(frames, ratios, line, color=colour, label=_written(name), linewidth=1.4, drawstyle=step, **few)
+        ax.plot(frames, ratios, line, color=colour, label=_policy_label(name), linewidth=1.4, drawstyle=step, **few)
     if logarithmic:
         ax.set_xscale("log")
         _plain_ticks(ax)
@@ -116,14 +116,14 @@ def _curves(data: Any) -> dict[str, tuple[_Floats, _Floats]]:
     for name, pair in data.items():
         if not isinstance(pair, tuple | list) or len(pair) != 2:
             raise ParameterTypeError(f"data[{name!r}]", pair, "a pair of frames and miss ratios")
-        frames, ratios = (given.numbers(it, f"data[{name!r}]", "rows of numbers") for it in pair)
+        frames, ratios = (given.numbers(it, f"data[{name!r}]", "sequences of numbers") for it in pair)
         if frames.shape != ratios.shape or frames.ndim != 1:
-            raise ParameterError(f"data[{name!r}]", (frames.shape, ratios.shape), "two rows of one length")
+            raise ParameterError(f"data[{name!r}]", (frames.shape, ratios.shape), "two sequences of equal length")
         found[str(name)] = (frames, ratios)
     return found
 
 
-def _written(name: str) -> str:
+def _policy_label(name: str) -> str:
     known = {"2q": "2Q", "random": "random", "aging": "aging", "enhanced-second-chance": "enhanced second chance"}
     return known.get(name, name.upper() if name in _POLICIES else name)
 
@@ -145,7 +145,7 @@ def tlb_reach(
     miss_ratios : mapping of int to array_like
         For each page size in bytes, the miss ratio of each of these TLBs.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     footprint : int, optional
         How many bytes the program touches. A vertical line marks this size: a TLB with a larger reach covers all of it.
 
@@ -161,20 +161,20 @@ def tlb_reach(
     >>> [line.get_label() for line in ax.lines[:2]]
     ['pages of 4 KiB', 'pages of 2 MiB']
     """
-    sizes = arguments.row(entries, "entries", "a row of sizes of TLBs").astype(np.float64)
+    sizes = arguments.row(entries, "entries", "a sequence of TLB sizes").astype(np.float64)
     if not sizes.size:
         raise ParameterError("entries", entries, "at least one size")
     if not isinstance(miss_ratios, Mapping):
-        raise ParameterTypeError("miss_ratios", miss_ratios, "a mapping of sizes of pages to misses")
+        raise ParameterTypeError("miss_ratios", miss_ratios, "a mapping of page sizes to miss ratios")
     if not miss_ratios:
-        raise ParameterError("miss_ratios", miss_ratios, "at least one size of pages")
+        raise ParameterError("miss_ratios", miss_ratios, "at least one page size")
     lines = {}
     for page_size, ratios in miss_ratios.items():
-        place = f"miss_ratios[{page_size!r}]"
-        count = whole(page_size, place, "misses by the size of a page in bytes", least=1)
-        lines[count] = given.numbers(ratios, place, "a row of shares of accesses")
+        parameter = f"miss_ratios[{page_size!r}]"
+        count = whole(page_size, parameter, "a page size in bytes as the key", least=1)
+        lines[count] = given.numbers(ratios, parameter, "a sequence of miss ratios")
         if lines[count].shape != sizes.shape:
-            raise ParameterError(place, lines[count].shape, f"a value for each of {len(sizes)} TLBs")
+            raise ParameterError(parameter, lines[count].shape, f"a value for each of {len(sizes)} TLBs")
     if footprint is not None:
         footprint = whole(footprint, "footprint", "a positive number of bytes, or None", least=1)
     ax = given.axes(ax)
@@ -184,11 +184,11 @@ def tlb_reach(
         ax.plot(sizes * page_size, values, "o-", color=colour, markersize=3, linewidth=1.4, label=label)
     ax.set_xscale("log", base=2)
     ax.xaxis.set_major_formatter(_formatter(size_text))
-    ax.set(xlabel="reach of the TLB", ylabel="TLB miss ratio")
+    ax.set(xlabel="TLB reach", ylabel="TLB miss ratio")
     ax.set_ylim(bottom=0)
     if footprint is not None:
         ax.axvline(footprint, color=style.GREY, linewidth=1, linestyle=":")
-        text = f"all it touches: {size_text(footprint)}"
+        text = f"memory footprint: {size_text(footprint)}"
         style.write(ax, text, (footprint, 1), (-3, -2), ("data", "axes fraction"), ha="right", va="top", rotation=90)
     style.legend(ax)
     return ax
@@ -213,9 +213,9 @@ def emat_surface(
     x, y : array_like
         The values of the two parameters.
     times : array_like, shape (len(y), len(x))
-        What :func:`distlab.memory.emat` gives for ``x`` and ``y[:, None]``.
+        The result of :func:`distlab.memory.emat` for ``x`` and ``y[:, None]``.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     xlabel, ylabel, unit : str
         The labels of the axes, and the unit of the times.
     levels : sequence of float or int, optional
@@ -246,18 +246,19 @@ def emat_surface(
     if min(len(rows), len(columns)) < 2:
         raise ParameterError("times", surface.shape, "at least two values of each term")
     if not all(np.isfinite(it).all() for it in (columns, rows, surface)):
-        raise ParameterError("times", times, "finite times of finite terms")
+        raise ParameterError("times", times, "finite values for times, x and y")
     least, most = float(surface.min()), float(surface.max())
     wide = least > 0 and most / least > 10
     norm = LogNorm(least, most) if wide else Normalize(least, most)
     if levels is None or isinstance(levels, int | np.integer):
-        count = 8 if levels is None else whole(levels, "levels", "how many lines, or at which times", least=1, most=99)
+        allowed = "a number of contour lines, or their times"
+        count = 8 if levels is None else whole(levels, "levels", allowed, least=1, most=99)
         finder = LogLocator(subs=(1.0, 2.0, 5.0), numticks=30) if wide else MaxNLocator(count)
         lines = [it for it in finder.tick_values(least, most) if least < it < most]
     else:
-        chosen = given.numbers(levels, "levels", "how many lines, or at which times")
+        chosen = given.numbers(levels, "levels", "a number of contour lines, or their times")
         if chosen.ndim != 1 or not np.isfinite(chosen).all():
-            raise ParameterError("levels", levels, "how many lines, or a row of finite times")
+            raise ParameterError("levels", levels, "a number of contour lines, or a sequence of finite times")
         lines = np.unique(chosen).tolist()
     ax = given.axes(ax, (5.2, 3.6))
     mesh = ax.pcolormesh(columns, rows, surface, cmap="YlGnBu", norm=norm, shading="gouraud", rasterized=True)
@@ -286,7 +287,7 @@ def reference_pattern(
     trace : MemoryTrace or array_like of int
         The addresses, in order of access. For a trace, reads, writes and instruction fetches have different colours.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     page_bits : int
         A page has ``2 ** page_bits`` bytes.
     title : str, optional
@@ -305,7 +306,7 @@ def reference_pattern(
     'page (256 of 4 KiB)'
     """
     column = getattr(trace, "addresses", trace)
-    addresses = arguments.integers(column, "trace", np.uint64, "a trace, or a row of addresses")
+    addresses = arguments.integers(column, "trace", np.uint64, "a trace, or a sequence of addresses")
     if not len(addresses):
         raise ParameterError("trace", 0, "at least one address")
     page_bits = whole(page_bits, "page_bits", "a whole number from 0 to 63", most=63)
@@ -315,7 +316,7 @@ def reference_pattern(
     column = np.arange(length) * columns // length
     numbers = addresses >> np.uint64(page_bits)
     codes = np.zeros(length, np.uint8) if kinds is None else np.asarray(kinds)
-    # Most accesses go where the last one went, and look the same.
+    # Skip accesses that would draw the same marker as the one before them, which most do.
     new = np.ones(length, np.bool_)
     new[1:] = (numbers[1:] != numbers[:-1]) | (codes[1:] != codes[:-1]) | (column[1:] != column[:-1])
     pages, rows = np.unique(numbers[new], return_inverse=True)
@@ -347,7 +348,7 @@ def _by_kind(kinds: NDArray[Any]) -> list[tuple[str, NDArray[np.bool_]]]:
 
 
 def size_text(count: float) -> str:
-    """A number of bytes in the unit a person would use.
+    """Format a number of bytes in the largest binary unit that fits.
 
     Examples
     --------
@@ -365,7 +366,7 @@ def _whole(value: float) -> str:
 
 
 def _formatter(write: Callable[[float], str]) -> Any:
-    """What writes the ticks of an axis."""
+    """Return a tick formatter that labels each tick with ``write(value)``."""
     from matplotlib.ticker import FuncFormatter
 
     def tick(value: float, _position: int | None = None) -> str:
@@ -375,14 +376,14 @@ def _formatter(write: Callable[[float], str]) -> Any:
 
 
 def _plain_ticks(ax: Axes) -> None:
-    """A logarithmic axis with numbers as people write them."""
+    """Label a logarithmic x axis with plain numbers instead of powers of ten."""
     from matplotlib.ticker import LogLocator
 
-    def between(value: float) -> str:
-        """Powers of ten are too few numbers for a short axis."""
+    def minor_label(value: float) -> str:
+        """Label a minor tick only on a short axis, which has too few powers of ten."""
         least, most = ax.get_xlim()
         return _whole(value) if most <= 12 * least else ""
 
     ax.xaxis.set_major_locator(LogLocator(numticks=10))
     ax.xaxis.set_major_formatter(_formatter(_whole))
-    ax.xaxis.set_minor_formatter(_formatter(between))
+    ax.xaxis.set_minor_formatter(_formatter(minor_label))

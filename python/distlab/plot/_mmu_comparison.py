@@ -14,12 +14,12 @@ from ._text import literal_text
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-_SHOWN = {
+_AXIS_LABELS = {
     "tlb_miss_ratio": "TLB miss ratio",
     "emat_ns": "effective access time (ns)",
     "page_faults": "page faults",
     "walks": "walks",
-    "walk_references": "references to tables",
+    "walk_references": "page table references",
     "evictions": "evictions",
     "table_bytes": "page tables (bytes)",
 }
@@ -34,7 +34,7 @@ def mmu_comparison(found: Any, ax: Axes | None = None, *, value: str | None = No
     found : TlbComparison or GeometryComparison
         From :func:`distlab.memory.compare_tlbs` or :func:`distlab.memory.compare_geometries`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
     value : str, optional
         Which of the result's arrays to plot: by default ``"tlb_miss_ratio"`` for TLBs, and ``"emat_ns"`` for
         geometries.
@@ -60,15 +60,15 @@ def mmu_comparison(found: Any, ax: Axes | None = None, *, value: str | None = No
         raise ParameterTypeError("found", found, "a TlbComparison or a GeometryComparison")
     title = given.words(title, "title")
     if value is not None:
-        choice(value, "value", tuple(_SHOWN))
+        choice(value, "value", tuple(_AXIS_LABELS))
     if isinstance(found, TlbComparison):
         value = value or "tlb_miss_ratio"
-        x, lines, xlabel = found.entries, getattr(found, value).T, "entries of the TLB"
+        x, lines, xlabel = found.entries, getattr(found, value).T, "TLB entries"
         labels = ["fully associative" if it is None else f"{it} way{'s' * (it > 1)}" for it in found.ways]
         ticks = [f"{it:,}" for it in x.tolist()]
     else:
         value = value or "emat_ns"
-        x, lines, xlabel = found.page_sizes, getattr(found, value), "size of a page"
+        x, lines, xlabel = found.page_sizes, getattr(found, value), "page size"
         labels = [f"{it} level{'s' * (it > 1)}" for it in found.levels.tolist()]
         ticks = [size_text(it) for it in x.tolist()]
     ax = given.axes(ax)
@@ -79,7 +79,7 @@ def mmu_comparison(found: Any, ax: Axes | None = None, *, value: str | None = No
     ax.set_xscale("log", base=2)
     ax.set_xticks(x[order], [ticks[it] for it in order])
     ax.minorticks_off()
-    ax.set(xlabel=xlabel, ylabel=_SHOWN[value])
+    ax.set(xlabel=xlabel, ylabel=_AXIS_LABELS[value])
     ax.set_ylim(bottom=0)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     if title:

@@ -19,9 +19,9 @@ def page_walk(translation: Any, ax: Axes | None = None) -> Axes:
     Parameters
     ----------
     translation : Translation
-        What :meth:`distlab.memory.Mmu.translate` returned, or the ``translation`` of a :class:`distlab.MemoryFault`.
+        The result of :meth:`distlab.memory.Mmu.translate`, or the ``translation`` of a :class:`distlab.MemoryFault`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default a new figure.
 
     Returns
     -------
@@ -78,13 +78,13 @@ def _arrow(ax: Axes, start: tuple[float, float], end: tuple[float, float], color
 
 
 def _tint(color: str, share: float = 0.16) -> str:
-    """A colour that text can be read on."""
+    """Return a light tint of a colour, as a background for text."""
     parts = [int(color[at : at + 2], 16) for at in (1, 3, 5)]
     return "#" + "".join(f"{round(255 - (255 - it) * share):02x}" for it in parts)
 
 
 def _address(ax: Axes, translation: Any, columns: list[float]) -> None:
-    """The virtual address, field by field."""
+    """Draw the virtual address as one box per table index, followed by the offset."""
     last = len(columns) - 1
     bits = translation.page_bits
     for at, x in enumerate(columns):
@@ -102,7 +102,7 @@ def _address(ax: Axes, translation: Any, columns: list[float]) -> None:
 
 
 def _table(ax: Axes, x: float, step: Any, translation: Any, *, last: bool) -> None:
-    """A table as three rows, with the entry that was read in the middle."""
+    """Draw a table as three rows, with the entry that was read in the middle."""
     _middle(ax, x + 0.61, 3.42, f"table {step.table}", color=style.GREY)
     refused = last and translation.physical_address is None
     missing = not step.entry.present
@@ -129,16 +129,16 @@ def _entry(entry: Any) -> str:
 
 
 def _skipped(ax: Axes, translation: Any, columns: list[float], begin: int) -> None:
-    """What the walk did not need to read."""
+    """Draw the TLB or walk cache hit in place of the levels that it skipped."""
     if begin == 0 or not translation.indices:
         return
     end = columns[min(begin, len(columns) - 1)] - 0.4
-    known = "walk cache" if translation.walk_cache is not None else "TLB" if translation.tlb_hit else ""
-    if not known:
+    source = "walk cache" if translation.walk_cache is not None else "TLB" if translation.tlb_hit else ""
+    if not source:
         return
     _rectangle(ax, 0, 2.1, end, 0.8, style.ORANGE, _tint(style.ORANGE))
     where = f"table {translation.walk_cache[1]}" if translation.walk_cache is not None else _frame(translation)
-    _middle(ax, end / 2, 2.5, f"{known} hit: {where}")
+    _middle(ax, end / 2, 2.5, f"{source} hit: {where}")
     for x in columns[:begin]:
         _arrow(ax, (x + 0.28, 5.0), (x + 0.28, 2.91), style.ORANGE)
     if translation.walk_cache is not None:
@@ -150,7 +150,7 @@ def _frame(translation: Any) -> str:
 
 
 def _result(ax: Axes, translation: Any, columns: list[float], walked: bool) -> None:
-    """The physical address, or why there is none."""
+    """Draw the physical address, or the fault that denied the access."""
     x = columns[-1]
     entry = columns[-2] if len(columns) > 1 else 0.0
     reached = columns[translation.steps[-1].level] if walked else entry
@@ -179,9 +179,9 @@ def _result(ax: Axes, translation: Any, columns: list[float], walked: bool) -> N
 
 def _headline(ax: Axes, translation: Any) -> None:
     where = "refused" if translation.physical_address is None else f"{translation.physical_address:#x}"
-    looks = ", ".join(f"{name} {'hit' if hit else 'miss'}" for name, hit in translation.tlbs)
+    lookups = ", ".join(f"{name} {'hit' if hit else 'miss'}" for name, hit in translation.tlbs)
     parts = [
-        looks,
+        lookups,
         f"{translation.references} {'reference' if translation.references == 1 else 'references'} to tables",
         f"{translation.time_ns:,.10g} ns",
     ]

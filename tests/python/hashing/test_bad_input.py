@@ -1,4 +1,4 @@
-"""Nonsense for every parameter of everything public in dl.hashing and its pictures."""
+"""Passes invalid values to every parameter of the public API of dl.hashing and its plots."""
 
 from contextlib import suppress
 
@@ -15,7 +15,7 @@ mpl.use("Agg")
 import matplotlib.pyplot as plt
 
 hashing = dl.hashing
-#: What is a key, and what is many of them.
+#: The labels of the test values that are valid as one key, and as a column of keys.
 KEY = NAME | {"empty text", "bytes", "-1", "0", "1", "2**70", "np.int64(-1)"}
 KEYS = frozenset({"list", "list of text", "dict", "dict of None"})
 NAMES = frozenset({"text", "empty text", "1", "list of text", "null"})
@@ -156,11 +156,11 @@ def ring_calls():
     def release(key):
         busy = bounded.copy()
         with suppress(dl.ParameterError):
-            busy.place(key)  # only what was placed can be released
+            busy.place(key)  # Only a placed key can be released.
         return busy.release(key)
 
     yield Call(release, {"key": "k"}, {"key": KEY}, "BoundedLoadRing.release")
-    yield Call(bounded.room_of, {"keys": 4}, {"keys": WHOLE})
+    yield Call(bounded.capacity_for, {"keys": 4}, {"keys": WHOLE})
     ranges = hashing.AlphabeticalRanges(4)
     yield Call(ranges.boundaries, {"of": "text"}, {"of": NOTHING})
     yield Call(ranges.range_owners, {"of": "text"}, {"of": NOTHING})
@@ -183,7 +183,9 @@ def ring_calls():
     )
     plan = hashing.movement_plan(here, other)
     yield Call(
-        plan.under_way, {"at": 0}, {"at": frozenset({"0", "1", "1.5", "-1", "2**70", "-2**70", "inf", "np.int64(-1)"})}
+        plan.in_progress,
+        {"at": 0},
+        {"at": frozenset({"0", "1", "1.5", "-1", "2**70", "-2**70", "inf", "np.int64(-1)"})},
     )
     yield Call(
         hashing.compare,
@@ -339,7 +341,7 @@ def _close():
 
 
 @pytest.mark.parametrize("call", list(calls()), ids=lambda it: it.name)
-def test_nonsense_is_refused_and_the_parameter_is_named(call):
+def test_invalid_value_is_rejected_and_the_parameter_is_named(call):
     assert call.complaints() == []
 
 
@@ -348,10 +350,10 @@ def test_nonsense_is_refused_and_the_parameter_is_named(call):
     [slow(it) if it.name in ("vnode_balance", "ring_change") else it for it in plot_calls()],
     ids=lambda it: it.name,
 )
-def test_pictures_refuse_nonsense(call):
+def test_plots_reject_invalid_values(call):
     assert call.complaints() == []
 
 
-def test_the_table_is_right_about_what_is_right():
+def test_allowed_labels_exist():
     assert ANY >= KEY | KEYS | NAMES | WEIGHTS | VALUE
     assert np.array(sorted(ANY)).dtype.kind == "U"

@@ -1,4 +1,4 @@
-"""Merkle trees, one tree a key range, Dynamo's strategies, sample keys: laws, published figures, bad input."""
+"""Merkle trees, Merkle forests, Dynamo's partitioning strategies and sample keys."""
 
 import copy
 import hashlib
@@ -16,7 +16,7 @@ Tree = dl.hashing.MerkleTree
 HASHES = ["sha256", "sha1", "blake3", "md5"]
 
 
-# --- trees: what they are ----------------------------------------------------------------------------------
+# --- trees: structure and hashes ---------------------------------------------------------------------------
 
 
 def test_the_notes_figure_2_65():
@@ -37,8 +37,8 @@ def test_the_notes_figure_2_65():
     assert here == there
 
 
-def test_hashes_are_what_the_notes_write():
-    """H(key || value), and H(left || right), computed by hand."""
+def test_concatenated_encoding_matches_the_textbook_formula():
+    """Compares with H(key || value) and H(left || right), computed with hashlib."""
     pairs = {"a": b"1", "b": b"2", "c": b"3", "d": b"4"}
     tree = Tree(pairs, hash="sha1", order="key", encoding="concatenated")
     leaves = [hashlib.sha1(key.encode() + value).digest() for key, value in pairs.items()]
@@ -48,7 +48,7 @@ def test_hashes_are_what_the_notes_write():
 
 
 @pytest.mark.parametrize("name", ["sha256", "sha1", "md5"])
-def test_hashes_are_what_the_frames_say(name):
+def test_framed_encoding_matches_its_specification(name):
     def digest(data):
         return hashlib.new(name, data).digest()
 
@@ -62,8 +62,8 @@ def test_hashes_are_what_the_frames_say(name):
     assert tree.root == digest(b"\1" + pair(b"k", b"v") + pair(b"l", b"w"))
 
 
-def test_inner_nodes_are_those_of_rfc_6962():
-    """The published roots of certificate transparency's test vectors, for a power of two of leaves."""
+def test_inner_nodes_match_rfc_6962():
+    """Compares with the published roots of Certificate Transparency's test vectors, for 2^k leaves."""
     data = ["", "00", "10", "2021", "3031", "40414243", "5051525354555657", "606162636465666768696a6b6c6d6e6f"]
     leaves = [hashlib.sha256(b"\0" + bytes.fromhex(it)).digest() for it in data]
     roots = {
@@ -76,13 +76,13 @@ def test_inner_nodes_are_those_of_rfc_6962():
         assert Tree.from_leaf_hashes(leaves[:count], hash="sha256").root.hex() == root
 
 
-def test_key_and_value_alone_are_ambiguous_and_frames_are_not():
+def test_concatenated_encoding_collides_and_framed_does_not():
     sides = {"ab": "c"}, {"a": "bc"}
     literal = [Tree(it, leaves=1, encoding="concatenated") for it in sides]
     framed = [Tree(it, leaves=1) for it in sides]
     assert literal[0].root == literal[1].root
     assert framed[0].root != framed[1].root
-    # A pair that spells the children of a node, an integer and its bytes, a number and another of equal bytes.
+    # Other collisions: a pair whose bytes equal a node's children, an integer and its bytes, and equal bit patterns.
     node = Tree({"a": "1", "b": "2"}, order="key", encoding="concatenated")
     spelled = node.leaf_hash(0) + node.leaf_hash(1)
     assert Tree({spelled[:7]: spelled[7:]}, leaves=1, encoding="concatenated").root == node.root
@@ -93,7 +93,7 @@ def test_key_and_value_alone_are_ambiguous_and_frames_are_not():
 
 @pytest.mark.parametrize("order", ["hash", "key"])
 @pytest.mark.parametrize("name", HASHES)
-def test_the_same_pairs_make_the_same_tree_however_they_come(order, name):
+def test_tree_does_not_depend_on_insertion_order(order, name):
     rng = random.Random(5)
     data = {f"key{rng.randrange(300)}": rng.randrange(1000) for _ in range(200)}
     whole = Tree(data, hash=name, order=order, leaves=64)
@@ -123,7 +123,7 @@ def test_the_same_pairs_make_the_same_tree_however_they_come(order, name):
         assert not tree.diff(whole)
 
 
-def test_a_key_means_the_same_wherever_it_comes_from():
+def test_key_is_the_same_in_every_container():
     columns = [
         ([1, 2, 300], ["a", "bc", ""]),
         (np.array([1, 2, 300], np.uint16), np.array(["a", "bc", ""])),
@@ -150,7 +150,7 @@ def test_a_key_means_the_same_wherever_it_comes_from():
     assert "a" in Tree({b"a": 1}) and 1 in Tree({np.int8(1): 1})
 
 
-def test_keys_come_back_as_they_were_given():
+def test_keys_keep_their_type():
     keys = [-(2**63), -1, 0, 2**63, 2**64 - 1, 2**64, 2**128 - 1, "text", "é", "\ud800", b"\xff", b"", uuid.UUID(int=7)]
     tree = Tree(dict.fromkeys(keys, 1), leaves=4)
     assert sorted(map(repr, tree.keys())) == sorted(map(repr, keys))
@@ -158,7 +158,7 @@ def test_keys_come_back_as_they_were_given():
     assert Tree(dict.fromkeys(keys, 1), order="key").keys()[:7] == keys[:7]
 
 
-def test_every_leaf_has_its_part_of_the_key_space():
+def test_leaves_partition_the_key_space():
     tree = Tree({i: i for i in range(500)}, leaves=32)
     assert tree.leaf_range(0)[0] == 0 and tree.leaf_range(31)[1] == 2**64 - 1
     for leaf in range(31):
@@ -178,13 +178,13 @@ def test_every_leaf_has_its_part_of_the_key_space():
 
 
 @pytest.mark.parametrize("order", ["hash", "key"])
-def test_differences_are_those_of_the_dicts(order):
+def test_diff_matches_the_difference_of_two_dicts(order):
     rng = random.Random(7)
     for _ in range(150):
         base = {rng.randrange(80): rng.randrange(9) for _ in range(rng.randrange(60))}
         other = {key: rng.choice([value, value, value, 9]) for key, value in base.items() if rng.random() < 0.9}
         other |= {rng.randrange(80, 90): 1 for _ in range(rng.randrange(3))}
-        most = 32 if order == "hash" else max(1, len(base))  # no more ranges than keys
+        most = 32 if order == "hash" else max(1, len(base))  # There cannot be more ranges than keys.
         leaves = min(rng.choice([1, 4, 32]), most)
         here = Tree(base, order=order, leaves=leaves, encoding=rng.choice(["framed", "concatenated"]))
         found = here.diff(here.like(other))
@@ -196,8 +196,8 @@ def test_differences_are_those_of_the_dicts(order):
 
 
 @pytest.mark.parametrize("depth", [0, 1, 5, 10, 15])
-def test_law_16(depth):
-    """1 difference: 1 + 2 log2 L hashes; d: at most 1 + 2 d log2 L; 0: 1."""
+def test_diff_sends_logarithmically_many_hashes(depth):
+    """Equal trees cost 1 hash, one difference 1 + 2 log2 L, and d differences at most 1 + 2 d log2 L."""
     here = Tree({i: i for i in range(3000)}, leaves=2**depth, hash="blake3")
     assert here.diff(here.copy()).hashes == 1
     rng = random.Random(depth)
@@ -286,7 +286,7 @@ def test_proofs(name, encoding):
     assert isinstance(caught.value, KeyError) and caught.value.key == "nobody"
 
 
-def test_a_proof_of_a_figure():
+def test_proof_in_a_concatenation_tree():
     tree = Tree.from_leaf_hashes({"A": "1A", "B": "3B", "C": "2C", "D": "0D"})
     proof = tree.proof("B")
     assert [it.hex() for it in proof.siblings] == ["1a", "2c0d"]
@@ -294,7 +294,7 @@ def test_a_proof_of_a_figure():
     assert not proof.verify_hash(tree.root, b"\x3b\x3b") and not proof.verify(tree.root, "B", "value")
 
 
-# --- trees: what is refused --------------------------------------------------------------------------------
+# --- trees: errors and edge cases --------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -344,13 +344,13 @@ def test_a_proof_of_a_figure():
         ({"pairs": np.ones((2, 2), int), "values": [1]}, "keys"),
     ],
 )
-def test_what_is_refused_is_named(options, parameter):
+def test_invalid_option_is_named(options, parameter):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as caught:
         Tree(**options)
     assert caught.value.parameter.startswith(parameter), caught.value
 
 
-def test_a_refused_change_changes_nothing():
+def test_failed_update_changes_nothing():
     tree = Tree({"a": 1}, leaves=8)
     root = tree.root
     refused = [
@@ -377,7 +377,7 @@ def test_a_refused_change_changes_nothing():
     for hashes in ({}, [], {"a": "1A", "b": "1A2B"}, {"a": ""}, {"a": "00" * 33}, "1A", 5, {"a": "0g"}):
         with pytest.raises((dl.ParameterError, dl.ParameterTypeError)):
             Tree.from_leaf_hashes(hashes)
-    with pytest.raises(dl.ParameterError, match="keys that differ"):
+    with pytest.raises(dl.ParameterError, match="distinct keys"):
         Tree.from_leaf_hashes({"a": "1a", b"a": "2a"})
     with pytest.raises(dl.ParameterError):
         Tree.from_leaf_hashes(["1a"], hash="sha1")
@@ -408,7 +408,7 @@ def test_empty_trees():
 
 
 def test_threads_share_a_tree():
-    """Writers and readers of one tree: nothing is lost, every root that is seen is of some moment."""
+    """With concurrent writers and readers, no write is lost and every snapshot is consistent."""
     tree = Tree(leaves=64)
     problems = []
 
@@ -433,11 +433,11 @@ def test_threads_share_a_tree():
     assert not problems and tree == tree.like(expected)
 
 
-# --- one tree a key range ----------------------------------------------------------------------------------
+# --- forests: one tree per key range -----------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("options", [{}, {"bits": 100}, {"racks": list("xyxyz")}, {"placement": "even", "hash": "md5"}])
-def test_trees_of_ranges_match_where_whole_stores_never_do(options):
+def test_range_trees_match_although_whole_stores_differ(options):
     """Dynamo 4.7: a tree for each key range, since two healthy nodes hold different keys."""
     ring = dl.hashing.HashRing(list("ABCDE"), vnodes=6, **options)
     keys = [f"key{i}" for i in range(400)]
@@ -445,7 +445,7 @@ def test_trees_of_ranges_match_where_whole_stores_never_do(options):
     holders = {key: ring.preference_list(key, 3) for key in keys}
     stores = {node: {key: data[key] for key in keys if node in holders[key]} for node in ring}
     roots = {Tree(store).root for store in stores.values()}
-    assert len(roots) == len(stores)  # Whole stores: all differ, though nothing is wrong.
+    assert len(roots) == len(stores)  # The roots of whole stores all differ, although the replicas agree.
     forests = {node: dl.hashing.MerkleForest(ring, node, store, leaves=16) for node, store in stores.items()}
     for node, forest in forests.items():
         assert len(forest) == len(stores[node])
@@ -467,7 +467,7 @@ def test_trees_of_ranges_match_where_whole_stores_never_do(options):
         a.put(foreign, 1)
 
 
-def test_forests_take_columns_and_leave_out_what_is_not_theirs():
+def test_forest_ignores_keys_outside_its_ranges():
     ring = dl.hashing.HashRing(4, vnodes=3)
     keys = np.arange(1000, dtype=np.uint64)
     forest = dl.hashing.MerkleForest(ring, "n1", keys, keys.astype(float), copies=2)
@@ -493,7 +493,8 @@ def test_forests_take_columns_and_leave_out_what_is_not_theirs():
 def test_dynamo_figure_8():
     """Load-balancing efficiency of strategies 1 and 3 (published points read off figure 8, SOSP 2007).
 
-    30 nodes, 3 copies, 60 rings a point. Strategy 1: within 3 standard errors or 0.02; strategy 3: within 0.015.
+    Uses 30 nodes, 3 copies and 60 rings per point. The tolerance is 3 standard errors or 0.02 for strategy 1, and 0.015
+    for strategy 3.
     """
     found = dl.hashing.dynamo_figure()
     known = np.isfinite(found.published)
@@ -503,7 +504,7 @@ def test_dynamo_figure_8():
     assert (off[known] <= allowed[known]).all(), np.c_[found.strategy, found.metadata, off][known]
     by = {number: found.efficiency[found.strategy == number] for number in (1, 2, 3)}
     assert (by[3] > by[1]).all() and (by[3] > by[2]).all()
-    # Strategy 2 loses where there are more tokens than partitions: the paper's worst.
+    # Strategy 2 is the worst when there are more tokens than partitions, as in the paper.
     assert (by[2][-3:] < by[1][-3:] - 0.03).all()
     assert "published" in repr(found) and found._repr_html_().count("<tr>") == 31
 
@@ -515,7 +516,7 @@ def test_loads_of_dynamo():
     assert np.array_equal(loads, dl.hashing.dynamo_loads(1, 5, 3, tokens=4, rings=7, seed=3))
     assert not np.array_equal(loads, dl.hashing.dynamo_loads(1, 5, 3, tokens=4, rings=7, seed=4))
     assert np.array_equal(loads[:3], dl.hashing.dynamo_loads(1, 5, 3, tokens=4, rings=3, seed=3))
-    # All nodes are in every preference list if there are as many copies.
+    # With as many copies as nodes, every node is in every preference list.
     np.testing.assert_allclose(dl.hashing.dynamo_loads(2, 3, 3, tokens=2, partitions=5), 1)
 
 
@@ -537,14 +538,14 @@ def test_loads_of_dynamo():
         ((1,), {"tokens": 1.5}, "tokens"),
     ],
 )
-def test_senseless_loads_are_refused(arguments, options, parameter):
+def test_dynamo_loads_rejects_invalid_parameters(arguments, options, parameter):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as caught:
         dl.hashing.dynamo_loads(*arguments, **options)
     assert caught.value.parameter == parameter
 
 
 def test_equal_partitions_stay_equal():
-    """Strategy 3, when nodes join and leave: Q/S each, and nothing moves but to who joins or from who leaves."""
+    """Each node keeps Q/S partitions, and partitions move only to a joining node or from a leaving one."""
     table = dl.hashing.EqualPartitions(10, partitions=240, copies=3)
     assert set(table.counts().values()) == {24}
     before = table.copy()
@@ -553,7 +554,7 @@ def test_equal_partitions_stay_equal():
     assert max(table.counts().values()) - min(table.counts().values()) <= 1
     keys = np.arange(20_000)
     movement = before.moved(table, keys)
-    # A binomial number of keys: 4 standard deviations.
+    # The number of moved keys is binomial; allow 4 standard deviations.
     expected = 21 / 240
     assert abs(movement.fraction - expected) < 4 * np.sqrt(expected / len(keys)) and movement.unnecessary == 0
     left = table.leave("n3")
@@ -589,7 +590,7 @@ def test_equal_partitions_place_keys():
     assert found.join_unnecessary[0] == 0
 
 
-def test_what_equal_partitions_refuse():
+def test_equal_partitions_reject_invalid_changes():
     table = dl.hashing.EqualPartitions(3, partitions=4, copies=3)
     before = table.copy()
     refused = [
@@ -633,19 +634,21 @@ def test_metadata_of_dynamo():
         assert caught.value.parameter == needless
 
 
-def test_dynamos_figure_has_only_sizes_that_there_are():
+def test_dynamo_figure_accepts_only_possible_sizes():
     with pytest.raises(dl.ParameterError, match=r"sizes\[1\]: expected multiples of 30"):
         dl.hashing.dynamo_figure([60, 100], [1], rings=2)
     assert dl.hashing.dynamo_figure([60, 100], [3], rings=2).metadata.tolist() == [60, 100]
     assert dl.hashing.dynamo_figure(strategies=[1], nodes=4, copies=1, rings=2).metadata.tolist() == [
         8 * 2**doubled for doubled in range(10)
     ]
-    with pytest.raises(dl.ParameterError, match="partitions: expected nothing without strategy 2"):
+    with pytest.raises(dl.ParameterError, match="partitions: expected None unless strategy 2 is included"):
         dl.hashing.dynamo_figure([60], [1], partitions=100)
 
 
-def test_more_ranges_than_keys_are_refused_not_made_fewer():
-    with pytest.raises(dl.ParameterError, match="leaves: expected at most one a key, with order='key': 2, got 8"):
+def test_more_leaves_than_keys_is_an_error():
+    with pytest.raises(
+        dl.ParameterError, match="leaves: expected at most one leaf per key with order='key', here 2, got 8"
+    ):
         Tree({"a": 1, "b": 2}, order="key", leaves=8)
     assert Tree({"a": 1, "b": 2}, order="key", leaves=2).leaves == 2
 

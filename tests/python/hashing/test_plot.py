@@ -1,4 +1,4 @@
-"""Pictures of rings, balance, Merkle trees and Dynamo's figure: what is on them is what is in the data."""
+"""Checks that the plots of rings, load balance, Merkle trees and Dynamo's figure match their data."""
 
 import numpy as np
 import pytest
@@ -22,7 +22,7 @@ def _close():
 
 
 def arcs(ax, radius=1.0):
-    """Turns from the top, clockwise, and colour of each arc of that outer radius."""
+    """Return (start, length, colour) of each arc at this radius. Angles are in turns, clockwise from the top."""
     found = [it for it in ax.patches if it.r == radius]
     return sorted(
         ((90 - it.theta2) / 360 % 1, (it.theta2 - it.theta1) / 360, to_hex(it.get_facecolor())) for it in found
@@ -33,7 +33,7 @@ def texts(ax):
     return [it.get_text() for it in ax.texts]
 
 
-def test_a_ring_has_an_arc_a_virtual_node():
+def test_ring_has_one_arc_per_virtual_node():
     ring = HashRing(list("ABCD"), vnodes=1, bits=9, placement="even", hash="identity")
     ax = ring.plot(keys=[100, 200, 500], title="whose")
     found = arcs(ax)
@@ -43,13 +43,13 @@ def test_a_ring_has_an_arc_a_virtual_node():
     assert {"A", "B", "C", "D", "0", "128", "256", "384", "whose"} <= set(texts(ax))
     dots = ax.collections[0]
     colours = dict(zip([0.0, 0.25, 0.5, 0.75], [it[2] for it in found], strict=True))
-    # B has the first quarter, C the second, A the last.
+    # B owns the first quarter, C the second, and A the last.
     assert [to_hex(it) for it in dots.get_facecolors()] == [colours[it] for it in (0.0, 0.25, 0.75)]
     x, y = dots.get_offsets()[0]
     assert abs(np.arctan2(x, y) / (2 * np.pi) - 100 / 512) < 1e-9
 
 
-def test_what_changed_hands_keeps_its_former_colour_outside():
+def test_moved_arcs_show_the_previous_owner():
     before = HashRing.of_layout("BADCABCD", bits=9, hash="identity")
     after = before.copy()
     after.remove("D")
@@ -87,7 +87,7 @@ def test_names_of_many_servers_stay_inside_the_ring():
 
 
 @pytest.mark.slow
-def test_thousands_of_virtual_nodes_are_drawn_as_one():
+def test_thousands_of_virtual_nodes_are_one_collection():
     before = HashRing(100)
     after = before.copy()
     after.remove("n3")
@@ -97,12 +97,12 @@ def test_thousands_of_virtual_nodes_are_drawn_as_one():
     for path, face in zip(left.collections[0].get_paths(), faces, strict=True):
         x, y = path.vertices.T
         areas[to_hex(face)] = areas.get(to_hex(face), 0) + abs(x[:-1] @ y[1:] - y[:-1] @ x[1:]) / 2
-    # Many servers share a colour; chords of 3.6 degrees cut off less than a thousandth.
+    # Areas are summed by colour, which servers share. Drawing arcs as 3.6-degree chords loses less than 0.1 %.
     assert sum(areas.values()) == pytest.approx(np.pi * (1 - 0.78**2), rel=1e-3)
     assert sum(it[1] for it in arcs(right, 1.1)) == pytest.approx(before.shares()["n3"])
 
 
-def test_balance_follows_the_law():
+def test_balance_follows_the_beta_distribution():
     vnodes = (1, 4, 16, 64)
     shares = {v: [list(HashRing(10, v, seed=s).shares().values()) for s in range(40)] for v in vnodes}
     ax = dl.plot.vnode_balance(shares, seed=0)
@@ -112,19 +112,19 @@ def test_balance_follows_the_law():
     means = {it.get_xdata()[0]: it.get_ydata()[0] for it in ax.get_lines() if it.get_marker() == "o"}
     assert list(means) == list(vnodes)
     for v, mean in means.items():
-        # 40 rings; a ring's own deviation is at most 35 % (v = 1), so 4 standard errors are 0.22.
+        # A single ring's deviation varies by at most 35 % (at v = 1), so 4 standard errors over 40 rings are 0.22.
         assert abs(mean / np.sqrt(9 / (10 * v + 1)) - 1) < 0.22
     band = ax.collections[0].get_paths()[0]
     dots = [it.get_xydata() for it in ax.get_lines() if it.get_marker() == "."]
     inside = band.contains_points(np.concatenate(dots[1:3])).sum()
-    # Binomial with 80 rings and 95 %: four standard deviations below the mean.
+    # The count is binomial with 80 rings and p = 0.95; allow four standard deviations below its mean.
     assert inside >= 80 * 0.95 - 4 * np.sqrt(80 * 0.95 * 0.05)
     for bad in ({}, {1: [[1.0]]}, {1: [[0.5, 0.5]], 2: [[0.2, 0.3, 0.5]]}):
         with pytest.raises(dl.ParameterError):
             dl.plot.vnode_balance(bad)
 
 
-def test_dynamos_figure_has_what_is_published():
+def test_dynamo_figure_shows_the_published_points():
     figure = dl.hashing.dynamo_figure([60, 480, 3840], rings=15)
     ax = figure.plot()
     published = [it.get_data() for it in ax.get_lines() if it.get_marker() == "o" and len(it.get_xdata())]
@@ -158,7 +158,7 @@ def colour_of(ax, text):
     return to_hex(found.get_bbox_patch().get_facecolor())
 
 
-def test_a_descent_shows_what_was_compared():
+def test_descent_shows_the_compared_nodes():
     here = Tree.from_leaf_hashes({"A": "1A", "B": "3B", "C": "2C", "D": "0D"})
     there = Tree.from_leaf_hashes({"A": "1A", "B": "4B", "C": "2C", "D": "0D"})
     ax = here.diff(there).plot(tree=here, title="A")
@@ -168,13 +168,13 @@ def test_a_descent_shows_what_was_compared():
     assert {"A", "B", "C", "D"} <= set(texts(ax)) and ax.get_title() == "A"
 
 
-def test_a_deep_descent_prunes_what_is_equal():
+def test_deep_descent_prunes_equal_subtrees():
     here = Tree({i: i for i in range(2000)}, leaves=2**12)
     there = here.copy()
     there.put(7, 8)
     diff = here.diff(there)
     ax = diff.plot()
-    # Beside the path, one subtree of each size.
+    # The path to the differing leaf has one pruned sibling subtree of each size.
     assert sorted(int(it.replace(",", "")) for it in texts(ax)) == [2**i for i in range(1, 12)]
     colours = [
         to_hex(to_rgb(it.get_color())) for it in ax.get_lines() if it.get_marker() == "o" and len(it.get_xdata())

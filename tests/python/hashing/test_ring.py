@@ -1,7 +1,7 @@
-"""Rings and their alternatives: the notes' figures, the laws of balance and movement, other people's rings.
+"""Hash rings and their alternatives: textbook figures, the theory of balance and movement, and other libraries.
 
-Where a number is random, its tolerance follows from its distribution: five standard deviations, so that a right
-program fails once in millions of seeds; and the seeds are fixed.
+The tolerance for a random quantity is five standard deviations of its distribution, so a correct implementation fails
+for about one seed in millions. All seeds are fixed.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class TestNotes:
         assert moved.unnecessary == 0
         assert H.HashRing.moved(before, ring, range(512)).moved == 128
 
-    def test_figure_2_51_with_two_virtual_nodes_b_and_c_share_what_d_had(self):
+    def test_figure_2_51_with_two_virtual_nodes_b_and_c_share_the_load_of_d(self):
         ring = H.HashRing.of_layout("BADCABCD", bits=9, hash="identity")
         before = ring.copy()
         ring.remove("D")
@@ -54,7 +54,7 @@ class TestNotes:
         assert before.moved(ring, range(512)).by_pair() == {("D", "B"): 64, ("D", "C"): 64}
         assert ring.load(range(512)).as_dict() == {"B": 192, "A": 128, "C": 192}
 
-    def test_even_placement_of_its_own_shares_a_leavers_load_too(self):
+    def test_even_placement_spreads_the_load_of_a_removed_server(self):
         for leaver in "ABCD":
             ring = figure(vnodes=2)
             ring.remove(leaver)
@@ -67,12 +67,12 @@ class TestNotes:
         assert (moved.moved, moved.unnecessary) == (10, 6)
         assert four.moved(three, range(12 * 1000)).fraction == 0.75
 
-    def test_as_many_virtual_nodes_as_bits_unless_told(self):
+    def test_vnodes_defaults_to_bits(self):
         assert len(H.HashRing(3).positions) == 3 * 64
         assert H.HashRing(3, bits=20).vnodes == 20
         assert "7 vnodes each, 20 bits, sha1" in repr(H.HashRing(3, bits=20, vnodes=7, hash="sha1"))
 
-    def test_who_joins_an_even_ring_halves_the_widest_gaps(self):
+    def test_new_server_on_an_even_ring_halves_the_widest_gaps(self):
         ring = figure("AC")
         ring.add("B")
         assert ring.tokens("B").tolist() == [128]
@@ -83,7 +83,7 @@ class TestNotes:
 
 
 class TestKeys:
-    def test_a_key_means_the_same_wherever_it_comes_from(self):
+    def test_key_is_the_same_in_every_container(self):
         texts = ["", "a", "key:1", "a" * 300, "h\u00e9\u4e16\U0001f600", "\ud800 alone"]
         plain = texts[:-1]
         for name in ["xxh3", "xxh64", "md5", "sha1", "sha256", "blake3"]:
@@ -98,7 +98,7 @@ class TestKeys:
                     assert ring.names[ring.lookup_many(column)].tolist() == one[:-1]
 
     @pytest.mark.parametrize("kind", ALL)
-    def test_integers_are_integers_of_every_width(self, kind):
+    def test_integer_width_does_not_matter(self, kind):
         scheme = kind(7)
         small = [0, 1, 7, 127]
         if kind is H.BoundedLoadRing:
@@ -127,14 +127,14 @@ class TestKeys:
         mixed = [7, "7", key, 2**100, -7, b"7"]
         assert ring.names[ring.lookup_many(mixed)].tolist() == [ring.lookup(it) for it in mixed]
 
-    def test_virtual_nodes_can_be_reckoned_by_hand(self):
+    def test_tokens_follow_the_documented_formula(self):
         ring = H.HashRing(["a", "b"], vnodes=3, bits=20, hash="md5")
         seeded = H.HashRing(["a", "b"], vnodes=3, bits=20, hash="md5", seed=5)
         first = lambda text: int.from_bytes(hashlib.md5(text.encode()).digest()[:16], "big") >> 108  # noqa: E731
         assert ring.tokens("b").tolist() == [first(f"b#{i}") for i in range(3)]
         assert seeded.tokens("b").tolist() == [first(f"5:b#{i}") for i in range(3)]
 
-    def test_data_frames_bring_their_columns(self):
+    def test_data_frame_columns_are_accepted(self):
         pandas, polars = pytest.importorskip("pandas"), pytest.importorskip("polars")
         ring = H.HashRing(9)
         for column in (pandas.Series([3, 4, 5]), polars.Series([3, 4, 5])):
@@ -143,7 +143,7 @@ class TestKeys:
             assert ring.lookup_many(column).tolist() == ring.lookup_many(["x", "y"]).tolist()
 
     @pytest.mark.parametrize("kind", ALL)
-    def test_no_keys_no_servers(self, kind):
+    def test_empty_input_gives_empty_output(self, kind):
         scheme = kind(3)
         for column in ([], np.array([]), np.array([], np.uint64), np.array([], "S4"), np.array([], "U")):
             assert scheme.lookup_many(column).shape == (0,)
@@ -151,7 +151,7 @@ class TestKeys:
         assert scheme.lookup_many([]).dtype == np.int32
 
     @pytest.mark.parametrize("key", [None, 1.5, True, np.True_, (1, 2), np.float64(1), object()])
-    def test_what_is_no_key(self, key):
+    def test_invalid_key_is_rejected(self, key):
         ring = H.HashRing(3)
         with pytest.raises(dl.ParameterTypeError, match="key"):
             ring.lookup(key)
@@ -159,11 +159,11 @@ class TestKeys:
             ring.lookup_many(["fine", key])
 
     @pytest.mark.parametrize("column", ["abc", b"abc", 7, None, np.zeros(3), np.zeros(3, bool), np.zeros(2, complex)])
-    def test_what_is_no_column(self, column):
+    def test_invalid_column_is_rejected(self, column):
         with pytest.raises(dl.ParameterTypeError, match="keys"):
             H.HashRing(3).lookup_many(column)
 
-    def test_columns_have_one_dimension_and_integers_an_end(self):
+    def test_2d_arrays_and_oversized_integers_are_rejected(self):
         with pytest.raises(dl.ParameterError, match="one-dimensional"):
             H.HashRing(3).lookup_many(np.zeros((2, 2), int))
         for key in (2**128, -(2**63) - 1):
@@ -204,7 +204,7 @@ class TestRing:
         alone = H.HashRing(1, bits=128).ranges()
         assert [it.size for it in alone] == [2**128]
 
-    def test_a_ring_does_not_depend_on_who_came_first(self):
+    def test_ring_does_not_depend_on_join_order(self):
         names = [f"s{i}" for i in range(12)]
         for bits in (5, 64):
             once = H.HashRing(names, vnodes=7, bits=bits)
@@ -241,7 +241,7 @@ class TestRing:
             assert ring.lookup(key) == ring.nodes[row[0]]
 
     def test_racks_are_used_in_cassandras_order(self):
-        """Its `acceptableRackRepeats`, told another way: who is taken, then in the order in which they are met."""
+        """Compares with an independent formulation of Cassandra's `acceptableRackRepeats` rule."""
         racks = {f"s{i}": "xxxyyz"[i] for i in range(6)}
         ring = H.HashRing(list(racks), vnodes=9, racks=racks)
         for key in range(300):
@@ -262,7 +262,7 @@ class TestRing:
         assert load.counts.sum() == 15_000
         assert load.counts.tolist() == np.bincount(ring.preference_lists(KEYS[:5000], 3).ravel()).tolist()
 
-    def test_tokens_by_hand(self):
+    def test_explicit_tokens(self):
         ring = H.HashRing(tokens={"a": [10], "b": [20, 500]}, bits=9, hash="identity")
         assert [ring.lookup(it) for it in (10, 11, 21, 500, 501)] == list("abbba")
         ring.add("c", tokens={"c": [15]})
@@ -277,7 +277,7 @@ class TestRing:
         with pytest.raises(dl.ParameterError, match="tokens: .* 'e' has none"):
             ring.add(["d", "e"], tokens={"d": [1]})
 
-    def test_two_on_one_position(self):
+    def test_token_collision(self):
         ring = H.HashRing(tokens={"b": [10], "a": [10], "c": [20]}, bits=9, hash="identity")
         assert (ring.lookup(5), ring.preference_list(5, 3)) == ("a", ["a", "b", "c"])
         assert ring.ranges("b") == []
@@ -306,7 +306,7 @@ class TestEveryPlacement:
         assert scheme.size_bytes > 6
 
     @pytest.mark.parametrize("kind", ALL)
-    def test_refuses_what_makes_no_sense_and_stays_as_it_was(self, kind):
+    def test_invalid_change_is_rejected_and_changes_nothing(self, kind):
         scheme = kind(["a", "b"])
         before = scheme.copy()
         bad = [
@@ -349,7 +349,7 @@ class TestEveryPlacement:
             kind(3, hash=hash)
 
     @pytest.mark.parametrize("kind", [H.HashRing, H.MultiProbe, H.Rendezvous, H.RandomTable])
-    def test_moves_nothing_without_need(self, kind):
+    def test_moves_no_key_unnecessarily(self, kind):
         before = kind(9)
         after = before.copy()
         after.add(["x", "y"])
@@ -372,7 +372,7 @@ class TestEveryPlacement:
         scheme = kind(weights, **options)
         load = scheme.load(KEYS)
         parts = np.array([1, 2, 5]) / 8
-        # Beside the binomial error, that of the virtual nodes (4000), shards (2^16) or entries: 2 % is five sigma.
+        # Beyond the binomial error, 4000 virtual nodes (or 2^16 shards or entries) add their own; allow five sigma.
         assert load.relative == pytest.approx(np.ones(3), abs=5 * np.sqrt((1 / parts - 1) / 4000).max())
         assert load.fair.tolist() == (parts * len(KEYS)).tolist()
 
@@ -388,12 +388,12 @@ class TestEveryPlacement:
          {"weights": {"n0": math.inf}}, {"placement": "odd"}, {"seed": -1}, {"racks": {"n0": "x"}}, {"racks": [1, 2, 3]},
          {"bits": 3, "placement": "even", "vnodes": 3}, {"vnodes": 2**23}, {"vnodes": 1.5}],
     )  # fmt: skip
-    def test_rings_that_cannot_be(self, options):
+    def test_invalid_ring_options_are_rejected(self, options):
         parameter = next(reversed(options)) if "placement" not in options else "placement|vnodes"
         with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=parameter):
             H.HashRing(3, **options)
 
-    def test_preference_lists_that_cannot_be(self):
+    def test_invalid_preference_list_is_rejected(self):
         for n in (0, 4, -1, 2**70):
             with pytest.raises(dl.ParameterError, match="n"):
                 H.HashRing(3).preference_list(1, n)
@@ -405,20 +405,20 @@ class TestEveryPlacement:
             H.HashRing(3).load([1])["x"]
 
 
-class TestLaws:
+class TestTheory:
     @staticmethod
     def shares(n, v, rings, first=0):
         of = (H.HashRing(n, vnodes=v, seed=1 + first + seed).shares() for seed in range(rings))
         return n * np.array([list(it.values()) for it in of])
 
     @pytest.mark.parametrize(("n", "v", "rings"), [(10, 10, 300), (100, 100, 6), (500, 1, 60), (40, 30, 30)])
-    def test_l1_relative_spread_of_a_ring(self, n, v, rings):
+    def test_variance_of_shares_follows_the_beta_distribution(self, n, v, rings):
         """A share is Beta(v, (n-1) v): its relative variance is (n-1) / (n v + 1)."""
         squares = ((self.shares(n, v, rings) - 1) ** 2).mean(axis=1)
         error = squares.std(ddof=1) / math.sqrt(rings)
         assert abs(squares.mean() - (n - 1) / (n * v + 1)) < 5 * error
 
-    def test_l1_one_point_each_the_fullest_has_the_harmonic_number(self):
+    def test_largest_share_with_one_vnode_is_the_harmonic_number(self):
         n, rings = 100, 400
         fullest = self.shares(n, 1, rings).max(axis=1)
         harmonic = sum(1 / i for i in range(1, n + 1))
@@ -433,13 +433,13 @@ class TestLaws:
             slow(1000, 14, 0.0316, (0.92, 1.09), (0.01, 0.01)),
         ],
     )
-    def test_truth_46_ring_table_of_the_jump_hash_paper(self, v, rings, published, interval, digits):
-        """n = 500 servers: the standard deviation, and between what 99 % of the shares are.
+    def test_shares_match_the_table_in_the_jump_hash_paper(self, v, rings, published, interval, digits):
+        """Checks the standard deviation and the 99 % interval of the shares of 500 servers.
 
-        The published deviation is the law's, within half a per cent (that of 500 servers' sample at one point each).
-        Ours is, within four standard errors between rings. Of our shares half a per cent is below the published
-        interval and as many above, give or take four standard deviations of a binomial number (shares of a ring
-        hinder each other, so they vary less) and half of the last published digit.
+        The published deviation must match the theory within 0.5 %, and ours must match it within four standard errors
+        over the rings. About 0.5 % of our shares must lie below the published interval, and 0.5 % above it. The
+        tolerance for that is four standard deviations of a binomial count, plus half of the last published digit. The
+        shares of one ring are negatively correlated, so they vary less than a binomial count.
         """
         law = math.sqrt(499 / (500 * v + 1))
         assert published == pytest.approx(law, rel=0.005)
@@ -447,12 +447,12 @@ class TestLaws:
         squares = ((shares - 1) ** 2).mean(axis=1)
         assert abs(squares.mean() - law**2) < 4 * squares.std(ddof=1) / math.sqrt(rings)
         tail, off = 0.005, 4 * math.sqrt(0.005 * 0.995 / shares.size)
-        assert off < tail  # or else an empty tail would do
+        assert off < tail  # Otherwise an empty tail would pass.
         (low, high), (below, above) = interval, (digit / 2 for digit in digits)
         assert (shares < low + below).mean() > tail - off and (shares < low - below).mean() < tail + off
         assert (shares > high - above).mean() > tail - off and (shares > high + above).mean() < tail + off
 
-    def test_l2_a_join_moves_its_share_and_nothing_else(self):
+    def test_join_moves_only_the_share_of_the_new_server(self):
         n, v, seeds = 9, 8, 400
         moved = np.empty(seeds)
         for seed in range(seeds):
@@ -467,7 +467,7 @@ class TestLaws:
         assert abs(found - part) < 5 * math.sqrt(part * (1 - part) / len(KEYS))
 
     @pytest.mark.parametrize(("a", "b"), [(4, 3), (3, 4), (10, 11), (6, 9)])
-    def test_l2_modulo_moves_all_but_a_few(self, a, b):
+    def test_modulo_moves_nearly_all_keys(self, a, b):
         lcm = math.lcm(a, b)
         stays = sum(h % a == h % b for h in range(lcm)) / lcm
         moved = H.Modulo(a, hash="identity").moved(H.Modulo(b, hash="identity"), range(7 * lcm))
@@ -477,18 +477,18 @@ class TestLaws:
 
     @pytest.mark.parametrize("kind", [H.Rendezvous, H.Jump, H.Modulo])
     @pytest.mark.parametrize("n", [2, 7, 30])
-    def test_l3_loads_are_multinomial(self, kind, n):
-        """Pearson's sums over 100 parts of the keys, which have the mean n-1 and the variance 2 (n-1), or a bit less."""
+    def test_loads_are_multinomial(self, kind, n):
+        """Pearson's chi-squared statistic over each of 100 batches has mean n-1 and variance at most 2 (n-1)."""
         parts, scheme = np.split(KEYS[: len(KEYS) // 100 * 100], 100), kind(n)
         counts = np.array([scheme.load(part).counts for part in parts])
         fair = len(parts[0]) / n
         squares = ((counts - fair) ** 2 / fair).sum()
         off = 5 * math.sqrt(100 * 2 * (n - 1))
-        assert off < 100 * (n - 1)  # or else loads that are too even would do
+        assert off < 100 * (n - 1)  # Otherwise loads that are too even would pass.
         assert abs(squares - 100 * (n - 1)) < off
 
     @pytest.mark.parametrize("kind", [H.Rendezvous, H.Jump])
-    def test_l3_a_join_moves_a_binomial_number(self, kind):
+    def test_join_moves_a_binomial_number_of_keys(self, kind):
         for n in (1, 4, 19):
             after = kind(n)
             after.add("new")
@@ -498,21 +498,22 @@ class TestLaws:
             assert moved.unnecessary == 0
 
     @pytest.mark.parametrize("n", [1, 3, 50, 600])
-    def test_l3_maglev_entries_differ_by_one(self, n):
+    def test_maglev_entry_counts_differ_by_at_most_one(self, n):
         counts = np.bincount(H.Maglev(n).table, minlength=n)
         assert counts.max() - counts.min() <= 1
         assert counts.sum() == 65_537
 
     @pytest.mark.parametrize("epsilon", [0.01, 0.1, 0.25, 1.0])
-    def test_l3_bounded_loads_are_bounded(self, epsilon):
+    def test_bounded_loads_stay_within_capacity(self, epsilon):
         ring = H.BoundedLoadRing(13, epsilon=epsilon, vnodes=3)
         most = math.ceil((1 + epsilon) * 10_000 / 13)
         load = ring.load(KEYS[:10_000])
         assert load.counts.max() <= most
         assert load.counts.sum() == 10_000
-        assert set(ring.room_of(10_000).values()) == {most}
+        assert set(ring.capacity_for(10_000).values()) == {most}
+        assert ring.room_of(10_000) == ring.capacity_for(10_000)
 
-    def test_l15_half_of_all_rings_have_two_on_one_position(self):
+    def test_token_collisions_follow_the_birthday_bound(self):
         bits, rings = 20, 300
         points = round(1.1774 * math.sqrt(2**bits))
         alike = sum(
@@ -530,7 +531,7 @@ class TestLaws:
 
 
 class TestBoundedLoads:
-    def test_books_are_kept(self):
+    def test_loads_follow_place_and_release(self):
         ring = H.BoundedLoadRing(list("abcde"), epsilon=0.2, vnodes=4)
         where = {}
         for key in range(300):
@@ -544,7 +545,7 @@ class TestBoundedLoads:
         assert repr(ring) == "<BoundedLoadRing of 5 nodes, 200 keys, epsilon 0.2>"
         ring.remove("c")
         assert ring.loads.counts.sum() == 200
-        assert max(ring.loads.counts) <= ring.room["a"] == 60
+        assert max(ring.loads.counts) <= ring.capacity["a"] == ring.room["a"] == 60
         with pytest.raises(dl.ParameterError, match="placed"):
             ring.release(0)
 
@@ -583,14 +584,17 @@ class TestRanges:
         assert numbers.load(range(-50, 50)).counts.tolist() == [25] * 4
 
     @pytest.mark.parametrize("boundaries", [["b"], ["b", "a"], ["a", "a"], ["a", 1], []])
-    def test_boundaries_that_cannot_be(self, boundaries):
+    def test_invalid_boundaries_are_rejected(self, boundaries):
         with pytest.raises(dl.ParameterError, match="boundaries"):
             H.AlphabeticalRanges(3, boundaries=boundaries)
 
 
-class TestOthers:
-    """Values computed with the real peers: libketama (RJ/ketama), libmemcached 1.1.4 (Debian's, and the one in pylibmc
-    1.8.0), uhashring 2.5, jump-consistent-hash 3.6.0."""
+class TestOtherLibraries:
+    """Compares with values that were computed with the real libraries.
+
+    They are libketama (RJ/ketama), libmemcached 1.1.4 (from Debian and from pylibmc 1.8.0), uhashring 2.5 and
+    jump-consistent-hash 3.6.0.
+    """
 
     KEYS = [f"key{i}" for i in range(5000)] + list(range(-50, 5000))
 
@@ -604,7 +608,7 @@ class TestOthers:
         assert zlib.crc32(",".join(map(str, found)).encode()) == 306165075
 
     def test_equal_servers_of_libketama_have_160_points(self):
-        """Its points are counted in double precision, and rounded to single at the end: 40 from 39.9999991."""
+        """libketama computes the count in double precision, then rounds to single: 39.9999991 becomes 40."""
         names = [f"10.0.0.{i}:11211" for i in range(1, 201)]
         for n in (25, 47, 50, 55, 71, 94, 100, 200):
             assert len(H.HashRing.libketama(names[:n]).positions) == 160 * n
@@ -624,7 +628,7 @@ class TestOthers:
     )
     def test_uhashring(self, options, weighted, crc):
         nodes = [f"node{i}" for i in range(5)]
-        # The last keys are the labels of virtual nodes: on their very positions.
+        # The last keys are the labels of virtual nodes, so they hash to exactly those positions.
         keys = self.KEYS + [f"{node}-{i}" for node in nodes for i in range(40)]
         ring = H.HashRing.uhashring({it: 1 + i % 3 for i, it in enumerate(nodes)} if weighted else nodes, **options)
         found = "".join(map(str, ring.lookup_many(keys).tolist()))
@@ -648,13 +652,13 @@ class TestOthers:
 
 
 class TestMemcached:
-    """What libmemcached and libketama answered for the keys ``key:0`` to ``key:1999``."""
+    """Compares with the servers that libmemcached and libketama chose for the keys ``key:0`` to ``key:1999``."""
 
     KEYS = tuple(f"key:{i}" for i in range(2000))
 
     @staticmethod
     def servers(n, mixed, odd):
-        """``n`` servers, all on the standard port or on others too, of equal or odd weights."""
+        """Return ``n`` servers. ``mixed`` puts some on other ports, and ``odd`` gives them unequal weights."""
         ports = [11211 if not mixed or i % 3 else 11211 + i for i in range(n)]
         names = [f"10.0.{i // 200}.{i % 200 + 1}:{port}" for i, port in enumerate(ports)]
         return names, [1 + i * i % 7 if odd else 1 for i in range(n)]
@@ -677,7 +681,7 @@ class TestMemcached:
             (200, 3564381193, 728104664, 4009020082, 67971353, 748750873, 2658181154),
         ],
     )
-    def test_owners_are_the_ones_of_the_clients(
+    def test_owners_match_the_real_clients(
         self, n, weighted, odd_weighted, md5, one_at_a_time, libketama, odd_libketama
     ):
         (names, _), (mixed, odd) = self.servers(n, False, False), self.servers(n, True, True)
@@ -708,7 +712,7 @@ class TestMemcached:
         heavy.reweight("a", 3 * 10**9)
         assert heavy == H.HashRing.ketama({"a": 3 * 10**9, "b": 10**9, "c": 2 * 10**9})
 
-    def test_what_libmemcached_does_not_have_is_refused(self):
+    def test_options_that_libmemcached_lacks_are_rejected(self):
         for options, named in [
             ({"weights": [1, 2], "weighted": False}, "weights"),
             ({"hash": "one-at-a-time"}, "hash"),
@@ -723,7 +727,7 @@ class TestMemcached:
 
 
 class TestCompare:
-    def test_one_call_says_it_all(self):
+    def test_compare_measures_all_schemes(self):
         found = H.compare(10, 20_000)
         assert found.scheme[0] == "ring"
         assert len(found.scheme) == 9
@@ -741,7 +745,7 @@ class TestCompare:
         assert len(str(found).splitlines()) == 10
         assert len(found.columns()["max_over_mean"]) == 9
 
-    def test_ones_own_placements_and_keys(self):
+    def test_custom_placements_and_keys(self):
         mine = {"few": H.HashRing(10, vnodes=2), "many": H.HashRing(10, vnodes=500)}
         found = H.compare(schemes=mine, keys=[f"key{i}" for i in range(5000)])
         assert found.row("few")["std_over_mean"] > 2 * found.row("many")["std_over_mean"]
@@ -752,7 +756,7 @@ class TestCompare:
 
 
 class TestPlan:
-    def test_every_byte_of_a_leaver_goes_where_the_ring_says(self):
+    def test_data_of_a_removed_server_goes_to_the_new_owners(self):
         before = H.HashRing(6, vnodes=20)
         after = before.copy()
         after.remove("n2")
@@ -765,7 +769,7 @@ class TestPlan:
         total = H.movement_plan(before, after, bytes=10**12).total_bytes
         assert total == pytest.approx(10**12 * before.shares()["n2"], rel=1e-6)
 
-    def test_copies_of_a_crashed_server_come_from_those_that_are_left(self):
+    def test_crashed_server_is_rebuilt_from_surviving_replicas(self):
         before = H.HashRing(8, vnodes=30, racks=list("xxxyyyzz"))
         after = before.copy()
         after.remove("n5")
@@ -783,7 +787,7 @@ class TestPlan:
         assert alone.total_bytes == 0
 
     @pytest.mark.parametrize("order", ["endangered", "largest", "ring"])
-    def test_nobody_is_faster_than_the_throttle(self, order):
+    def test_transfers_respect_the_bandwidth_limits(self, order):
         before = H.HashRing(6, vnodes=20)
         after = before.copy()
         after.add(["x", "y"])
@@ -798,17 +802,17 @@ class TestPlan:
                 rows = np.flatnonzero(side == who)
                 assert (plan.start[rows][1:] >= plan.stop[rows][:-1] - 1e-9).all()
         assert (np.diff(plan.start) >= 0).all()
-        assert len(plan.under_way(plan.duration / 2)) > 0
+        assert len(plan.in_progress(plan.duration / 2)) == len(plan.under_way(plan.duration / 2)) > 0
         assert sum(plan.received.values()) == plan.total_bytes
         assert set(plan.columns()["target"]) == {"x", "y"}
         assert "<table>" in plan._repr_html_()
 
-    def test_nothing_to_do(self):
+    def test_unchanged_ring_has_an_empty_plan(self):
         ring = H.HashRing(3)
         plan = H.movement_plan(ring, ring)
         assert (len(plan), plan.total_bytes, plan.duration) == (0, 0, 0.0)
 
-    def test_plans_that_cannot_be(self):
+    def test_invalid_plan_options_are_rejected(self):
         ring = H.HashRing(3)
         bad = [
             (lambda: H.movement_plan(ring, H.HashRing(3, bits=32)), "after"),
@@ -839,7 +843,7 @@ class TestPlan:
             H.movement_plan(ring, ring, bytes=2**63, copies=3)
 
 
-def test_what_threads_change_at_once_is_all_there():
+def test_concurrent_changes_are_not_lost():
     ring, bounded = H.HashRing(["first"], vnodes=500), H.BoundedLoadRing(3, vnodes=50)
 
     def work(number):
@@ -859,7 +863,7 @@ def test_what_threads_change_at_once_is_all_there():
 
 
 @pytest.mark.skipif(not hasattr(signal, "setitimer"), reason="needs a timer that interrupts")
-def test_ctrl_c_is_heard():
+def test_ctrl_c_interrupts_the_call():
     scheme = H.Rendezvous(1000)
     keys = np.zeros(20_000_000, np.uint64)
 
@@ -875,9 +879,9 @@ def test_ctrl_c_is_heard():
     finally:
         signal.setitimer(signal.ITIMER_REAL, 0)
         signal.signal(signal.SIGALRM, old)
-    assert time.monotonic() - start < 20  # All of them take longer.
+    assert time.monotonic() - start < 20  # Without the interrupt, the calls would take longer.
 
 
 def test_comparing_takes_no_weights():
-    with pytest.raises(dl.ParameterTypeError, match="nodes: expected names, or how many"):
+    with pytest.raises(dl.ParameterTypeError, match="nodes: expected names or a number of nodes"):
         dl.hashing.compare({"a": 1, "b": 9}, 1000, ["ring"])

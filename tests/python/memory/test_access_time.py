@@ -1,4 +1,4 @@
-"""Effective access times in closed form, and memory handed out in pieces."""
+"""The effective access time formula, and contiguous and paged allocation."""
 
 import pickle
 from datetime import timedelta
@@ -37,7 +37,7 @@ def test_numbers_give_a_number_and_arrays_an_array():
 
 
 def formula(form, h, t, m, n, p, s, d, w, h2, t2, c, ct):
-    """The forms as their page prints them, in numpy."""
+    """Evaluate the documented formula of each form with numpy."""
     walk, data, fault = n * m, ct + (1 - c) * m, s * (1 + d * w)
     miss = {
         "example": p * (walk + data) + (1 - p) * (walk + fault + data),
@@ -106,18 +106,18 @@ def test_bad_terms_are_named(terms, kind, text):
 
 
 def test_times_may_be_text_as_everywhere():
-    # Eight of ten accesses take 101 ns; the others 401 ns, and one in a hundred of those 8 ms more.
-    told = {"h": 0.8, "t": "1ns", "m": "0.1us", "n": 3, "p": 0.99}
-    assert emat(S="8ms", **told) == pytest.approx(16_161)
-    assert emat(S=timedelta(milliseconds=8), **told) == emat(S=8e6, **told)
-    assert emat.solve_for("S", target=emat(S=8e6, **told), **told) == pytest.approx(8e6)
-    assert emat.parts(S="8ms", **told).fault == pytest.approx(16_000)
+    # 80 % of the accesses take 101 ns and the rest 401 ns. One in a hundred of those takes another 8 ms.
+    terms = {"h": 0.8, "t": "1ns", "m": "0.1us", "n": 3, "p": 0.99}
+    assert emat(S="8ms", **terms) == pytest.approx(16_161)
+    assert emat(S=timedelta(milliseconds=8), **terms) == emat(S=8e6, **terms)
+    assert emat.solve_for("S", target=emat(S=8e6, **terms), **terms) == pytest.approx(8e6)
+    assert emat.parts(S="8ms", **terms).fault == pytest.approx(16_000)
     for name, value in {"S": "soon", "h": "8ms", "t": "-1ns"}.items():
         with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=f"^{name}: "):
-            emat(**(told | {name: value}))
+            emat(**(terms | {name: value}))
 
 
-def test_what_cannot_be_solved_says_what_can():
+def test_unsolvable_target_reports_the_possible_range():
     with pytest.raises(dl.ParameterError, match="it can be from 105 to 405"):
         emat.solve_for("h", target=500, **NOTES)
     with pytest.raises(dl.ParameterError, match="whatever S is"):
@@ -126,11 +126,11 @@ def test_what_cannot_be_solved_says_what_can():
         emat.solve_for("h", target=float("nan"), **NOTES)
     with pytest.raises(dl.ParameterError, match="term: expected one of 'h', 't', 'm'"):
         emat.solve_for("form", target=500, **NOTES)
-    with pytest.raises(dl.ParameterTypeError, match="h: is what is asked for"):
+    with pytest.raises(dl.ParameterTypeError, match="h: is the term to solve for"):
         emat.solve_for("h", h=0.5, target=500, **NOTES)
     with pytest.raises(dl.ParameterTypeError, match="m: is missing"):
         emat.solve_for("h", target=500, t=1, n=1)
-    with pytest.raises(dl.ParameterTypeError, match="hit_rate: is no term"):
+    with pytest.raises(dl.ParameterTypeError, match="hit_rate: is not a term"):
         emat.solve_for("h", target=500, hit_rate=1, **NOTES)
 
 
@@ -138,7 +138,7 @@ def test_what_cannot_be_solved_says_what_can():
 
 
 @pytest.mark.parametrize("fit", ["first", "best", "worst", "next"])
-def test_two_free_units_that_do_not_touch_fit_nobody(fit):
+def test_two_separate_free_units_cannot_hold_a_block_of_two(fit):
     memory = ContiguousMemory(4, fit=fit)
     memory.allocate("A", 1)
     memory.allocate("B", 2)

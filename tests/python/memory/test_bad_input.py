@@ -1,4 +1,4 @@
-"""Nonsense for every parameter of everything public in dl.memory and its pictures."""
+"""Passes invalid values to every parameter of the public API of dl.memory and its plots."""
 
 import inspect
 import io
@@ -388,12 +388,12 @@ def _close():
 
 
 @pytest.mark.parametrize("call", list(calls()), ids=lambda it: it.name)
-def test_nonsense_is_refused_and_the_parameter_is_named(call):
+def test_invalid_value_is_rejected_and_the_parameter_is_named(call):
     assert call.complaints() == []
 
 
 @pytest.mark.parametrize(
     "call", [slow(it) if it.name == "emat_surface" else it for it in plot_calls()], ids=lambda it: it.name
 )
-def test_pictures_refuse_nonsense(call):
+def test_plots_reject_invalid_values(call):
     assert call.complaints() == []

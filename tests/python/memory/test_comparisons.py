@@ -1,4 +1,4 @@
-"""One trace through many machines: what comes out is what each machine by itself makes of it."""
+"""Checks that compare_tlbs and compare_geometries give the same results as separate replays."""
 
 import os
 import signal
@@ -18,7 +18,7 @@ KINDS = np.arange(6000) % 3
 
 
 @pytest.mark.parametrize("split", [True, False])
-def test_tlbs_are_measured_as_one_by_one(split):
+def test_compare_tlbs_matches_separate_replays(split):
     owners = np.arange(6000) // 500 % 2
     options = {"frames": 100, "policy": "clock", "S": 500.0, "t": 2, "m": 10, "seed": 7}
     found = memory.compare_tlbs(
@@ -37,7 +37,7 @@ def test_tlbs_are_measured_as_one_by_one(split):
             assert found.walks[row, column] == one.counters.walks
 
 
-def test_geometries_are_measured_as_one_by_one():
+def test_compare_geometries_matches_separate_replays():
     found = memory.compare_geometries(REFS, [1, 2, 4], [12, 14], address_bits=32, memory="1MiB", S="1us")
     cut = {
         (1, 12): (20,),
@@ -54,12 +54,12 @@ def test_geometries_are_measured_as_one_by_one():
             one = mmu.replay(REFS)
             assert (found.page_faults[row, column], found.emat_ns[row, column]) == (one.page_faults, one.emat_ns)
             assert found.table_bytes[row, column] == mmu.table_bytes
-    # A walk reads an entry a level; larger pages need fewer walks.
+    # A walk reads one entry per level, and larger pages need fewer walks.
     assert (found.walk_references == found.walks * found.levels[:, None].astype(np.uint64)).all()
     assert (found.walks[:, 1] < found.walks[:, 0]).all()
 
 
-def test_results_are_columns_and_pictures():
+def test_results_have_columns_and_plots():
     tlbs = memory.compare_tlbs(REFS, [16, 8], [2, None])
     columns = tlbs.columns()
     assert columns["entries"].tolist() == [16, 16, 8, 8] and columns["ways"].tolist() == [2, 16, 2, 8]
@@ -115,7 +115,7 @@ def test_bad_comparisons_are_refused_by_name(call, error, text):
 
 
 @pytest.mark.skipif(os.name == "nt", reason="signals of another kind")
-def test_ctrl_c_is_heard():
+def test_ctrl_c_interrupts_the_call():
     refs = memory.generators.uniform(4_000_000, pages=100_000, seed=1) << 12
     timer = threading.Timer(0.1, lambda: os.kill(os.getpid(), signal.SIGINT))
     with pytest.raises(KeyboardInterrupt):

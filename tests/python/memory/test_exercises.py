@@ -1,4 +1,4 @@
-"""Exercises: their answers worked out once more, by other means."""
+"""Checks the answers of the generated exercises with independent computations."""
 
 import math
 
@@ -20,7 +20,7 @@ def test_translations():
 
 
 def slow_faults(refs, frames, policy):
-    """From the textbook, for FIFO, LRU and OPT."""
+    """Count the page faults of FIFO, LRU or OPT with a textbook implementation."""
     held, faults = [], 0
     for at, page in enumerate(refs):
         if page in held:
@@ -51,7 +51,7 @@ def test_replacements():
     assert policies == {"fifo", "lru", "opt", "clock", "lfu"}
 
 
-def test_a_policy_of_ones_own_choice():
+def test_explicit_policy():
     for policy in dl.memory.paging.POLICIES:
         if policy == "random":
             continue
@@ -88,7 +88,7 @@ def test_access_times():
     assert rates > 5
 
 
-def test_a_seed_is_an_exercise_and_a_sheet_has_different_ones():
+def test_seed_determines_the_exercise_and_a_sheet_has_distinct_ones():
     assert dl.memory.exercise("emat", 5) == dl.memory.exercise("emat", 5)
     sheet = dl.memory.exercises(60, seed=2)
     assert len({it.question for it in sheet}) > 55

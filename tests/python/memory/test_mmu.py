@@ -1,3 +1,5 @@
+"""The MMU: worked examples, comparison with a reference model, protection, fork, huge pages and nested paging."""
+
 import pickle
 import random
 
@@ -15,7 +17,7 @@ WIDE = memory.Geometry(3, [2, 2, 3], 4, 64)  # the same with canonical addresses
 RIGHTS = ("writable", "user", "executable")
 
 
-# Worked numbers
+# Worked examples
 
 
 def test_address_104_of_the_notes_is_8296():
@@ -88,8 +90,8 @@ HUGE = {
 
 
 @pytest.mark.parametrize("name", memory.GEOMETRIES)
-def test_huge_pages_are_those_of_the_manuals(name):
-    """Intel SDM 3A, 4.5; RISC-V Privileged, 12.4 to 12.6; Arm ARM, D8.3. Any address in one is translated."""
+def test_huge_page_sizes_match_the_manuals(name):
+    """Sources: Intel SDM 3A, 4.5; RISC-V Privileged, 12.4 to 12.6; Arm ARM, D8.3."""
     found = memory.Geometry.preset(name)
     sizes = [memory.mmu.arguments.size(it, "size") for it in HUGE[name]]
     assert list(found.page_sizes[1:]) == sizes
@@ -101,7 +103,7 @@ def test_huge_pages_are_those_of_the_manuals(name):
         assert walk.physical_address % size == size - 5 and mmu.translate(size // 2).outcome == "tlb-hit"
         assert walk.references == found.levels - 1 - HUGE[name].index(mmu_text(size))
         if size < found.reach // 2:
-            assert mmu.translate(size).page_size == found.page_size  # the next page is another one
+            assert mmu.translate(size).page_size == found.page_size  # The next address is in a new base page.
         before = mmu.usage["frames_used"]
         mmu.unmap(0)
         assert before - mmu.usage["frames_used"] == size // found.page_size
@@ -124,7 +126,7 @@ def test_memory_for_tables():
 
 
 @pytest.mark.parametrize(("policy", "faults"), [("fifo", (9, 10)), ("lru", (10, 8))])
-def test_belady(policy, faults):
+def test_fault_counts_on_beladys_string(policy, faults):
     string = [it << 12 for it in (1, 2, 3, 4, 1, 2, 5, 1, 2, 3, 4, 5)]
     assert tuple(memory.Mmu(frames=f, policy=policy).replay(string).page_faults for f in (3, 4)) == faults
 
@@ -170,7 +172,7 @@ def test_a_dirty_victim_costs_a_second_transfer():
     assert mmu.total_ns == 3 * 20 + 3 * 1000 + 50
 
 
-def test_random_services_are_summed_as_they_were_drawn():
+def test_random_service_times_add_up_to_the_total():
     kwargs = {"frames": 2, "S": dl.Uniform("1us", "9us"), "swap": memory.Swap(write_back_time=dl.Exponential("2us"))}
     addresses = [(it * 7 % 5) << 12 for it in range(200)]
     kinds = [it % 3 == 0 for it in range(200)]
@@ -183,7 +185,7 @@ def test_random_services_are_summed_as_they_were_drawn():
     assert memory.Mmu(seed=4, **kwargs).replay(addresses, kinds).total_ns != found.total_ns
 
 
-# Against the plain model
+# Comparison with the reference model
 
 
 def random_tlb(rng):
@@ -197,7 +199,7 @@ def random_tlb(rng):
 
 
 def both(rng):
-    """A fast machine twice, and the plain one, all alike."""
+    """Return two real machines and one reference model, all with the same random configuration."""
     geometry = rng.choice([SMALL, WIDE])
     shapes, tagged = random_tlb(rng), rng.random() < 0.6
     cache = [(2, 1, "lru"), (4, 2, "lru")] if rng.random() < 0.5 else []
@@ -264,22 +266,22 @@ def check_access(one, plain, frames, process, address, kind, supervisor):
     if entry is None:
         assert found.physical_address is None
         return time, outcome
-    # A page stays in its frame, and no two are in the same.
+    # A resident page keeps its frame, and no two pages share one.
     size = 1 << plain.shift(entry.page.level)
-    for key in [(it, came) for it, came in frames if not it.resident or not it.entries or it.came != came]:
+    for key in [(it, loads) for it, loads in frames if not it.resident or not it.entries or it.loads != loads]:
         del frames[key]
-    assert frames.setdefault((entry.page, entry.page.came), found.frame) == found.frame
+    assert frames.setdefault((entry.page, entry.page.loads), found.frame) == found.frame
     spans = sorted((frame, frame + (1 << plain.shift(page.level))) for (page, _), frame in frames.items())
     assert all(a[1] <= b[0] for a, b in zip(spans, spans[1:], strict=False))
     offset = address & (size * plain.geometry.page_size - 1)
     assert found.physical_address == found.frame * plain.geometry.page_size + offset
-    now = one.entry(address, process=entry.process)  # a global one may be another's
-    assert (now.dirty, now.writable, now.copy_on_write) == (entry.dirty, entry.writable, entry.lent)
+    now = one.entry(address, process=entry.process)  # A global entry may belong to another process.
+    assert (now.dirty, now.writable, now.copy_on_write) == (entry.dirty, entry.writable, entry.copy_on_write)
     return time, outcome
 
 
 def system_call(rng, machines, plain, log):
-    """Something the system does, to all machines alike; refused by all or by none."""
+    """Apply a random system call to all machines. Either all of them reject it, or none."""
     processes = sorted(plain.entries)
     process, page = rng.choice(processes), rng.randrange(0, 128)
     count, level = rng.randrange(1, 9), 2
@@ -357,8 +359,8 @@ def share(rng, machines, plain, process, page, end, rights):
         entry, region = plain.entry_of(process, at), plain.region_of(process, at)
         known = entry is not None or region is not None or plain.demand is not None
         small = entry.page.level == 2 if entry else region is None or region["level"] == 2
-        lent = entry is not None and entry.lent
-        if not known or not small or lent or plain.entry_of(target, at) or plain.region_of(target, at):
+        copy_on_write = entry is not None and entry.copy_on_write
+        if not known or not small or copy_on_write or plain.entry_of(target, at) or plain.region_of(target, at):
             return
     if target == process:
         return
@@ -369,8 +371,8 @@ def share(rng, machines, plain, process, page, end, rights):
     plain.share(process, page, end, target, rights)
 
 
-class Alike:
-    """A machine that translates one by one, one that replays, and the plain one."""
+class Lockstep:
+    """Runs three equivalent machines: one that translates each access, one that replays, and the reference model."""
 
     def __init__(self, seed):
         self.rng, self.seed = random.Random(seed), seed
@@ -385,7 +387,7 @@ class Alike:
             column.append(value)
 
     def catch_up(self):
-        """Let the machine that replays do what the others have done."""
+        """Replay the accesses that the other two machines have already executed."""
         if not self.expected:
             return
         addresses, kinds, processes = self.columns
@@ -424,9 +426,9 @@ class Alike:
 
 
 @pytest.mark.parametrize("part", range(8))
-def test_translations_and_replays_do_what_the_plain_model_does(part):
+def test_translations_and_replays_match_the_reference_model(part):
     for seed in range(part * 1000, part * 1000 + scaled(10, 60)):
-        alike = Alike(seed)
+        alike = Lockstep(seed)
         try:
             alike.run()
         except Exception as error:
@@ -460,13 +462,13 @@ def test_a_replay_is_a_loop_of_translations(policy):
         assert [memory.OUTCOMES[it] for it in found.outcomes] == [it.outcome for it in each], seed
         assert found.latencies_ns.tolist() == [it.time_ns for it in each], seed
         assert many.counters == one.counters and many.usage == one.usage, seed
-        # The states agree, too: what comes next goes the same way.
+        # The states must agree too, so further accesses give the same results.
         after = rng.integers(0, 40, 50) << 12
         assert many.replay(after, outcomes=True).outcomes.tolist() == one.replay(after, outcomes=True).outcomes.tolist()
         assert many.counters == one.counters
 
 
-def test_a_replay_cut_into_pieces_is_the_same():
+def test_replay_in_chunks_matches_one_replay():
     rng = np.random.default_rng(0)
     addresses = (rng.geometric(0.05, 600_000) << 12).astype(np.uint64)
     kinds = rng.integers(0, 3, len(addresses)).astype(np.uint8)
@@ -505,7 +507,7 @@ def test_rights():
     assert mmu.translate(0x2000, supervisor=True).fault is None
     assert mmu.translate(0x1000).fault is None and mmu.translate(0x1000, "fetch").fault is None
     with pytest.raises(dl.ProtectionFault):
-        mmu.translate(0x1000, "write")  # now from the TLB
+        mmu.translate(0x1000, "write")  # This time the entry comes from the TLB.
     with pytest.raises(dl.ProtectionFault, match="supervisor|system"):
         mmu.translate(0x2000)
     mmu.protect(0x1000)
@@ -560,7 +562,7 @@ def test_shared_pages_are_one_page():
     found = mmu.translate(0x2000)
     assert sorted(found.victim.owners) == [(0, 0x5000), (1, 0x9000)] and found.victim.dirty
     assert mmu.translate(0x5000, process=0).fault == "major"
-    assert mmu.translate(0x9000, process=1).fault == "minor"  # it is there already
+    assert mmu.translate(0x9000, process=1).fault == "minor"  # The page is already resident.
     mmu.unmap(0x5000, process=0)
     assert mmu.translate(0x9000, process=1).fault is None
 
@@ -615,7 +617,7 @@ def test_invalidation():
     assert mmu.invalidate() == 4
 
 
-# Huge pages, TLBs of several parts, walk caches, nested paging
+# Huge pages, split TLBs, walk caches and nested paging
 
 
 def test_huge_pages():
@@ -637,14 +639,14 @@ def test_huge_pages():
     assert small.entry(4 * MiB) is None
 
 
-def test_a_size_without_entries_is_walked_for_every_time():
+def test_page_size_without_a_tlb_array_always_walks():
     mmu = memory.Mmu("x86-64", tlb=memory.Tlb(64, sizes=["4KiB"]))
     base = mmu.mmap("2MiB", page_size="2MiB")
     assert mmu.replay([base] * 10).counters.walks == 10
     assert memory.Mmu(tlb=memory.Tlb(64, sizes=["2MiB"])).replay([0] * 10).tlb_hit_rate == 0
 
 
-def test_champsim_presets_are_those_of_its_configuration():
+def test_champsim_presets_match_its_configuration():
     """ITLB, DTLB, STLB and pscl5 to pscl2 of champsim_config.json, commit 2ff2501: sets and ways."""
     tlbs, cache = memory.TLBS["champsim"], memory.WALK_CACHES["champsim"]
     shapes = [(it.sets, it.ways) for it in (tlbs.instruction, tlbs.data, tlbs.second)]
@@ -657,7 +659,9 @@ def test_champsim_presets():
     mmu = memory.Mmu("x86-64-5-level", tlb="champsim", walk_cache="champsim", t=1, t2=8, m=100, S=0)
     pages = np.arange(1536, dtype=np.uint64) << np.uint64(12)
     cold = mmu.replay(pages)
-    assert cold.counters.walk_references == 1536 + 4 + 1 + 1  # leaves, and the ways to three tables of them
+    assert (
+        cold.counters.walk_references == 1536 + 4 + 1 + 1
+    )  # The leaf entries, plus the upper entries that lead to their three tables.
     assert mmu.replay(pages).counters.second_tlb_hits == 1536
     assert mmu.usage["second_tlb_entries"] == 1536 and mmu.usage["dtlb_entries"] == 64
     assert mmu.translate(0x0).time_ns == 1 + 8 + 100
@@ -680,7 +684,7 @@ def test_nested_walks(guest, host):
     assert cached.translate(0x1234).references == n
 
 
-def test_a_host_gives_no_more_than_it_can_address():
+def test_guest_memory_is_limited_by_the_host_address_space():
     host = memory.Geometry(1, 5, 12, 17)  # 16 pages for frames, 16 for tables
     mmu = memory.Mmu("32-bit-two-level", nested=host)
     mmu.replay(np.arange(16) << 12)
@@ -707,7 +711,7 @@ def test_a_full_swap_device():
     assert pickle.loads(pickle.dumps(caught.value)).what == caught.value.what
     assert mmu.counters.evictions == before.evictions and mmu.usage["swap_used"] == 1
     for page in (1, 2):
-        assert mmu.translate(page << 12).fault is None  # nothing was lost
+        assert mmu.translate(page << 12).fault is None  # The failed eviction lost no page.
     mmu.unmap(1 << 12)
     assert mmu.translate(3 << 12).fault == "major"
 
@@ -727,8 +731,8 @@ def test_backings():
         assert mmu.translate(base).fault == "major"
 
 
-def test_direct_memory_access_lets_others_go_on():
-    # Each touches 4 pages 10 times: 4 transfers of 1000 ns, and 40 accesses of 11 ns and 4 walks of 10 ns.
+def test_dma_lets_other_processes_run():
+    # Each job accesses 4 pages 10 times: 4 transfers of 1000 ns, 40 accesses of 11 ns, and 4 walks of 10 ns.
     jobs = {it: np.repeat(np.arange(4) << 12, 10) for it in range(4)}
     kwargs = {"processes": 4, "t": 1, "m": 10, "S": 1000}
     alone = memory.Mmu("32-bit", **kwargs).schedule({0: jobs[0]})
@@ -745,7 +749,7 @@ def test_direct_memory_access_lets_others_go_on():
     assert all(a[1] <= b[0] for a, b in zip(ends, ends[1:], strict=False))
 
 
-def test_a_schedule_goes_on_when_who_wakes_has_nothing_left_to_do():
+def test_schedule_continues_when_a_woken_job_is_finished():
     mmu = memory.Mmu(processes=2)
     mmu.schedule({0: [0x1000], 1: [0x4000, 0x5008]})
     assert mmu.counters.accesses == 3
@@ -842,7 +846,7 @@ def test_bad_input(call, error, words):
         call()
 
 
-def test_a_frame_is_given_once():
+def test_frame_cannot_be_mapped_twice():
     mmu = memory.Mmu("32-bit", frames=4)
     mmu.map(0, frame=2)
     with pytest.raises(dl.ParameterError, match="frame"):
@@ -863,7 +867,7 @@ def test_columns_of_any_kind():
     assert (flags.counters.writes, flags.dirty_write_backs) == (1, 1)
 
 
-def test_what_is_shown():
+def test_text_and_html_output():
     mmu = memory.Mmu("x86-64", frames=1)
     mmu.translate(0x1000, "write")
     found = mmu.translate(0x2008)
@@ -884,7 +888,7 @@ def test_what_is_shown():
         assert pickle.loads(pickle.dumps(value)) == value
 
 
-def test_a_picture_of_every_kind_of_walk():
+def test_every_kind_of_walk_can_be_plotted():
     plt = pytest.importorskip("matplotlib.pyplot")
     plt.switch_backend("agg")
     mmu = memory.Mmu("x86-64", frames=1, walk_cache="champsim", demand=None)

@@ -1,4 +1,4 @@
-"""Replacement policies over reference strings: counts, outcomes, curves, and what is refused."""
+"""Page replacement policies on reference strings: counts, outcomes, miss ratio curves and invalid input."""
 
 import os
 import pickle
@@ -22,11 +22,11 @@ FAR = np.uint64(0x9E3779B97F4A7C15)
 strings = st.lists(st.integers(0, 12), max_size=60)
 
 
-# --- a trace that is the same everywhere, and what libCacheSim 0.3.5 counts on it ------------------------
+# --- a portable trace, and the misses of libCacheSim 0.3.5 on it ---------------------------------------
 
 
 def mixed(n, seed):
-    """SplitMix64's output for a counter: integers only."""
+    """Return SplitMix64's output for a counter. It uses only integers, so it is the same on every platform."""
     z = (np.arange(n, dtype=np.uint64) + np.uint64(seed << 32)) * FAR
     z = (z ^ (z >> np.uint64(30))) * np.uint64(0xBF58476D1CE4E5B9)
     z = (z ^ (z >> np.uint64(27))) * np.uint64(0x94D049BB133111EB)
@@ -34,7 +34,7 @@ def mixed(n, seed):
 
 
 def trace(n=100_000, sparse=True):
-    """Some pages much more often than others, with scans between; sparse numbers."""
+    """Return a trace with skewed popularity and occasional scans, optionally with sparse page numbers."""
     most = np.uint64(2) << (mixed(n, 1) % np.uint64(13))
     at = np.arange(n, dtype=np.uint64)
     refs = np.where(
@@ -59,7 +59,7 @@ LIBCACHESIM = {
 
 
 @pytest.mark.parametrize("sparse", [True, False])
-def test_misses_are_those_of_libcachesim(sparse):
+def test_misses_match_libcachesim(sparse):
     refs = trace(sparse=sparse)
     found = compare(refs, SIZES, list(LIBCACHESIM), policy_options=AS_LIBCACHESIM)
     assert {name: found[name].tolist() for name in LIBCACHESIM} == LIBCACHESIM
@@ -68,7 +68,7 @@ def test_misses_are_those_of_libcachesim(sparse):
         assert simulate(refs, 1000, policy, policy_options=options).faults == misses[2]
 
 
-def test_misses_are_those_of_libcachesim_with_other_settings():
+def test_misses_match_libcachesim_with_other_settings():
     refs = trace()
     assert simulate(refs, [100, 1000], "2q", policy_options={"in_ratio": 0.1, "out_ratio": 0.8}).faults.tolist() == [
         53225,
@@ -78,7 +78,7 @@ def test_misses_are_those_of_libcachesim_with_other_settings():
     assert simulate(refs, [100, 1000], "s3-fifo", policy_options=s3).faults.tolist() == [53285, 32115]
 
 
-# --- worked numbers -------------------------------------------------------------------------------------
+# --- worked examples ------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(("policy", "faults"), [("fifo", [9, 10]), ("lru", [10, 8]), ("opt", [7, 6])])
@@ -95,7 +95,7 @@ def test_the_notes_swap_figure():
 
 
 def test_clock_by_hand():
-    """Three frames full of used pages: the hand clears 1, 2, 3 and takes the first; without the bit it takes 2 at once."""
+    """With all reference bits set, the hand clears them and evicts page 1. Without insert_referenced, it evicts 2."""
     refs = [1, 2, 3, 1, 4, 1]
     assert simulate(refs, 3, "clock").victims[4] == 1
     without = simulate(refs, 3, "clock", policy_options={"insert_referenced": False})
@@ -104,7 +104,9 @@ def test_clock_by_hand():
 
 
 def test_clock_as_it_is_taught():
-    """Stallings, Operating Systems, figure 8.15 (5 faults once the frames are full), and an answer on
+    """Checks two published examples of CLOCK.
+
+    They are figure 8.15 of Stallings, Operating Systems (5 faults once the frames are full), and an answer on
     cs.stackexchange.com to "Clock Page Replacement Algorithm - Already Existing Pages", which shows all frames.
     """
     stallings = [2, 3, 2, 1, 5, 2, 4, 5, 3, 2, 5, 2]
@@ -114,15 +116,17 @@ def test_clock_as_it_is_taught():
     assert shown[7].frames == (5, 2, 0, 8, 4) and shown[-1].frames == (5, 9, 2, 8, 3)
 
 
-def test_nru_spares_who_was_written_to():
+def test_nru_prefers_clean_victims():
     assert simulate([1, 2, 3], 2, "nru", kinds=["write", "read", "read"]).write_backs == 0
     assert simulate([1, 2, 3], 2, "enhanced-second-chance", kinds=["write", "read", "read"]).write_backs == 0
     assert simulate([1, 2, 3], 2, "clock", kinds=["write", "read", "read"]).write_backs == 1
 
 
-def test_who_leaves_a_full_memory():
-    """Tanenbaum, Modern Operating Systems, chapter 3: pages 0 to 3, loaded at 126, 230, 140, 110, last used at 280, 265,
-    270, 285, with R = 1, 0, 0, 1 and M = 0, 1, 0, 1. NRU takes page 2, FIFO 3, LRU 1.
+def test_victims_match_tanenbaums_exercise():
+    """An exercise from Tanenbaum, Modern Operating Systems, chapter 3.
+
+    Pages 0 to 3 were loaded at 126, 230, 140, 110 and last used at 280, 265, 270, 285, with R = 1, 0, 0, 1 and M = 0,
+    1, 0, 1. NRU evicts page 2, FIFO page 3, and LRU page 1.
     """
     refs, writes = [3, 0, 2, 1, 1, 2, 0, 3, 9], [True, False, False, True] + 5 * [False]
     leaves = {
@@ -132,8 +136,8 @@ def test_who_leaves_a_full_memory():
     assert leaves == {"nru": 2, "fifo": 3, "lru": 1}
 
 
-def test_nru_and_enhanced_second_chance_on_a_sheet():
-    """An exam that calls both one: the bits of use are reset before the 4th and the 7th reference."""
+def test_nru_and_enhanced_second_chance_match_an_exam_question():
+    """An exam question that treats both policies as one. Reference bits are reset before the 4th and 7th reference."""
     refs, writes = [0, 1, 2, 3, 1, 4, 1, 0], [it == "W" for it in "WRRRWWRR"]
     for policy in ("nru", "enhanced-second-chance"):
         found = simulate(refs, 3, policy, kinds=writes, policy_options={"tick": 3})
@@ -141,18 +145,20 @@ def test_nru_and_enhanced_second_chance_on_a_sheet():
         assert found.write_backs == 1
 
 
-def test_aging_counts_as_on_paper():
-    """Tanenbaum, chapter 3: R bits of four pages at eight ticks lead to the counters 01101110, 01001001, 00110111 and
-    10001011; so page 2 leaves first, then 1, 0 and 3.
+def test_aging_matches_tanenbaums_exercise():
+    """An exercise from Tanenbaum, chapter 3.
+
+    The R bits of four pages at eight ticks give the counters 01101110, 01001001, 00110111 and 10001011. So page 2 is
+    evicted first, then 1, 0 and 3.
     """
-    refs = [0, 1, 2, 3]  # one tick more, which the counters have forgotten in the end
+    refs = [0, 1, 2, 3]  # This extra tick is shifted out of the counters by the end.
     for bits in ("0111", "1011", "1010", "1101", "0010", "1010", "1100", "0001"):
         used = [page for page, bit in enumerate(bits) if bit == "1"]
         refs += (used * 4)[:4] if len(used) != 3 else [*used, used[0]]
     found = simulate([*refs, 10, 11, 12, 13], 4, "aging", policy_options={"tick": 4})
     assert found.victims[-4:].tolist() == [2, 1, 0, 3]
     short = simulate([*refs, 10, 11, 12, 13], 4, "aging", policy_options={"tick": 4, "counter_bits": 1})
-    assert short.victims[-4:].tolist() == [0, 1, 2, 3]  # only the last tick counts, and then who came first
+    assert short.victims[-4:].tolist() == [0, 1, 2, 3]  # Only the last tick counts, then the load order.
 
 
 def test_aging_is_nearly_lru():
@@ -182,7 +188,7 @@ def test_other_names_are_the_same_policy(alias, name):
 
 
 @pytest.mark.parametrize("policy", ["nru", "enhanced-second-chance", "aging"])
-def test_an_mmu_asks_these_policies_what_simulate_asks_them(policy):
+def test_mmu_and_simulate_agree_on_these_policies(policy):
     refs, kinds = trace(5000, sparse=False) % 300, trace(5000) % 2
     options = {"tick": 37}
     found = simulate(refs, 60, policy, kinds=kinds, policy_options=options)
@@ -195,7 +201,7 @@ def test_an_mmu_asks_these_policies_what_simulate_asks_them(policy):
 
 
 def test_s3_fifo_fills_the_main_queue_first_or_not():
-    """Two frames of twenty are the small queue's: with filling, only its two pages can leave first."""
+    """The small queue has two of twenty frames. With fill_main, only its two pages can be evicted first."""
     refs = [*range(20), 100]
     assert simulate(refs, 20, "s3-fifo").victims[-1] == 0
     refs = [*range(20), 100, 5, 101, 5]
@@ -210,11 +216,11 @@ def test_s3_fifo_fills_the_main_queue_first_or_not():
     )  # 2 was third in the small queue
 
 
-# --- against something slow and plain -------------------------------------------------------------------
+# --- comparison with a slow reference -------------------------------------------------------------------
 
 
 def plain(refs, frames, policy):
-    """FIFO, LRU, MRU and OPT with a list: what OSTEP's paging-policy.py does."""
+    """Simulate FIFO, LRU, MRU or OPT with a list, as OSTEP's paging-policy.py does."""
     memory, outcomes = [], []
     for at, page in enumerate(refs):
         outcomes.append(page not in memory)
@@ -233,13 +239,13 @@ def plain(refs, frames, policy):
 
 @settings(max_examples=scaled(30, 150), deadline=None)
 @given(strings, st.integers(1, 6), st.sampled_from(["fifo", "lru", "mru", "opt"]))
-def test_each_reference_meets_what_it_meets_in_a_list(refs, frames, policy):
+def test_each_outcome_matches_the_list_reference(refs, frames, policy):
     assert (simulate(refs, frames, policy).outcomes > 0).tolist() == plain(refs, frames, policy)
 
 
 @settings(max_examples=scaled(20, 60), deadline=None)
 @given(strings, st.integers(1, 6), st.sampled_from(POLICIES), st.integers(0, 5))
-def test_counts_outcomes_victims_and_frames_tell_the_same_story(refs, frames, policy, seed):
+def test_counts_outcomes_victims_and_frames_are_consistent(refs, frames, policy, seed):
     writes = [at % 3 == 0 for at in range(len(refs))]
     found = simulate(refs, frames, policy, kinds=writes, seed=seed)
     names = [OUTCOMES[code] for code in found.outcomes.tolist()]
@@ -288,7 +294,7 @@ def test_the_curve_of_a_long_trace():
     assert shifted == miss_ratio_curve(refs & np.uint64(2**56 - 1))
 
 
-def test_nobody_beats_the_optimum():
+def test_no_policy_beats_opt():
     found = compare(trace(20_000), [10, 100, 1000])
     assert found.policies == POLICIES
     assert (found.faults >= found["opt"]).all()
@@ -298,7 +304,7 @@ def test_nobody_beats_the_optimum():
 # --- results --------------------------------------------------------------------------------------------
 
 
-def test_several_numbers_of_frames_are_each_of_them():
+def test_series_matches_separate_simulations():
     refs = trace(5000)
     writes = mixed(5000, 3) % np.uint64(4) == 0
     for policy in POLICIES:
@@ -325,14 +331,14 @@ def test_a_comparison_is_a_table():
         found["opt"]
 
 
-def test_random_draws_the_same_lots_for_the_same_seed():
+def test_random_policy_is_determined_by_its_seed():
     refs = trace(20_000)
     found = [simulate(refs, 500, "random", seed=seed).faults for seed in (0, 0, 1, 2**64 - 1)]
     assert found[0] == found[1] and len(set(found)) == 3
     assert simulate(BELADY, 3, "random", seed=7).victims.tolist() == [0, 0, 0, 2, 0, 4, 1, 2, 3, 1, 3, 0]
 
 
-def test_values_compare_pickle_and_show_themselves():
+def test_results_support_equality_pickling_and_repr():
     values = [
         simulate(BELADY, 3),
         simulate(BELADY, [3, 4]),
@@ -364,7 +370,7 @@ def test_steps_need_outcomes_and_a_small_case():
     assert len(simulate(trace(20_000), 100, outcomes=True).victims) == 20_000
 
 
-# --- what goes in ---------------------------------------------------------------------------------------
+# --- input types ----------------------------------------------------------------------------------------
 
 TYPES = [np.int8, np.uint8, np.int16, np.uint16, np.int32, np.uint32, np.int64, np.uint64, ">i4", ">u8"]
 
@@ -394,7 +400,7 @@ def test_numbers_of_64_bits(policy):
     assert found.outcomes.tolist() == simulate(BELADY, 3, policy).outcomes.tolist()
     assert simulate(np.array(huge, np.uint64), 3, policy) == found
     assert found.steps()[0].page == 2**64 - 1
-    assert simulate([0, 2**64 - 1, 2**63, 0], 3, policy).hits == 1  # no type of numpy's holds this list as it is
+    assert simulate([0, 2**64 - 1, 2**63, 0], 3, policy).hits == 1  # numpy would convert this list to floats.
 
 
 def test_addresses_are_pages_with_an_offset():
@@ -422,7 +428,7 @@ def test_traces_are_taken_as_they_are():
 
 
 @pytest.mark.parametrize("empty", [[], (), np.empty(0), np.empty(0, np.uint8), range(0)], ids=repr)
-def test_nothing_at_all(empty):
+def test_empty_reference_string(empty):
     for policy in POLICIES:
         found = simulate(empty, 3, policy, kinds=[])
         assert (found.hits, found.faults, found.evictions, found.pages, len(found)) == (0, 0, 0, 0, 0)
@@ -433,7 +439,7 @@ def test_nothing_at_all(empty):
     assert compare(empty, [1, 2]).faults.sum() == 0
 
 
-def test_more_frames_than_anybody_needs_cost_nothing():
+def test_huge_frame_count_allocates_nothing():
     for policy in POLICIES:
         assert simulate(BELADY, 2**62, policy).faults == 5
     assert simulate(BELADY, np.uint8(3)).faults == 10
@@ -512,7 +518,7 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("given", "error", "parameter", "value"), REFUSED, ids=lambda it: repr(it)[:40])
-def test_what_makes_no_sense_is_refused_by_name(given, error, parameter, value):
+def test_invalid_argument_is_named(given, error, parameter, value):
     with pytest.raises(error) as caught:
         simulate(**{"refs": BELADY, "frames": 3, **given})
     assert caught.value.parameter == parameter
@@ -521,12 +527,12 @@ def test_what_makes_no_sense_is_refused_by_name(given, error, parameter, value):
     assert isinstance(caught.value, ValueError | TypeError) and pickle.loads(pickle.dumps(caught.value))
 
 
-def test_an_unknown_policy_is_told_all_names():
+def test_unknown_policy_error_lists_all_names():
     with pytest.raises(dl.ParameterError, match=", ".join(paging.POLICIES)):
         simulate(BELADY, 3, "nfu")
 
 
-def test_comparing_refuses_the_same():
+def test_compare_rejects_invalid_arguments():
     for policies, error in [("lru", dl.ParameterTypeError), ([], dl.ParameterTypeError), (["x"], dl.ParameterError)]:
         with pytest.raises(error) as caught:
             compare(BELADY, [3], policies)
@@ -549,7 +555,7 @@ def test_comparing_refuses_the_same():
 # --- long calls -----------------------------------------------------------------------------------------
 
 
-@pytest.mark.skipif(os.name == "nt", reason="signals of another kind")
+@pytest.mark.skipif(os.name == "nt", reason="needs POSIX signals")
 @pytest.mark.parametrize(
     "work",
     [
@@ -563,8 +569,8 @@ def test_comparing_refuses_the_same():
     ],
     ids=["simulate", "opt", "outcomes", "compare", "curve", "distances", "pages"],
 )
-def test_ctrl_c_is_heard(work):
-    """However long the work: it is given again and again, until the signal comes in one of the calls."""
+def test_ctrl_c_interrupts_the_call(work):
+    """The work is repeated until the signal arrives during one of the calls."""
     refs = mixed(3_000_000, 4) % np.uint64(300_000) * FAR
     timer = threading.Timer(0.05, lambda: os.kill(os.getpid(), signal.SIGINT))
     with pytest.raises(KeyboardInterrupt):
@@ -575,8 +581,8 @@ def test_ctrl_c_is_heard(work):
     assert simulate(BELADY, 3).faults == 10
 
 
-def test_others_run_meanwhile():
-    """The interpreter lock is let go: another thread counts while one simulates."""
+def test_simulation_releases_the_gil():
+    """The GIL is released: a second thread keeps counting during a simulation."""
     refs = mixed(1_000_000, 5) % np.uint64(200_000) * FAR
     counted, done = [], threading.Event()
 

@@ -1,4 +1,4 @@
-"""Pictures of memory: what is drawn where."""
+"""Checks that the plots of virtual memory match their data."""
 
 import matplotlib as mpl
 import numpy as np
@@ -18,13 +18,13 @@ def closed():
     plt.close("all")
 
 
-def test_a_curve_a_policy_and_the_optimum_dashed():
+def test_one_curve_per_policy_and_opt_is_dashed():
     refs = np.random.default_rng(1).integers(0, 40, 2000)
     found = paging.compare(refs, frames=[16, 2, 8], policies=["fifo", "opt"])
     ax = found.plot(title="random")
     fifo, opt = ax.lines
     assert [fifo.get_label(), opt.get_label()] == ["FIFO", "OPT"] and opt.get_linestyle() == "--"
-    assert fifo.get_xdata().tolist() == [2, 8, 16]  # in order, whatever order was asked for
+    assert fifo.get_xdata().tolist() == [2, 8, 16]  # Sorted, although the frames were given in another order.
     assert fifo.get_ydata().tolist() == (found["fifo"][[1, 2, 0]] / 2000).tolist()
     assert ax.get_xscale() == "log" and ax.get_title() == "random"
     curve = paging.miss_ratio_curve(refs)
@@ -41,7 +41,7 @@ def test_reach_is_entries_times_the_size_of_a_page():
     assert small.get_label() == "pages of 4 KiB" and footprint.get_xdata()[0] == 2**20
 
 
-def test_a_surface_has_lines_of_equal_time():
+def test_surface_has_contour_lines():
     h, n = np.linspace(0.5, 1, 11), np.arange(1, 5)
     times = dl.memory.emat(h=h, n=n[:, None], t=1, m=100)
     ax = dl.plot.emat_surface(h, n, times, levels=[150, 200])
@@ -72,7 +72,7 @@ def test_a_walk_is_drawn_with_its_numbers():
     ("call", "text"),
     [
         (lambda: dl.plot.miss_ratio_curves(7), "data: expected a Comparison"),
-        (lambda: dl.plot.miss_ratio_curves({"a": ([1], [1, 2])}), "two rows of one length"),
+        (lambda: dl.plot.miss_ratio_curves({"a": ([1], [1, 2])}), "two sequences of equal length"),
         (lambda: dl.plot.tlb_reach([1, 2], {4096: [0.1]}), "miss_ratios[4096]: expected a value for each of 2 TLBs"),
         (lambda: dl.plot.emat_surface([1, 2], [1, 2], [[1, 2, 3]]), "times: expected the shape (2, 2)"),
         (lambda: dl.plot.reference_pattern([]), "trace: expected"),

@@ -1,4 +1,4 @@
-"""Traces of real programs, and reference strings that are made."""
+"""Reading and writing memory traces, and generating synthetic reference strings."""
 
 import gc
 import gzip
@@ -31,7 +31,7 @@ I  04000ffe,3
 
 
 def slow_lackey(text: str) -> list[tuple[int, int, int]]:
-    """Word by word, without pages."""
+    """Parse a Lackey trace word by word, without splitting at page boundaries."""
     rows = []
     for line in text.splitlines():
         if not line or line.startswith(("==", "--", "SB ")):
@@ -47,7 +47,7 @@ def rows(trace: MemoryTrace) -> list[tuple[int, int, int]]:
 
 
 def zstd(data: bytes, path: Path) -> bytes:
-    """The bytes as a trace compressed by the package itself (there is no zstd in Python 3.11)."""
+    """Compress a Lackey trace with the package's own writer, because Python 3.11 has no zstd module."""
     dl.memory.read_lackey(io.BytesIO(data), page_bits=None).save(path, compression="zstd")
     return path.read_bytes()
 
@@ -80,7 +80,7 @@ def test_lackey_is_read_from_everything_that_can_be_read(tmp_path: Path) -> None
     assert rows(dl.memory.read_lackey(io.StringIO(SMALL.decode()), page_bits=None)) == want
 
 
-def test_many_lines_are_read_as_a_slow_reader_reads_them() -> None:
+def test_reader_matches_the_slow_reference() -> None:
     text = made()
     trace = dl.memory.read_lackey(io.StringIO(text), page_bits=None)
     assert rows(trace) == slow_lackey(text)
@@ -102,7 +102,7 @@ def test_accesses_across_pages_touch_all_of_them() -> None:
     assert len(whole.split(63)) == len(whole)
 
 
-def test_options_choose_what_is_kept() -> None:
+def test_options_filter_the_accesses() -> None:
     read = lambda **options: rows(dl.memory.read_lackey(io.BytesIO(SMALL), **options))  # noqa: E731
     assert [kind for _, kind, _ in read()] == [2, 2, 1, 0, 0, 1]
     assert [kind for _, kind, _ in read(modify="write", fetches=False)] == [1, 0, 1]
@@ -110,7 +110,7 @@ def test_options_choose_what_is_kept() -> None:
 
 
 @pytest.mark.parametrize("source", ["path", "object"])
-def test_pieces_are_the_whole(source: str, tmp_path: Path) -> None:
+def test_chunks_concatenate_to_the_whole_trace(source: str, tmp_path: Path) -> None:
     text = made(20_000).encode()
     (tmp_path / "t").write_bytes(text)
     given = lambda: tmp_path / "t" if source == "path" else io.BytesIO(text)  # noqa: E731
@@ -122,18 +122,18 @@ def test_pieces_are_the_whole(source: str, tmp_path: Path) -> None:
             assert np.array_equal(np.concatenate([getattr(it, column) for it in pieces]), getattr(whole, column))
 
 
-def test_pieces_take_bounded_memory(tmp_path: Path) -> None:
+def test_chunks_take_bounded_memory(tmp_path: Path) -> None:
     resource = pytest.importorskip("resource")
     path = tmp_path / "long"
     line = b" L 1fff000758,8\n I"[:-2]
     path.write_bytes(gzip.compress(line * 4_000_000, 1))
     before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     assert sum(len(piece) for piece in dl.memory.iter_lackey(path, chunk=10_000)) == 4_000_000
-    # 64 MB of text and 52 MB of columns pass through.
+    # The loop streamed 64 MB of text and 52 MB of columns.
     assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before < 24_000
 
 
-def test_giving_up_early_ends_the_thread_that_reads_ahead(tmp_path: Path) -> None:
+def test_closing_early_stops_the_read_ahead_thread(tmp_path: Path) -> None:
     path = tmp_path / "t"
     path.write_bytes(b" L 1fff000758,8\n" * 500_000)
     tasks = Path("/proc/self/task")
@@ -150,7 +150,7 @@ def test_giving_up_early_ends_the_thread_that_reads_ahead(tmp_path: Path) -> Non
         raise AssertionError(f"threads are left: {names}")
 
 
-# --- what is wrong ---
+# --- errors ---
 
 MALFORMED = [
     (" L 0000q000,4", 3),
@@ -195,7 +195,7 @@ def test_endless_line_is_refused_even_where_lines_are_skipped() -> None:
 
 
 @pytest.mark.parametrize("packing", ["gzip", "zstd"])
-def test_compressed_data_that_is_cut_or_damaged_is_said_to_be(packing: str, tmp_path: Path) -> None:
+def test_truncated_or_corrupt_compressed_data_is_reported(packing: str, tmp_path: Path) -> None:
     text = made(3000).encode()
     data = gzip.compress(text) if packing == "gzip" else zstd(text, tmp_path / "z")
     for length in (5, 20, len(data) // 2, len(data) - 1):
@@ -208,7 +208,7 @@ def test_compressed_data_that_is_cut_or_damaged_is_said_to_be(packing: str, tmp_
         dl.memory.read_lackey(io.BytesIO(bytes(damaged)))
 
 
-def test_files_that_cannot_be_read_raise_what_the_system_says(tmp_path: Path) -> None:
+def test_unreadable_file_raises_the_os_error(tmp_path: Path) -> None:
     missing = tmp_path / "missing"
     with pytest.raises(FileNotFoundError) as caught:
         dl.memory.read_lackey(missing)
@@ -234,7 +234,7 @@ class Failing:
         return self.gives
 
 
-def test_what_a_file_object_raises_surfaces_as_it_is() -> None:
+def test_file_object_exception_propagates_unchanged() -> None:
     for error in (ZeroDivisionError("mine"), UnicodeError("mine"), OSError(5, "mine"), EOFError("mine")):
         with pytest.raises(type(error)) as caught:
             dl.memory.read_lackey(Failing(error))
@@ -262,7 +262,7 @@ def test_what_a_file_object_raises_surfaces_as_it_is() -> None:
         ({"limit": True}, dl.ParameterTypeError),
     ],
 )
-def test_options_outside_of_what_is_allowed_are_named(options: dict, error: type[Exception]) -> None:
+def test_invalid_option_is_named(options: dict, error: type[Exception]) -> None:
     with pytest.raises(error, match=next(iter(options))):
         dl.memory.read_lackey(io.BytesIO(SMALL), **options)
     with pytest.raises(dl.ParameterError, match="chunk"):
@@ -297,7 +297,7 @@ def test_columns_of_any_kind_become_a_trace() -> None:
         (([1], None, [1, 2]), "sizes"),
     ],
 )
-def test_columns_that_are_none_are_named(columns: tuple, parameter: str) -> None:
+def test_invalid_column_is_named(columns: tuple, parameter: str) -> None:
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as caught:
         MemoryTrace(*columns)
     assert caught.value.parameter == parameter
@@ -331,7 +331,7 @@ def test_parts_of_a_trace_are_traces() -> None:
     assert "<td>6</td>" in trace._repr_html_() and weakref.ref(trace)() is trace
 
 
-def test_saved_trace_is_read_again_however_it_is_packed(tmp_path: Path) -> None:
+def test_saved_trace_round_trips_with_every_compression(tmp_path: Path) -> None:
     trace = dl.memory.read_lackey(io.StringIO(made(60_000)))
     sizes = {}
     for name, options in {"t": {}, "t.gz": {}, "t.zst": {}, "x": {"compression": "zstd", "level": 9}}.items():
@@ -350,7 +350,7 @@ def test_saved_trace_is_read_again_however_it_is_packed(tmp_path: Path) -> None:
     assert len(dl.memory.read_lackey(tmp_path / "empty.zst")) == 0
 
 
-def test_sample_is_small_and_interesting_and_names_nobodys_folders() -> None:
+def test_sample_trace_is_small_varied_and_free_of_local_paths() -> None:
     path = resources.files("distlab.samples") / "sample.lackey.zst"
     assert len(path.read_bytes()) <= 600_000
     trace = dl.memory.sample_trace()
@@ -373,7 +373,7 @@ def test_sample_is_small_and_interesting_and_names_nobodys_folders() -> None:
     ],
     ids=" ".join,
 )
-def test_what_valgrind_writes_today_is_read(tmp_path: Path, flags: tuple[str, ...]) -> None:
+def test_output_of_the_installed_valgrind_is_read(tmp_path: Path, flags: tuple[str, ...]) -> None:
     log = tmp_path / "log"
     program = shutil.which("true")
     command = ["valgrind", "--tool=lackey", "--trace-mem=yes", *flags, f"--log-file={log}", program]
@@ -382,7 +382,7 @@ def test_what_valgrind_writes_today_is_read(tmp_path: Path, flags: tuple[str, ..
     assert len(trace) > 10_000 and rows(trace) == slow_lackey(log.read_text())
 
 
-def test_lines_of_valgrinds_own_are_passed_over() -> None:
+def test_valgrind_messages_are_skipped() -> None:
     text = "==00:00:00:00.000 4711== Lackey, an example Valgrind tool\nSB 04014073\nI  04014073,3\n L 1ffefffe80,8\n"
     assert rows(dl.memory.read_lackey(io.StringIO(text))) == [(0x4014073, 2, 3), (0x1FFEFFFE80, 0, 8)]
     with pytest.raises(dl.TraceError, match=r"line 2: expected 'I'.*got 'SX 04014073'") as raised:
@@ -448,7 +448,7 @@ def test_requests_of_libcachesim_are_read_and_written(tmp_path: Path) -> None:
         RequestTrace([1, 2], next=[1])
 
 
-# --- reference strings that are made ---
+# --- generators ---
 
 GENERATED = {
     "sequential": lambda n, seed: generators.sequential(n, pages=1000),
@@ -465,7 +465,7 @@ GENERATED = {
 
 
 @pytest.mark.parametrize("name", GENERATED)
-def test_strings_hang_on_their_seed_alone_and_go_on_where_shorter_ones_end(name: str) -> None:
+def test_strings_depend_only_on_the_seed_and_extend_shorter_ones(name: str) -> None:
     make = GENERATED[name]
     refs = make(200_000, 1)
     assert refs.dtype == np.uint64 and refs.shape == (200_000,)
@@ -475,7 +475,7 @@ def test_strings_hang_on_their_seed_alone_and_go_on_where_shorter_ones_end(name:
     assert (not np.array_equal(make(200_000, 2), refs)) == seeded
 
 
-def test_zipf_has_the_frequencies_of_zipf_under_any_names() -> None:
+def test_zipf_frequencies_hold_with_and_without_permutation() -> None:
     for pages in (500, 2 << 20):
         plain = generators.zipf(400_000, pages=pages, alpha=1.0, seed=5)
         renamed = generators.zipf(400_000, pages=pages, alpha=1.0, seed=5, permute=True)
@@ -492,7 +492,7 @@ def test_zipf_has_the_frequencies_of_zipf_under_any_names() -> None:
 
 
 def test_matrix_by_columns_faults_as_theory_says() -> None:
-    """512 rows of a page each: by rows every page once, by columns every access another page."""
+    """Each of the 512 rows fills one page. By rows, each page faults once; by columns, every access faults."""
     by_rows = generators.matrix(512, 512, element_size=8) >> np.uint64(12)
     by_columns = generators.matrix(512, 512, element_size=8, order="column") >> np.uint64(12)
     faults = lambda pages: dl.memory.paging.simulate(pages, frames=64, policy="lru").faults  # noqa: E731
@@ -537,7 +537,7 @@ def test_phases_need_the_frames_of_their_working_set() -> None:
         (lambda: generators.sequential(3, start=2**64 - 2), "start"),
     ],
 )
-def test_arguments_that_make_no_string_are_named(call: object, parameter: str) -> None:
+def test_invalid_generator_argument_is_named(call: object, parameter: str) -> None:
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as caught:
         call()
     assert caught.value.parameter == parameter

@@ -90,6 +90,7 @@ def test_a_cell_for_each_pair_of_settings():
     assert image.get_clim() == (0, 4)
     assert dl.plot.heatmap([1], [1], [[2]], low=0, high=5).images[0].get_clim() == (0, 5)
     assert not dl.plot.heatmap(range(20), range(20), np.ones((20, 20))).texts
+    assert dl.plot.heatmap([1], [1], [[0.5]], formatter="{:.0%}".format).texts[0].get_text() == "50%"
     (only,) = dl.plot.heatmap([1], [1], [[0.5]], words="{:.0%}".format).texts
     assert only.get_text() == "50%"
 

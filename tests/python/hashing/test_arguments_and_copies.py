@@ -1,4 +1,4 @@
-"""Arguments of dl.hashing that must not be lost, forests as values, and Ctrl-C."""
+"""Arguments of dl.hashing that must not be silently ignored, copies of forests, and Ctrl-C."""
 
 import copy
 import os
@@ -29,7 +29,7 @@ def test_only_a_ring_takes_racks(kind):
 
 
 @pytest.mark.parametrize("kind", [*EQUAL, H.EqualPartitions])
-def test_equal_parts_take_no_weights(kind):
+def test_unweighted_placements_reject_weights(kind):
     scheme = kind(["a", "b", "c"])
     before = scheme.copy()
     for call in (
@@ -67,7 +67,7 @@ def test_equal_parts_take_no_weights(kind):
         (lambda: H.HashRing(["\ud800"]), "nodes[0]"),
     ],
 )
-def test_what_would_have_no_effect_or_another_is_refused(call, parameter):
+def test_ineffective_or_conflicting_argument_is_rejected(call, parameter):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as caught:
         call()
     assert caught.value.parameter == parameter
@@ -96,7 +96,7 @@ def test_a_forest_is_a_value(duplicate):
     assert forest != H.MerkleForest(RING, "A", DATA, copies=3)
 
 
-def test_a_forest_takes_many_pairs_all_or_none():
+def test_forest_update_is_atomic():
     forest = H.MerkleForest(RING, "A", copies=2)
     trees = dict(forest.trees)
     forest.update(list(DATA), np.arange(len(DATA)))
@@ -134,7 +134,7 @@ def test_results_are_columns():
     ],
     ids=["maglev", "ring", "table"],
 )
-def test_ctrl_c_is_heard_while_a_large_placement_is_made(build):
+def test_ctrl_c_interrupts_building_a_large_placement(build):
     timer = threading.Timer(0.1, lambda: os.kill(os.getpid(), signal.SIGINT))
     with pytest.raises(KeyboardInterrupt):
         timer.start()

@@ -1,4 +1,4 @@
-"""What is measured against the closed form; copies; arguments that must not be lost."""
+"""Measured access times against the formula, copies of machines, and arguments that must not be silently ignored."""
 
 import copy
 import pickle
@@ -18,7 +18,7 @@ THIRD = np.arange(5000) % 3 == 0
 HIGH = [1, 2**63, 2**63 + 4096]
 
 
-# --- measured and by the formula ------------------------------------------------------------------------
+# --- measured times and the formula ---------------------------------------------------------------------
 
 
 def forked(mmu):
@@ -54,7 +54,7 @@ MACHINES = {
 
 
 @pytest.mark.parametrize("name", MACHINES)
-def test_what_is_measured_is_what_the_formula_gives(name):
+def test_measured_time_matches_the_formula(name):
     options, run = MACHINES[name]
     mmu = memory.Mmu(**options)
     replay = run(mmu)
@@ -78,14 +78,14 @@ def test_a_first_write_after_a_fork_is_a_walk_and_no_hit():
     mmu.translate(0)
     mmu.fork()
     mmu.translate(0)
-    # The TLB knows the page, but only for reading: the first write walks again, and only the second is answered.
+    # The TLB holds a read-only entry, so the first write walks again and only the second is a hit.
     replay = mmu.replay([0, 0], kinds=["write", "write"])
     assert (replay.counters.rewalks, replay.counters.tlb_hits, replay.tlb_hit_rate) == (1, 1, 0.5)
     assert replay.page_hit_rate == 0.0
     assert memory.emat(**mmu.emat_terms(replay)) == pytest.approx(replay.emat_ns, rel=1e-14)
 
 
-def test_walks_to_nothing_are_no_hits():
+def test_walks_to_unmapped_pages_are_not_page_hits():
     mmu = memory.Mmu(demand=None)
     mmu.map(0)
     replay = mmu.replay([0, 4096, 8192, 0], on_fault="count")
@@ -102,7 +102,7 @@ def test_walks_to_nothing_are_no_hits():
     ],
     ids=["switches", "walk cache", "refused"],
 )
-def test_what_the_formula_has_no_term_for_is_said(mmu, text):
+def test_cost_without_a_term_in_the_formula_is_reported(mmu, text):
     owners = np.arange(4) % len(mmu.processes)
     replay = mmu.replay([0, 4096, 0, 4096], processes=owners, on_fault="count")
     with pytest.raises(dl.ParameterError, match=text):
@@ -111,7 +111,7 @@ def test_what_the_formula_has_no_term_for_is_said(mmu, text):
         mmu.emat_terms(0.5)
 
 
-def test_times_that_no_number_holds_are_refused():
+def test_overflowing_times_are_rejected():
     for call in (memory.emat, memory.emat.parts):
         with pytest.raises(dl.ParameterError, match="S: expected so small"):
             call(h=0.5, t=1, m=1, n=1, p=0.5, S=1e308, dirty_fraction=1, write_back=1e10)
@@ -119,7 +119,7 @@ def test_times_that_no_number_holds_are_refused():
         memory.emat.solve_for("h", target=5, t=1, m=1, n=1, p=0.5, S=1e308, dirty_fraction=1, write_back=1e10)
 
 
-def test_nothing_has_no_ratio():
+def test_ratios_of_empty_input_are_nan():
     assert np.isnan(paging.compare([], [1, 2], ["lru"]).miss_ratio).all()
     assert np.isnan(paging.simulate([], [1, 2]).miss_ratio).all()
     assert np.isnan(paging.simulate([], 1).miss_ratio)
@@ -130,8 +130,8 @@ def test_nothing_has_no_ratio():
 # --- numbers of 64 bits ---------------------------------------------------------------------------------
 
 
-def test_large_numbers_among_small_ones_stay_what_they_are():
-    """Of such a list numpy makes floating-point numbers, which lose the low bits."""
+def test_mixed_large_and_small_integers_stay_exact():
+    """numpy converts such a list to floats, which loses the low bits."""
     assert np.asarray(HIGH).dtype == np.float64
     assert memory.MemoryTrace(HIGH).addresses.tolist() == HIGH
     assert memory.RequestTrace([*HIGH, 1]).objects.tolist() == [*HIGH, 1]
@@ -161,21 +161,21 @@ def test_large_numbers_among_small_ones_stay_what_they_are():
 
 
 @pytest.mark.parametrize("duplicate", [lambda it: it.copy(), copy.copy, copy.deepcopy])
-def test_a_copied_machine_goes_its_own_way(duplicate):
+def test_copied_machine_is_independent(duplicate):
     mmu = memory.Mmu(frames=20, policy="random", S=dl.Exponential("1us"), seed=5)
     mmu.replay(REFS[:500])
     other = duplicate(mmu)
     assert repr(other) == repr(mmu) and other.usage == mmu.usage and other.counters == mmu.counters
-    # From the same state the same happens, lots included ...
+    # The copy has the same state, including that of the random number generator.
     assert other.replay(REFS).total_ns == mmu.replay(REFS).total_ns
-    # ... and what happens to one does not happen to the other.
+    # Changes to the copy do not affect the original.
     before = mmu.counters
     other.new_process()
     other.replay(REFS)
     assert mmu.counters == before and mmu.processes == (0,)
 
 
-def test_a_copied_table_goes_its_own_way():
+def test_copied_table_is_independent():
     table = memory.PageTable.preset("32-bit-two-level")
     table.map(0x1000, frame=1)
     for duplicate in (copy.copy, copy.deepcopy, memory.PageTable.copy):
@@ -185,12 +185,12 @@ def test_a_copied_table_goes_its_own_way():
 
 
 @pytest.mark.parametrize("it", [memory.Mmu(), memory.PageTable.preset("32-bit")], ids=["mmu", "table"])
-def test_what_has_no_form_as_data_says_so(it):
+def test_unpicklable_objects_raise_a_clear_error(it):
     with pytest.raises(dl.SerializationError, match="copy"):
         pickle.dumps(it)
 
 
-# --- nothing is lost ------------------------------------------------------------------------------------
+# --- no argument is ignored -----------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -214,19 +214,19 @@ def test_what_has_no_form_as_data_says_so(it):
         (lambda: memory.Mmu("32-bit").schedule({0: ([0], [4])}), "jobs[0].kinds[0]"),
     ],
 )
-def test_what_would_have_no_effect_or_another_is_refused(call, parameter):
+def test_ineffective_or_conflicting_argument_is_rejected(call, parameter):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as caught:
         call()
     assert caught.value.parameter == parameter
 
 
-def test_the_value_that_was_given_is_told():
+def test_error_reports_the_given_value():
     with pytest.raises(dl.ParameterError) as caught:
         memory.Mmu("32-bit").mmap(2**40 + 1)
     assert str(2**40 + 1) in str(caught.value)
 
 
-def test_a_job_that_is_refused_says_whose_it_was_and_where():
+def test_denied_job_reports_its_process_and_position():
     mmu = memory.Mmu(processes=2)
     mmu.map(0x5000, process=1, writable=False)
     with pytest.raises(dl.ProtectionFault) as caught:
@@ -236,7 +236,7 @@ def test_a_job_that_is_refused_says_whose_it_was_and_where():
 
 
 @pytest.mark.parametrize("number", [np.int64(4), np.uint8(4), 4])
-def test_numbers_of_numpy_are_numbers(number):
+def test_numpy_scalars_are_accepted(number):
     assert memory.ContiguousMemory(number).allocate("A", number) == 0
     assert memory.PagedMemory(number, page_size=number).size == 4
     assert len(memory.exercises(number, seed=number)) == 4 and memory.exercise("emat", number).seed == 4
@@ -246,10 +246,10 @@ def test_numbers_of_numpy_are_numbers(number):
     assert paging.miss_ratio_curve([1, 2]).misses(number) == 2
 
 
-# --- pictures -------------------------------------------------------------------------------------------
+# --- plots and columns ----------------------------------------------------------------------------------
 
 
-def test_a_timetable_shows_who_had_the_processor():
+def test_timetable_plot_shows_the_running_process():
     mmu = memory.Mmu(processes=2, S="20us", tlb=None, t=0)
     found = mmu.schedule({0: [0, 4096], 1: [0, 4096]})
     ax = found.plot(title="two processes")
@@ -269,7 +269,7 @@ def test_a_timetable_shows_who_had_the_processor():
     assert columns["end_ns"].max() == found.total_ns or found.total_ns > columns["end_ns"].max()
 
 
-def test_what_came_of_each_access_is_columns():
+def test_replay_has_per_access_columns():
     replay = memory.Mmu(t=1, m=10, S=50).replay([0, 0], outcomes=True, latencies=True)
     assert replay.columns()["outcome"].tolist() == ["major-fault", "tlb-hit"]
     assert replay.columns()["latency_ns"].tolist() == [1 + 40 + 10 + 50, 11]
@@ -277,7 +277,7 @@ def test_what_came_of_each_access_is_columns():
         memory.Mmu().replay([0]).columns()
 
 
-def test_what_came_of_each_reference_is_columns():
+def test_simulation_has_per_reference_columns():
     found = paging.simulate([0, 2, 1], frames=2, kinds=["write", "read", "read"])
     assert found.columns()["outcome"].tolist() == ["filled", "filled", "wrote back"]
     assert found.columns()["page"].tolist() == [0, 2, 1] and found.columns()["victim"][2] == 0
@@ -291,7 +291,7 @@ def test_what_came_of_each_reference_is_columns():
     }
 
 
-def test_columns_of_objects_are_taken_for_what_they_hold():
+def test_object_arrays_are_converted_by_content():
     words = np.array(["read", "write"], object)
     trace = dl.memory.MemoryTrace(np.array([1, 2**64 - 1], object), words)
     assert (trace.addresses.tolist(), trace.kinds.tolist()) == ([1, 2**64 - 1], [0, 1])
@@ -301,7 +301,7 @@ def test_columns_of_objects_are_taken_for_what_they_hold():
             dl.memory.MemoryTrace([1, 2], np.array(bad, object))
 
 
-def test_masked_numbers_are_not_counted_in_silence():
+def test_masked_arrays_are_rejected():
     masked = np.ma.array([1, 2, 3], mask=[False, True, False])
     for use in (dl.memory.Mmu().replay, dl.memory.MemoryTrace, dl.hashing.HashRing(3).lookup_many):
         assert use(np.ma.array([1, 2, 3])) is not None

@@ -1,4 +1,4 @@
-"""References in tables as people save them: which column has the addresses, what stands between fields, how they are written."""
+"""Reading CSV traces: detection of the address column, the delimiter and the number base."""
 
 import io
 
@@ -65,7 +65,7 @@ def test_a_column_is_hexadecimal_as_a_whole(text, values):
 @pytest.mark.parametrize(
     ("text", "error", "words"),
     [
-        # Only hexadecimal from a row on that nobody waits for.
+        # The first hexadecimal value comes after the rows that are sampled.
         ("addr\n" + "4096\n" * 5000 + "1f00\n", dl.TraceError, ["line 5002", "0x", "base=16", "1f00"]),
         ("addr\n00401000\n00402000\n", dl.TraceError, ["line 2", "base=16", "base=10", "00401000"]),
         ("addr;x\n1.234;a\n", dl.TraceError, ["line 2", "thousands", "1.234"]),
@@ -74,7 +74,7 @@ def test_a_column_is_hexadecimal_as_a_whole(text, values):
         ("addr\n1e5\n", dl.TraceError, ["line 2", "1e5"]),
     ],
 )
-def test_an_address_that_may_be_two_is_refused(text, error, words):
+def test_ambiguous_address_is_rejected(text, error, words):
     with pytest.raises(error) as raised:
         read(text)
     assert all(word in str(raised.value) for word in words), raised.value
@@ -99,14 +99,14 @@ def test_an_address_that_may_be_two_is_refused(text, error, words):
         ("1,234;5\n6,789;1\n", {}, "delimiter", ["','", "';'"]),
     ],
 )
-def test_a_doubt_about_columns_is_told_with_what_was_found(text, options, parameter, words):
+def test_ambiguous_column_error_lists_the_candidates(text, options, parameter, words):
     with pytest.raises(dl.ParameterError) as raised:
         read(text, **options)
     assert raised.value.parameter == parameter
     assert all(word in str(raised.value) for word in words), raised.value
 
 
-def test_what_is_said_is_done():
+def test_explicit_options_override_detection():
     text = "time;address;Op\n1;0x1000;w\n2;0x2000;r\n"
     assert read(text, address=0) == [1, 2] and read(text, address="ADDRESS") == [4096, 8192]
     assert dl.memory.read_csv(io.StringIO(text), kind="op").writes.tolist() == [True, False]
@@ -124,7 +124,7 @@ def test_lines_are_counted_from_the_top_of_the_file():
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
-def test_text_as_windows_saves_it(encoding, end):
+def test_windows_encodings_and_line_endings(encoding, end):
     mark = "\ufeff" if encoding in ("utf-16-le", "utf-16-be") else ""
     table = (mark + end.join(["time;address", "1;0x1000", "2;0x2000", ""])).encode(encoding)
     assert read(table) == [4096, 8192]
@@ -132,7 +132,7 @@ def test_text_as_windows_saves_it(encoding, end):
     assert dl.memory.read_lackey(io.BytesIO(lackey)).addresses.tolist() == [4096, 8192]
 
 
-def test_a_trace_of_lackeys_is_no_table(tmp_path):
+def test_lackey_trace_is_not_read_as_csv(tmp_path):
     trace = dl.memory.MemoryTrace([0x1000, 0x2000], kinds=["write", "read"], sizes=[4, 8])
     for name in ("mine.csv", "mine.csv.gz", "mine.csv.zst"):
         trace.save(tmp_path / name)
