@@ -1,7 +1,7 @@
-"""Gives every parameter of a call every kind of nonsense, and looks at what comes of it.
+"""Passes a fixed set of test values to every parameter of a call, and checks which of them are rejected.
 
-A call is a table: who is called, arguments that are right, and for each parameter which of the values below are right,
-too (by their names). Everything else has to raise an error of distlab's that names the parameter.
+A :class:`Call` holds a callable, valid arguments for it, and for each parameter the labels of the test values that are
+valid too. Every other value must raise a distlab error that names the parameter.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ VALUES: dict[str, Any] = {
     "null": "\0",
 }
 
-#: What is right for parameters of a kind, beside what they are given.
+#: The labels of the test values that are valid for common kinds of parameters.
 COUNT = frozenset({"1"})
 NUMBER = frozenset({"0", "1", "1.5"})
 WHOLE = frozenset({"0", "1"})
@@ -58,22 +58,22 @@ ANY = frozenset(VALUES)
 
 @dataclass
 class Call:
-    """A call that is right, and what of the nonsense is right for its parameters."""
+    """A callable (``who``), valid arguments for it (``right``), and the valid test values of each parameter."""
 
     who: Callable[..., Any]
     right: Mapping[str, Any]
     allowed: Mapping[str, frozenset[str]]
     name: str = ""
-    #: Names by which the message may call a parameter, where it is another one.
+    #: For each parameter, other names that its error message may use, separated by spaces.
     named: Mapping[str, str] = field(default_factory=dict)
-    #: Parameters of the test's own.
+    #: Parameters that belong to the test's wrapper, and are not tested.
     hidden: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         self.name = self.name or getattr(self.who, "__qualname__", repr(self.who))
 
     def parameters(self) -> list[str]:
-        """All that can be passed by name."""
+        """Return the names of all parameters that can be passed by keyword."""
         try:
             found = inspect.signature(self.who).parameters.values()
         except ValueError:
@@ -83,7 +83,7 @@ class Call:
         return [it for it in names if it not in self.hidden]
 
     def complaints(self) -> list[str]:
-        """What was not refused as it should be."""
+        """Return a description of each test value that was wrongly accepted or wrongly rejected."""
         found = []
         for parameter in self.parameters():
             allowed = self.allowed.get(parameter, NOTHING)
@@ -92,17 +92,17 @@ class Call:
                     found.append(f"{self.name}({parameter}={label}): {wrong}")
         return found
 
-    def _try(self, parameter: str, value: Any, is_right: bool) -> str | None:
+    def _try(self, parameter: str, value: Any, is_valid: bool) -> str | None:
         try:
-            made = self.who(**{**self.right, parameter: value})
-            if hasattr(made, "__next__"):
-                list(made)
+            result = self.who(**{**self.right, parameter: value})
+            if hasattr(result, "__next__"):
+                list(result)
         except (dl.UnknownNode, dl.MissingKey) as error:
-            return f"is right, but raises {error!r}" if is_right else None  # which carries whom nobody knows
+            return f"is valid, but raises {error!r}" if is_valid else None  # These name the value only.
         except dl.DistlabError as error:
             names = [parameter, *self.named.get(parameter, "").split()]
-            if is_right:
-                return f"is right, but raises {error!r}"
+            if is_valid:
+                return f"is valid, but raises {error!r}"
             if not any(it in str(error) for it in names):
                 return f"does not name {parameter}: {error}"
         except OSError as error:
@@ -110,6 +110,6 @@ class Call:
         except BaseException as error:
             return f"raises {type(error).__name__}: {error}"
         else:
-            if not is_right:
-                return "is not refused"
+            if not is_valid:
+                return "is not rejected"
         return None

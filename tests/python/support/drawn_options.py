@@ -1,4 +1,4 @@
-"""Options that swarm tests draw from the seed, so that every system is tested off its defaults."""
+"""Options that swarm tests draw from the seed, so that every system is also tested with non-default settings."""
 
 import os
 import random
@@ -20,7 +20,7 @@ class Draw:
         return values[int(self._random.random() * len(values))]
 
     def network(self, *, loss=True, duplicate=True, **fixed):
-        """A network with narrow or wide latency; `loss` and `duplicate` say whether the protocol tolerates them."""
+        """Draw a random network. `loss` and `duplicate` specify which faults the protocol tolerates."""
         latency = self.of(
             ("0.5ms", "1.5ms"), "1ms", ("0.1ms", "20ms"), dl.LogNormal("2ms", sigma=0.8), dl.LogNormal("2ms", sigma=1.2)
         )
@@ -33,7 +33,7 @@ class Draw:
         return dl.Network(**drawn | fixed)
 
     def environment(self, **network):
-        """The options that all clusters have: network, disks and service times."""
+        """Draw the options that all clusters have: network, disks and service times."""
         return {
             "network": self.network(**network),
             "disk": dl.Disk(sync=self.of(0, "0.2ms", "5ms", ("0.1ms", "10ms"))),
@@ -42,7 +42,7 @@ class Draw:
 
 
 def survives(make, runs, **options):
-    """Runs a swarm and asserts that it is ok. The message has the replay code of the first failure."""
+    """Run a swarm and assert that it passes. The assertion message has the replay code of the first failure."""
     found = dl.swarm(make, runs=max(1, round(runs * SCALE)), **options)
     assert found.ok, f"{found!r}: {sorted({it.broken for it in found.failures})}\n{found.failures[:1]}"
     return found

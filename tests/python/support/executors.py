@@ -40,7 +40,7 @@ EXECUTORS = {
 
 
 def assert_same_rows(name):
-    """Asserts that a sweep on this executor has the results of plain calls."""
+    """Assert that a sweep on this executor gives the same results as direct calls."""
     grid = {"nodes": [3, 5]}
     expected = [sweeps.elected(nodes, seed) for nodes in grid["nodes"] for seed in range(20)]
     with EXECUTORS[name]() as executor:

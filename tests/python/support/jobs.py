@@ -1,4 +1,4 @@
-"""What tests of MapReduce share: the cases, and functions of jobs."""
+"""Shared code of the MapReduce tests: the known-answer cases, and map and reduce functions."""
 
 import json
 from typing import Any
@@ -10,7 +10,7 @@ CASES = json.loads((CASE_FILES / "mapreduce.json").read_text())
 
 
 def job_of(stage: dict[str, Any], skip: bool, **options: Any) -> dl.Job:
-    """The job of a stage, from its source."""
+    """Build the job of one stage of a case from its source code."""
     scope: dict[str, Any] = {"count": dl.mapreduce.count}
     exec(stage["source"], scope)
     partition = stage.get("partition")
@@ -25,7 +25,7 @@ def as_json(value: Any) -> Any:
 
 
 def local_rounds(case: dict[str, Any], skip: bool = True) -> list[dl.LocalRun]:
-    """All rounds of a case, without a cluster."""
+    """Run all rounds of a case locally, without a cluster."""
     runs, given = [], case["input"]
     for stage in case["rounds"]:
         job = job_of(stage, skip and stage.get("skip", False), format=None if runs else case["format"])

@@ -1,4 +1,4 @@
-"""An MMU written as plainly as possible, to compare the fast one with: dicts, lists, and no cleverness."""
+"""A slow reference model of the MMU, written with plain dicts and lists, to compare the native one with."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections import OrderedDict
 
 
 class Cache:
-    """Sets of keys in order of use (the next to go first), or a tree of bits a set."""
+    """A set-associative cache. Each set is an ordered dict with the next victim first, or a pseudo-LRU bit tree."""
 
     def __init__(self, entries, ways, policy):
         self.number, self.ways, self.policy = entries // ways, ways, policy
@@ -19,7 +19,7 @@ class Cache:
         if self.policy == "tree-plru":
             for way, held in enumerate(self.slots[at]):
                 if held is not None and held[0] == key:
-                    self._away(at, way)
+                    self._point_away(at, way)
                     return held[1]
             return None
         if key not in self.sets[at]:
@@ -31,28 +31,28 @@ class Cache:
     def fill(self, number, key, value):
         at = number % self.number
         if self.policy == "tree-plru":
-            way = self.slots[at].index(None) if None in self.slots[at] else self._pointed(at)
+            way = self.slots[at].index(None) if None in self.slots[at] else self._plru_victim(at)
             self.slots[at][way] = (key, value)
-            self._away(at, way)
+            self._point_away(at, way)
             return
         assert key not in self.sets[at]
         if len(self.sets[at]) == self.ways:
             self.sets[at].popitem(last=False)
         self.sets[at][key] = value
 
-    def drop(self, doomed):
+    def drop(self, matches):
         gone = 0
         for at in range(self.number):
-            for key in [it for it in self.sets[at] if doomed(it)]:
+            for key in [it for it in self.sets[at] if matches(it)]:
                 del self.sets[at][key]
                 gone += 1
             for way, held in enumerate(self.slots[at]):
-                if held is not None and doomed(held[0]):
+                if held is not None and matches(held[0]):
                     self.slots[at][way] = None
                     gone += 1
         return gone
 
-    def _away(self, at, way):
+    def _point_away(self, at, way):
         low, high, path = 0, self.ways, ""
         while high - low > 1:
             middle = (low + high) // 2
@@ -60,7 +60,7 @@ class Cache:
             self.trees[at][path] = not right
             low, high, path = (middle, high, path + "r") if right else (low, middle, path + "l")
 
-    def _pointed(self, at):
+    def _plru_victim(self, at):
         low, high, path = 0, self.ways, ""
         while high - low > 1:
             middle = (low + high) // 2
@@ -74,19 +74,19 @@ class Page:
         self.backing, self.level = backing, level
         self.resident = self.dirty = self.swapped = False
         self.entries = []
-        self.came = 0  # how often it came into a frame
+        self.loads = 0  # The number of times that the page was loaded into a frame.
 
 
 class Entry:
     def __init__(self, page, process, first, **rights):
         self.page, self.process, self.first = page, process, first
-        self.present = self.dirty = self.lent = False
+        self.present = self.dirty = self.copy_on_write = False
         self.__dict__.update(rights)
         page.entries.append(self)
 
 
 class Policy:
-    """The pages in frames, the next to leave first; of ``clock`` in a circle with a hand."""
+    """The resident pages, with the next victim first. For ``clock``, they form a circle with a hand."""
 
     def __init__(self, name, frames):
         self.name, self.frames, self.pages, self.free, self.hand = name, frames, [], [], 0
@@ -103,17 +103,17 @@ class Policy:
         full = self.frames is not None and len(self.pages) - len(self.free) == self.frames
         if self.name == "clock":
             self.used.add(page)
-            return self._turn(page) if full else self._settle(page)
+            return self._sweep(page) if full else self._fill_free_frame(page)
         self.pages.append(page)
         return self.pages.pop(0) if full else None
 
-    def _settle(self, page):
+    def _fill_free_frame(self, page):
         if self.free:
             self.pages[self.free.pop()] = page
         else:
             self.pages.append(page)
 
-    def _turn(self, page):
+    def _sweep(self, page):
         while True:
             at, self.hand = self.hand, (self.hand + 1) % len(self.pages)
             if self.pages[at] not in self.used:
@@ -181,17 +181,17 @@ class Reference:
             self.count("context_switches")
             if not self.tagged and (self.first or self.walk_cache):
                 self.count("flushes")
-                self.forget(lambda space, level, first: space != "all")
+                self.invalidate(lambda space, level, first: space != "all")
                 for cache in self.walk_cache:
                     cache.drop(lambda key: True)
 
-    def forget(self, doomed):
+    def invalidate(self, matches):
         for tlb in self.first.values():
-            tlb.drop(lambda key: doomed(*key))
+            tlb.drop(lambda key: matches(*key))
 
-    def forget_page(self, entry):
+    def invalidate_page(self, entry):
         level = entry.page.level
-        self.forget(
+        self.invalidate(
             lambda s, lv, n: s in (entry.process, "all") and (lv, n) == (level, entry.first >> self.shift(level))
         )
 
@@ -230,7 +230,7 @@ class Reference:
         return None
 
     def access(self, process, address, kind, supervisor):
-        """Returns outcome, denial, the entry, victims and time."""
+        """Execute one access, and return its outcome, denial, entry, victims and time."""
         self.switch(process)
         t, t2, w, m, fault, write_back, minor = self.times
         self.count("accesses")
@@ -260,10 +260,10 @@ class Reference:
                 if kind == "write":
                     entry.dirty = entry.page.dirty = True
                 return hit, None, entry, [], time + m
-            if not (denial == "read-only" and entry.lent):
+            if not (denial == "read-only" and entry.copy_on_write):
                 self.count("protection_faults")
                 return "protection-fault", denial, None, [], time
-            self.forget_page(entry)
+            self.invalidate_page(entry)
         return self.walk(process, page, kind, supervisor, time)
 
     def walk(self, process, page, kind, supervisor, time):
@@ -290,8 +290,8 @@ class Reference:
                 backing = self.demand
         denial = "unmapped" if rights is None else None
         if rights is not None:
-            lent = entry is not None and entry.lent and kind == "write"
-            denial = self.denied({**rights, "writable": True} if lent else rights, kind, supervisor)
+            copy_on_write = entry is not None and entry.copy_on_write and kind == "write"
+            denial = self.denied({**rights, "writable": True} if copy_on_write else rights, kind, supervisor)
         reads = 0
         for level in range(start, leaf + 1):
             reads += 1
@@ -315,13 +315,13 @@ class Reference:
             first = number << self.shift(leaf)
             entry = Entry(Page(backing, leaf), process, first, **{it: rights[it] for it in names})
             self.entries[process][leaf, number] = entry
-        outcome, victims, used = "walk", [], not entry.present  # a page that comes in is used by that
+        outcome, victims, used = "walk", [], not entry.present  # Loading a page counts as using it.
         if not entry.present:
             outcome = self.load(entry, victims)
-        elif leaf == self.last and not lent:
+        elif leaf == self.last and not copy_on_write:
             self.policy.use(entry.page)
-        if lent:
-            self.forget_page(entry)
+        if copy_on_write:
+            self.invalidate_page(entry)
             if outcome == "walk":
                 outcome = "minor-fault"
                 self.count("minor_faults")
@@ -341,12 +341,12 @@ class Reference:
                 self.policy.use(page)
         else:
             outcome = "major-fault" if page.swapped or page.backing != "zero" else "minor-fault"
-            self.bring(page, victims)
+            self.make_resident(page, victims)
         entry.present = True
         self.count("major_faults" if outcome == "major-fault" else "minor_faults")
         return outcome
 
-    def bring(self, page, victims):
+    def make_resident(self, page, victims):
         if page.level == self.last:
             victim = self.policy.use(page)
             if victim is not None:
@@ -356,10 +356,10 @@ class Reference:
                 victim.swapped |= victim.dirty and victim.backing != "file"
                 victim.dirty = victim.resident = False
                 for entry in victim.entries:
-                    self.forget_page(entry)
+                    self.invalidate_page(entry)
                     entry.present = entry.dirty = False
         page.resident = True
-        page.came += 1
+        page.loads += 1
 
     def copy(self, entry, victims, used):
         old = entry.page
@@ -370,14 +370,14 @@ class Reference:
         else:
             self.count("copies")
             new = Page("zero", old.level)
-            self.bring(new, victims)
+            self.make_resident(new, victims)
             old.entries.remove(entry)
             entry.page = new
             new.entries.append(entry)
             entry.present, entry.dirty = True, False
-        entry.lent, entry.writable = False, True
+        entry.copy_on_write, entry.writable = False, True
 
-    # What the system does
+    # System calls
 
     def mmap(self, process, first, count, level, rights, backing, shared):
         end = first + (count << self.shift(level))
@@ -393,14 +393,14 @@ class Reference:
             }
         )
 
-    def way_to(self, process, page, level):
+    def create_path(self, process, page, level):
         for above in range(level):
             self.tables[process].add((above, page >> self.shift(above)))
 
     def map(self, process, first, level, rights, global_, shared):
         page = Page("disk", level)
-        self.bring(page, [])
-        self.way_to(process, first, level)
+        self.make_resident(page, [])
+        self.create_path(process, first, level)
         entry = Entry(page, process, first, global_=global_, shared=shared, **rights)
         entry.present = True
         self.entries[process][level, first >> self.shift(level)] = entry
@@ -417,7 +417,7 @@ class Reference:
         self.regions[process] = [it for it in self.regions[process] if not first <= it["first"] < end]
         for key, entry in sorted(self.entries[process].items(), key=lambda it: it[1].first):
             if first <= entry.first < end:
-                self.forget_page(entry)
+                self.invalidate_page(entry)
                 entry.page.entries.remove(entry)
                 if not entry.page.entries:
                     self.policy.remove(entry.page)
@@ -445,9 +445,9 @@ class Reference:
         for entry in self.entries[process].values():
             if first <= entry.first < end:
                 entry.__dict__.update(rights)
-                entry.lent = rights["writable"] and len(entry.page.entries) > 1 and not entry.shared
-                entry.writable = rights["writable"] and not entry.lent
-                self.forget_page(entry)
+                entry.copy_on_write = rights["writable"] and len(entry.page.entries) > 1 and not entry.shared
+                entry.writable = rights["writable"] and not entry.copy_on_write
+                self.invalidate_page(entry)
 
     def fork(self, parent, child):
         self.add_process(child)
@@ -455,12 +455,12 @@ class Reference:
         self.tables[child] = set(self.tables[parent])
         for key, entry in list(self.entries[parent].items()):
             if entry.writable and not entry.shared and not entry.global_:
-                entry.writable, entry.lent = False, True
+                entry.writable, entry.copy_on_write = False, True
             names = ("user", "writable", "executable", "global_", "shared")
             other = Entry(entry.page, child, entry.first, **{it: getattr(entry, it) for it in names})
-            other.present, other.lent = entry.present, entry.lent
+            other.present, other.copy_on_write = entry.present, entry.copy_on_write
             self.entries[child][key] = other
-        self.forget(lambda space, level, first: space == parent)
+        self.invalidate(lambda space, level, first: space == parent)
 
     def share(self, process, first, end, target, rights):
         for page in range(first, end):
@@ -474,12 +474,12 @@ class Reference:
                     "shared": False,
                     "backing": self.demand,
                 }
-                self.way_to(process, page, self.last)
+                self.create_path(process, page, self.last)
                 names = ("user", "writable", "executable", "global_", "shared")
                 entry = Entry(Page(region["backing"], self.last), process, page, **{it: region[it] for it in names})
                 self.entries[process][self.last, page] = entry
             entry.shared = True
-            self.way_to(target, page, self.last)
+            self.create_path(target, page, self.last)
             other = Entry(entry.page, target, page, global_=entry.global_, shared=True, **rights)
             other.present = entry.present
             self.entries[target][self.last, page] = other

@@ -1,4 +1,4 @@
-"""What tests of moving pictures need: their modules in Node.js, a browser, and servers of notebooks."""
+"""Helpers for tests of interactive views: their modules in Node.js, a headless browser, and notebook servers."""
 
 import contextlib
 import importlib.util
@@ -17,7 +17,7 @@ from distlab.widgets._picture import source
 from support.paths import ROOT
 
 NODE = shutil.which("node")
-needs_node = pytest.mark.skipif(NODE is None, reason="there is no Node.js here")
+needs_node = pytest.mark.skipif(NODE is None, reason="Node.js is not installed")
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
 FLAGS = [
@@ -26,19 +26,19 @@ FLAGS = [
 ]
 READY = "html[data-ready=yes]"
 
-#: Seconds that anything may take on a slow machine that does other things besides.
+#: The timeout for any wait, in seconds. It allows for a slow, busy machine.
 PATIENCE = 120
 TWO_FRAMES = "() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))"
 
 
 def needs(*packages):
-    """A marker that skips unless these packages are installed. It does not import them: JupyterLab takes seconds."""
+    """Return a marker that skips unless these packages are installed. It avoids importing them, which can be slow."""
     missing = [it for it in packages if importlib.util.find_spec(it) is None]
     return pytest.mark.skipif(bool(missing), reason=f"not installed: {', '.join(missing)}")
 
 
 def in_node(tmp_path, name, script, **values):
-    """What an expression gives in Node.js, with a picture's module as ``m``, and the values given as ``v``."""
+    """Run a script in Node.js and return its result. In it, ``m`` is the view's module and ``v`` is ``values``."""
     module = tmp_path / "module.mjs"
     module.write_text(source(name), encoding="utf-8")
     (tmp_path / "values.json").write_text(json.dumps(values), encoding="utf-8")
@@ -55,7 +55,7 @@ process.stdout.write(JSON.stringify(await run(), (_, it) => ArrayBuffer.isView(i
 
 
 def free_port():
-    """A port of this machine that nobody listens to."""
+    """Return a free TCP port on this machine."""
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         return free.getsockname()[1]
@@ -63,7 +63,7 @@ def free_port():
 
 @contextlib.contextmanager
 def served(command, url, folder, **settings):
-    """A server that works in a folder, as soon as it answers there. It and all that it has started end with the test."""
+    """Start a server in ``folder`` and wait until it responds at ``url``. On exit, stop it and its child processes."""
     paths = [str(ROOT / "python"), *filter(None, [os.environ.get("PYTHONPATH")])]
     env = os.environ | {"PYTHONPATH": os.pathsep.join(paths)} | settings
     log = folder / "server.log"
@@ -73,7 +73,7 @@ def served(command, url, folder, **settings):
             end = time.monotonic() + PATIENCE
             while not answers(url):
                 assert server.poll() is None, log.read_text()
-                assert time.monotonic() < end, "the server does not answer"
+                assert time.monotonic() < end, "the server does not respond"
                 time.sleep(0.2)
             yield
         finally:
@@ -86,14 +86,14 @@ def served(command, url, folder, **settings):
 
 
 def answers(url):
-    """Whether a server is there."""
+    """Return whether a server responds at ``url`` with status 200."""
     with contextlib.suppress(OSError), urllib.request.urlopen(url, timeout=5) as reply:
         return reply.status == 200
     return False
 
 
 def wait_until(holds):
-    """Look again and again until something is so."""
+    """Poll until ``holds()`` is true, and fail after the timeout."""
     end = time.monotonic() + PATIENCE
     while not holds():
         assert time.monotonic() < end
@@ -102,10 +102,10 @@ def wait_until(holds):
 
 @contextlib.contextmanager
 def launched(*flags):
-    """A headless browser, if there is one."""
+    """Launch a headless Chromium, or skip the test if there is none."""
     playwright = pytest.importorskip("playwright.sync_api", reason="playwright is not installed")
     if CHROMIUM is None:
-        pytest.skip("there is no Chromium here: apt-get install chromium")
+        pytest.skip("Chromium is not installed: apt-get install chromium")
     with playwright.sync_playwright() as started:
         found = started.chromium.launch(executable_path=CHROMIUM, headless=True, args=[*FLAGS, *flags])
         yield found
@@ -113,9 +113,9 @@ def launched(*flags):
 
 
 class Page:
-    """A page with a moving picture, and what it did besides."""
+    """A browser page with an interactive view. It records console messages, errors and network requests."""
 
-    #: What an expression may call parts of the picture, as JavaScript.
+    #: JavaScript declarations of short names for parts of the view, which ``ask`` puts in scope.
     names = ""
 
     def __init__(self, page):
@@ -127,12 +127,12 @@ class Page:
         page.on("request", lambda it: self.requests.append(it.url))
 
     def ask(self, script, *values):
-        """What an expression gives, with the names above, and values as ``v``."""
+        """Evaluate a JavaScript expression in the page, with ``names`` in scope and ``values`` as ``v``."""
         found = "document.getElementById('picture')"
         return self.page.evaluate(f"(v) => {{ const it = {found}, {self.names}; return {script}; }}", list(values))
 
     def settle(self):
-        """Wait until all that was asked for is drawn."""
+        """Wait two animation frames, so that all pending changes are drawn."""
         self.page.evaluate(TWO_FRAMES)
 
 
@@ -148,7 +148,7 @@ MODEL = """async ([payload, height, more]) => {
 
 
 def embed(page, picture, around="{}", **more):
-    """Puts a picture into a page as anywidget does, with a model of its own; ``around`` is the page's own HTML."""
+    """Embed a view in a page as anywidget does, with a stub model. ``around`` is the surrounding HTML."""
     page.set_content(around.replace("{}", '<div id="picture"></div>'))
     page.add_script_tag(content=source(picture._module) + "\nglobalThis.render = render;", type="module")
     page.wait_for_function("typeof globalThis.render === 'function'")

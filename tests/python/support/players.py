@@ -1,4 +1,4 @@
-"""What tests of the player in a browser need: a page with one, and one whose kernel is this process."""
+"""Helpers for browser tests of the player: a standalone page, and a page whose kernel is this process."""
 
 import contextlib
 
@@ -24,7 +24,7 @@ def branched_player():
 
 
 class Driven(Page):
-    """A page with a player."""
+    """A browser page with a player."""
 
     names = "p = it.player, r = p.ring, h = p.head"
 
@@ -34,7 +34,7 @@ class Driven(Page):
 
     @property
     def place(self):
-        """The branch, the position, the time."""
+        """The playhead, as ``[branch, position, time]``."""
         return self.ask("[h.branch, h.position, h.time]")
 
     def press(self, *keys):
@@ -43,13 +43,13 @@ class Driven(Page):
         self.settle()
 
     def node_at(self, name):
-        """Where on the page a node is."""
+        """Return the page coordinates of a node."""
         x, y = self.ask("(({ x, y }) => [x, y])(r.nodes[r.recording.names.indexOf(v[0])])", name)
         box = self.page.locator(".dlst-stage canvas").bounding_box()
         return box["x"] + x, box["y"] + y
 
     def pixel(self, name, dx=0, dy=0):
-        """The colour at a node, off its middle by so much of its radius."""
+        """Return the colour at a node's centre, offset by ``dx`` and ``dy`` times its radius."""
         return tuple(
             self.ask(
                 """(() => {
@@ -64,7 +64,7 @@ class Driven(Page):
         )
 
     def ink(self):
-        """How many pixels of the ring's canvas are not background."""
+        """Return the number of pixels of the ring's canvas that differ from the background."""
         return self.ask(
             """(() => {
               const { width, height } = r.canvas, copy = new OffscreenCanvas(width, height);
@@ -85,7 +85,7 @@ class Driven(Page):
 
 @contextlib.contextmanager
 def opening(browser, folder):
-    """Opens players as pages, from files in a folder; the pages are closed at the end."""
+    """Yield a function that saves a player in ``folder`` and opens it as a page. All pages are closed on exit."""
     contexts = []
 
     def opened(show, **options):
@@ -95,7 +95,7 @@ def opening(browser, folder):
         contexts.append(context)
         driven = Driven(context.new_page())
         driven.page.goto(path.as_uri())
-        driven.page.wait_for_selector(READY, state="attached")  # the page's policy lets nobody wait by a script
+        driven.page.wait_for_selector(READY, state="attached")  # The page's CSP forbids waiting with a script.
         driven.settle()
         return driven
 
@@ -116,7 +116,7 @@ MODEL = """async ([payload]) => {
 
 
 class Live(Driven):
-    """A page whose model is that of a widget of this process."""
+    """A page whose model is connected to a widget in this process."""
 
     def __init__(self, page, show):
         super().__init__(page)
@@ -128,7 +128,7 @@ class Live(Driven):
         self.settle()
 
     def relay(self):
-        """What the page has asked goes to the kernel, and what that answers goes back."""
+        """Forward the page's request to the widget, and the widget's response back to the page. Return the request."""
         asked, widget = self.page.evaluate("model.asks"), self.show.widget()
         widget.asked = asked
         self.page.evaluate("([it]) => model.change('payload', it)", [widget.payload])

@@ -1,4 +1,4 @@
-"""Every public call, and arguments that are right for it: those of the example in its documentation."""
+"""Enumerates all public calls, with valid arguments for each that are captured from its doctest example."""
 
 import contextlib
 import doctest
@@ -30,7 +30,7 @@ MODULES = {
 
 
 class Called(BaseException):
-    """An example has come to the call that is looked for."""
+    """Stops an example when it reaches the call whose arguments are being captured."""
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class Call:
 
     @property
     def home(self) -> Any:
-        """Where it is an attribute."""
+        """The module or class that has this callable as an attribute."""
         module = MODULES[self.module]
         return getattr(module, self.owner) if self.method else module
 
@@ -63,13 +63,13 @@ class Call:
         """Return the parameters, each under its current name only."""
         try:
             found = inspect.signature(self.it).parameters.values()
-        except ValueError:  # of an enumeration
+        except ValueError:  # Enumerations have no signature.
             return []
         return [it for it in found if it.name not in ("self", *self.aliases) and it.kind is not it.VAR_KEYWORD]
 
 
 def calls() -> Iterator[Call]:
-    """All of them, each by the first name that it has."""
+    """Yield all public calls. A callable with several names is yielded only under the first."""
     seen = set()
     for module, inside in MODULES.items():
         for name in getattr(inside, "__all__", None) or [it for it in dir(inside) if not it.startswith("_")]:
@@ -85,18 +85,18 @@ def calls() -> Iterator[Call]:
 
 
 def examples(it: Any) -> list[str]:
-    """The code of what its documentation shows."""
+    """Return the source of each doctest example in the docstring of ``it``."""
     return [example.source for example in doctest.DocTestParser().get_examples(inspect.getdoc(it) or "")]
 
 
 def run(code: list[str]) -> dict[str, Any]:
-    """Runs examples, up to the call that is looked for; what they have made."""
+    """Run examples in a fresh namespace, and return that namespace, including the displayed values."""
     names: dict[str, Any] = {"__name__": "examples"}
     show, sys.displayhook = sys.displayhook, lambda value: names.update({f"shown {len(names)}": value})
     try:
         with contextlib.redirect_stdout(io.StringIO()):
             for source in code:
-                with contextlib.suppress(Exception):  # some show what is refused
+                with contextlib.suppress(Exception):  # Some examples demonstrate an error.
                     exec(compile(source, "<example>", "single"), names)
     finally:
         sys.displayhook = show
@@ -105,7 +105,7 @@ def run(code: list[str]) -> dict[str, Any]:
 
 @cache
 def example(call: Call) -> tuple[Any, tuple[Any, ...], dict[str, Any]] | None:
-    """The object whose method an example calls, and what it gives; None: there is no such example."""
+    """Return the receiver, arguments and keywords with which an example makes this call, or None if none does."""
     name, home = call.method or call.owner, call.home
     is_class = isinstance(call.it, type)
     own = inspect.getattr_static(call.it, "__init__") if is_class else inspect.getattr_static(home, name)
@@ -118,21 +118,21 @@ def example(call: Call) -> tuple[Any, tuple[Any, ...], dict[str, Any]] | None:
         raise Called
 
     wrapped: Callable[..., Any] = type(own)(catch) if isinstance(own, classmethod | staticmethod) else catch
-    place, attribute = (call.it, "__init__") if is_class else (home, name)
-    inherited = attribute not in vars(place)
+    target, attribute = (call.it, "__init__") if is_class else (home, name)
+    inherited = attribute not in vars(target)
     code = examples(call.it)
     if is_class and not any(f"{call.owner}(" in it for it in code):
-        return None  # what is made by the package alone
-    setattr(place, attribute, wrapped)
+        return None  # Only the package itself creates instances of this class.
+    setattr(target, attribute, wrapped)
     try:
         run(code)
     except Called:
         pass
     finally:
         if inherited:
-            delattr(place, attribute)
+            delattr(target, attribute)
         else:
-            setattr(place, attribute, own)
+            setattr(target, attribute, own)
     if not found:
         return None
     args, options = found
@@ -142,9 +142,9 @@ def example(call: Call) -> tuple[Any, tuple[Any, ...], dict[str, Any]] | None:
 
 @cache
 def instance(kind: type) -> Any:
-    """Something of a class, out of its examples or those of its methods; None: there is nothing."""
+    """Return an instance of ``kind`` from its examples or those of its methods, or None if they create none."""
     for it in [kind, *(it for it in vars(kind).values() if callable(it) or isinstance(it, classmethod))]:
-        found = [made for made in run(examples(it)).values() if isinstance(made, kind)]
+        found = [value for value in run(examples(it)).values() if isinstance(value, kind)]
         if found:
             return found[-1]
     return None

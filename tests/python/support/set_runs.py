@@ -1,4 +1,4 @@
-"""Runs that hang on the order of sets of text: every process must print the same, whatever its hashes."""
+"""Runs that depend on the iteration order of sets of strings. They must print the same for every hash seed."""
 
 import dataclasses
 import enum
@@ -25,7 +25,7 @@ class Slot:
 
 
 class Relay:
-    """Passes a message on to the first of its neighbours."""
+    """Forwards a message to the first of its neighbours, in set order."""
 
     def __init__(self, neighbours):
         self.neighbours = set(neighbours)
@@ -37,7 +37,7 @@ class Relay:
 
 @dataclasses.dataclass
 class Table:
-    """Something that a node is made of."""
+    """A helper object inside a node's state."""
 
     rows: dict[int, set[str]] = dataclasses.field(default_factory=dict)
 
@@ -46,7 +46,7 @@ class Table:
 
 
 class Gossip(dl.Node):
-    """Keeps and sends sets in every way, and does everything in their order."""
+    """Stores and sends sets in many different ways, and acts in their iteration order."""
 
     def __init__(self):
         self.table, self.slot, self.log, self.seen = Table(), Slot(set(NAMES)), [], frozenset(NAMES)
@@ -76,7 +76,7 @@ class Gossip(dl.Node):
 
 
 class Race(dl.Node):
-    """Gives three neighbours a token: that no two have one can fail in three ways."""
+    """Sends a token to three neighbours, so that the invariant "at most one has a token" can fail in three ways."""
 
     def __init__(self):
         self.peers, self.got = {"bob", "dan", "eve"}, False
@@ -90,7 +90,7 @@ class Race(dl.Node):
 
 
 class Members:
-    """A state machine that answers with the first member."""
+    """A state machine that responds with the first member of its set."""
 
     def __init__(self):
         self.members = {"zoe"}
@@ -104,7 +104,7 @@ class Members:
 
 
 class Choose(dl.Spec):
-    """Takes names out of a bag until two are left."""
+    """Removes names from a set. The invariant fails when only two are left."""
 
     def init(self):
         return {(frozenset(NAMES), ""), (frozenset(NAMES), "x")}

@@ -25,7 +25,7 @@ def commit(seed):
 
 
 def many(messages=100_000, nodes=8, seed=7):
-    """A trace of many messages over ten seconds, with losses, without running a cluster."""
+    """Return a synthetic trace of many messages over ten seconds, with losses, without running a cluster."""
     rng = np.random.default_rng(seed)
     sent = np.sort(rng.integers(0, 10_000_000_000, messages))
     source, step = rng.integers(0, nodes, messages), rng.integers(1, nodes, messages)

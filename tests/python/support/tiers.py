@@ -9,10 +9,10 @@ FULL = TIER == "all"
 
 
 def scaled(quick, full):
-    """A number of seeds or examples, or a list of cases, for the tier that is running."""
+    """Return ``quick`` or ``full``, depending on the test tier. Use it for seed counts and lists of cases."""
     return full if FULL else quick
 
 
 def slow(*values, **options):
-    """One case of ``parametrize`` that only the full tier runs."""
+    """Return a ``parametrize`` case that only the full tier runs."""
     return pytest.param(*values, marks=pytest.mark.slow, **options)
