@@ -19,7 +19,7 @@ def put(cluster, value=1, client="c0"):
 
 
 @pytest.mark.parametrize(
-    ("facade", "acks", "each", "delays"),
+    ("system", "acks", "each", "delays"),
     [
         (dl.TwoPhaseCommit, False, 3, 4),
         (dl.TwoPhaseCommit, True, 4, 4),
@@ -53,7 +53,7 @@ def test_three_phase_commit_does_not_block():
     assert set(table["outcome"]) == {"aborted"}
 
 
-@pytest.mark.parametrize("facade", BOTH)
+@pytest.mark.parametrize("system", BOTH)
 def test_a_fork_finds_the_decision_of_an_operation(system):
     cluster = fault_free(system)
     op = put(cluster)
@@ -76,7 +76,7 @@ def test_the_coordinator_crashes_after_the_votes_however_long_they_take(slow):
     assert (table["window"] - table["down"]).tolist() == pytest.approx([0.06, 0.06], abs=0.06)
 
 
-@pytest.mark.parametrize("facade", BOTH)
+@pytest.mark.parametrize("system", BOTH)
 def test_a_participant_that_votes_no_is_not_blocked(system):
     table = system.blocking_windows([1.0], no_probability=1.0)
     assert (table["window"].tolist(), table["outcome"].tolist()) == ([0.0], ["aborted"])
@@ -84,13 +84,13 @@ def test_a_participant_that_votes_no_is_not_blocked(system):
         system.blocking_windows([1.0], latency="400ms")
 
 
-@pytest.mark.parametrize("facade", BOTH)
+@pytest.mark.parametrize("system", BOTH)
 def test_a_window_may_be_longer_than_the_trace(system):
     short, whole = system.blocking_windows([60.0], limits={"trace_rows": 100}), system.blocking_windows([60.0])
     assert (short["window"], short["outcome"]) == (whole["window"], whole["outcome"])
 
 
-@pytest.mark.parametrize("facade", BOTH)
+@pytest.mark.parametrize("system", BOTH)
 @pytest.mark.parametrize("verb", ["crash", "wipe"])
 def test_open_in_doubt_intervals_match_the_disks(system, verb):
     """Crash a participant at many times, including those at which its vote or the decision is not yet durable."""
@@ -113,7 +113,7 @@ def test_blocking_windows_with_presumed_abort_and_cooperative_termination():
     assert together["window"][0] > 2.0
 
 
-@pytest.mark.parametrize("facade", BOTH)
+@pytest.mark.parametrize("system", BOTH)
 def test_a_transaction_returns_the_values_that_it_read(system):
     cluster = fault_free(system, 2)
     client = cluster.client("alice")
@@ -137,7 +137,7 @@ def test_a_transaction_returns_the_values_that_it_read(system):
     assert (again.status, again.result, again.txn) == ("fail", "aborted", "alice.2.1")
 
 
-@pytest.mark.parametrize("facade", BOTH)
+@pytest.mark.parametrize("system", BOTH)
 @pytest.mark.parametrize(
     ("source", "target", "amount", "left"),
     [
@@ -158,7 +158,7 @@ def test_a_transfer_conserves_money_and_never_overdraws(system, source, target, 
     assert tuple(bank.values(name)["x"] for name in bank.participants) == left
 
 
-@pytest.mark.parametrize("facade", BOTH)
+@pytest.mark.parametrize("system", BOTH)
 @pytest.mark.parametrize("seed", range(6))
 def test_a_sharded_bank_keeps_its_money(system, seed):
     bank = system(5, seed=seed, network=dl.Network(latency=("1ms", "8ms")), check_invariants=True, acks=seed % 2 == 0)
@@ -201,7 +201,7 @@ def test_histories_show_lost_isolation():
     assert found > seeds / 2
 
 
-@pytest.mark.parametrize("facade", BOTH)
+@pytest.mark.parametrize("system", BOTH)
 def test_every_mutant_is_known_and_some_are_caught_here(system):
     for mutant in system.mutants:
         assert put(fault_free(system, mutant=mutant)).status == "pending"
@@ -227,7 +227,7 @@ def test_aborting_on_a_missing_acknowledgement_violates_agreement():
             cluster.run_for("2s")
 
 
-@pytest.mark.parametrize("facade", BOTH)
+@pytest.mark.parametrize("system", BOTH)
 def test_a_cluster_is_unchanged_by_saving_and_loading(system):
     cluster = fault_free(system, seed=3)
     op = put(cluster)
@@ -243,7 +243,7 @@ def test_a_cluster_is_unchanged_by_saving_and_loading(system):
         dl.TwoPhaseCommit.load_from(dl.Raft(3).save())
 
 
-@pytest.mark.parametrize("facade", BOTH)
+@pytest.mark.parametrize("system", BOTH)
 def test_errors_name_the_invalid_parameter(system):
     cluster = system(2)
     client = cluster.client("c0")
