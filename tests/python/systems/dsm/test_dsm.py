@@ -316,7 +316,7 @@ def test_a_program_that_only_polls_is_aborted() -> None:
 
     dsm = dl.Dsm(2, variables={"x": ("P", 0)})
     run = dsm.start(looks)
-    with pytest.raises(dl.ProgramError, match="again and again"):
+    with pytest.raises(dl.ProgramError, match="keeps reading the same address"):
         dsm.run_until(run, timeout="1h")
 
 
