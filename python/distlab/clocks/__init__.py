@@ -8,7 +8,7 @@ the process, :meth:`receive` that of receiving a message. Timestamps are immutab
 - :class:`Hybrid`: like a Lamport timestamp, but close to physical time;
 - :class:`Interval`: a time known to lie between two bounds, as in TrueTime.
 
-:class:`RoundTrips` computes how long to wait for an answer.
+:class:`RoundTrips` computes retransmission timeouts from measured round-trip times.
 """
 
 from .. import _moved

@@ -1,4 +1,4 @@
-"""The order relation between events, and the check of a counter, which all clocks use."""
+"""The causal relation type and the counter validation that all clocks share."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from .. import units
 __all__ = ["Relation", "checked_count"]
 
 Relation: TypeAlias = Literal["before", "after", "equal", "concurrent"]
-"""How the first of two events is ordered relative to the second."""
+"""The causal relation of one event to another."""
 
 
 def checked_count(value: Any, parameter: str) -> int:
-    """Return a counter of a timestamp, which must fit into 64 bits."""
+    """Validate a timestamp's counter, which must fit into 64 bits, and return it."""
     return units.whole(value, parameter, "a whole number from 0 to 2**64 - 1")

@@ -68,7 +68,7 @@ class Hybrid(_HybridStamp):
         now_ns : int
             The receiver's physical clock, in nanoseconds.
         bound_ns : int, optional
-            How far the message may be ahead of ``now_ns``, in nanoseconds; by default any time.
+            The maximum amount by which the message may be ahead of ``now_ns``, in nanoseconds. No limit by default.
 
         Raises
         ------

@@ -1,4 +1,4 @@
-"""Times that are known to lie between two bounds."""
+"""TrueTime intervals: times with an explicit error bound."""
 
 from __future__ import annotations
 
@@ -63,12 +63,12 @@ class Interval(Savable):
 
     @property
     def epsilon(self) -> float:
-        """Half the width of the interval: how far the time can be from its middle."""
+        """Half the width of the interval, which is the error bound of its midpoint."""
         return (self.latest - self.earliest) / 2
 
     @property
     def commit_wait(self) -> float:
-        """How long a commit with timestamp ``latest`` waits until it has passed on every clock: 2 epsilon."""
+        """The commit wait for the timestamp ``latest``: the width of the interval, 2 epsilon."""
         return self.latest - self.earliest
 
     def after(self, time: float) -> bool:
@@ -85,7 +85,7 @@ class Interval(Savable):
         return self.earliest <= time <= self.latest
 
     def relation(self, other: Interval) -> Relation:
-        """Return how this time is ordered relative to ``other``; "concurrent" if the intervals do not tell."""
+        """Return the order of this time relative to ``other``, or "concurrent" if the intervals overlap."""
         _interval(other)
         if self.latest < other.earliest:
             return "before"

@@ -51,8 +51,7 @@ class Lamport(_Stamp):
     >>> dl.clocks.Lamport(4, "Q").receive(sent)
     Lamport(counter=5, process='Q')
 
-    With the rule that is printed in the lecture notes, receiving a message can have the same timestamp as the event
-    before:
+    With the rule in the lecture notes, a receive can get the same timestamp as the receiver's previous event:
 
     >>> dl.clocks.Lamport(4, "Q").receive(sent, rule="notes")
     Lamport(counter=4, process='Q')
@@ -92,7 +91,7 @@ class Lamport(_Stamp):
 
 
 def possible_relations(a: tuple[int, str | int], b: tuple[int, str | int]) -> set[Relation]:
-    """Return how two events may be ordered, given only their Lamport timestamps.
+    """Return the causal relations that are consistent with two Lamport timestamps.
 
     Parameters
     ----------
@@ -107,8 +106,8 @@ def possible_relations(a: tuple[int, str | int], b: tuple[int, str | int]) -> se
 
     Notes
     -----
-    Lecture notes, Theorem 3.2 and Exercise 3.1. If the counters of two processes are equal, the events are concurrent:
-    the process only serves to order them totally.
+    Lecture notes, Theorem 3.2 and Exercise 3.1. Events of different processes with equal counters are concurrent. The
+    process only breaks ties in the total order.
 
     Examples
     --------

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from .._aliases import aliases
 from .._core import (
     nanoseconds,
     round_trip,
@@ -35,7 +36,7 @@ class RoundTrips(Savable):
     --------
     >>> import distlab as dl
     >>> trips = dl.clocks.RoundTrips(["100ms", "300ms"])
-    >>> trips.smoothed, trips.variation, trips.timeout(least="200ms")
+    >>> trips.smoothed, trips.variation, trips.timeout(minimum="200ms")
     (0.125, 0.0875, 0.475)
     """
 
@@ -46,25 +47,34 @@ class RoundTrips(Savable):
         self._known: tuple[int, int] | None = None
         self._timeout: int | None = None
         self.smoothed = self.variation = 0.0
-        for place, sample in enumerate(samples):
-            self._learn(sample, f"samples[{place}]")
+        for index, sample in enumerate(samples):
+            self._add_sample(sample, f"samples[{index}]")
 
-    def _learn(self, sample: Duration, parameter: str) -> None:
+    def _add_sample(self, sample: Duration, parameter: str) -> None:
         self._known, smoothed, variation, self._timeout = round_trip(self._known, nanoseconds(sample, parameter))
         self.smoothed, self.variation = seconds(smoothed), seconds(variation)
 
     def measured(self, sample: Duration) -> RoundTrips:
-        """Return the estimate after another round-trip time."""
+        """Return a new estimate that includes one more round-trip sample."""
         after = RoundTrips()
         after._known, after._timeout = self._known, self._timeout
-        after._learn(sample, "sample")
+        after._add_sample(sample, "sample")
         return after
 
-    def timeout(self, least: Duration = "1s", most: Duration = "120s") -> float:
-        """Return the retransmission timeout in seconds, from ``least`` to ``most``; 1 before the first measurement."""
-        lowest, highest = nanoseconds(least, "least"), nanoseconds(most, "most")
+    @aliases(least="minimum", most="maximum")
+    def timeout(self, minimum: Duration = "1s", maximum: Duration = "120s") -> float:
+        """Return the retransmission timeout (RTO) in seconds, or 1 before the first measurement.
+
+        Parameters
+        ----------
+        minimum, maximum : duration
+            The bounds to which the timeout is clamped.
+        least, most
+            The old names of ``minimum`` and ``maximum``.
+        """
+        lowest, highest = nanoseconds(minimum, "minimum"), nanoseconds(maximum, "maximum")
         if lowest > highest:
-            raise ParameterError("least", least, f"no more than most, which is {seconds(highest):g} s")
+            raise ParameterError("minimum", minimum, f"no more than the maximum, which is {seconds(highest):g} s")
         return 1.0 if self._timeout is None else seconds(min(max(self._timeout, lowest), highest))
 
     def __repr__(self) -> str:

@@ -93,26 +93,26 @@ class Vector(Savable):
     def receive(self, message: Vector, process: int | str) -> Vector:
         """Return the timestamp of receiving ``message``.
 
-        It has the larger of each two entries, with that of ``process`` increased by 1.
+        The result is the element-wise maximum of both timestamps, with the entry of ``process`` incremented.
 
         Raises
         ------
         ClockError
-            If the vectors are of different processes.
+            If the two vectors cover different sets of processes.
         """
         return _vector(vector_next(self._entries, _process(process), _entries(message, "message")))
 
     def merge(self, other: Vector) -> Vector:
-        """Merge two timestamps: the larger of each pair of entries. Also written ``a | b``."""
+        """Return the element-wise maximum of two timestamps. Also written ``a | b``."""
         return _vector(vector_merge(self._entries, _entries(other, "other")))
 
     def relation(self, other: Vector) -> Relation:
-        """Return how the two events are ordered: before, after, equal or concurrent.
+        """Return the causal relation to ``other``: "before", "after", "equal" or "concurrent".
 
         Raises
         ------
         ClockError
-            If the vectors are of different processes.
+            If the two vectors cover different sets of processes.
         """
         return cast(Relation, vector_relation(self._entries, _entries(other, "other")))
 

@@ -1,4 +1,4 @@
-"""The causal order in plots: cuts, the causal past and future of an event, and chains of causes."""
+"""Helpers for drawing causality: cuts, the causal past and future of an event, and causal chains."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from numpy.typing import NDArray
 
 from ..checkers import records
 from ..checkers.causality import Causality
-from ..checkers.causality import Cut as Judged
+from ..checkers.causality import Cut as CheckedCut
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly
 from . import _records
 
-#: The kinds of row, by the code that the native module gives them.
+#: The kinds of trace rows, indexed by their codes in the native module.
 KINDS = (
     *("start", "send", "deliver", "drop", "duplicate", "timer", "call", "reply"),
     *("write", "sync", "note", "crash", "pause", "resume", "fault", "remark", "notice"),
@@ -25,16 +25,16 @@ KINDS = (
 
 @dataclass(frozen=True)
 class DrawnCut:
-    """A cut with what is drawn of it: for each node the last event inside and the first outside, -1 for none."""
+    """A checked cut, with each node's last event inside it and first event outside it (-1 if there is none)."""
 
     name: str
-    judged: Judged
+    judged: CheckedCut
     inside: NDArray[np.int64]
     outside: NDArray[np.int64]
 
 
 def ordered_trace(source: Any) -> records.Trace:
-    """A trace whose codes of kinds are those of the native module, from columns with codes or words."""
+    """Convert ``source`` into a trace that uses the native module's codes for the kinds of rows."""
     if isinstance(source, records.Trace) and tuple(source.columns["kinds"]) == KINDS:
         return source
     rows = _records.Trace.of(source)
@@ -62,14 +62,14 @@ def ordered_trace(source: Any) -> records.Trace:
 
 
 def order_of(source: Any) -> Causality:
-    """The happens-before order of a trace in any form that can be drawn."""
+    """Return the happens-before order of a trace, given in any form that the plots accept."""
     return Causality(ordered_trace(source))
 
 
 def cuts_of(order: Causality, cut: Any, parameter: str = "cut") -> list[DrawnCut]:
-    """A cut, or several by name, judged and ready to be drawn.
+    """Check a cut, or a mapping of names to cuts, and prepare each for drawing.
 
-    A cut is what :meth:`Causality.cut` takes, or a set of rows.
+    A cut is any argument of :meth:`Causality.cut`, or a set of rows.
     """
     if cut is None:
         return []
@@ -91,11 +91,11 @@ def _cut(order: Causality, name: str, cut: Any, parameter: str) -> DrawnCut:
     mask = np.asarray(cut) if not isinstance(cut, Mapping) else None
     if mask is None or mask.dtype != np.bool_:
         counts = order._frontier(cut, mask).astype(np.int64)
-        mask = (order.place > 0) & (order.place <= counts[order.node])
+        mask = (order.position > 0) & (order.position <= counts[order.node])
     inside: NDArray[np.int64] = np.full(len(order.nodes), -1)
     outside = inside.copy()
     for node in range(len(order.nodes)):
-        rows = np.flatnonzero((order.place > 0) & (order.node == node))
+        rows = np.flatnonzero((order.position > 0) & (order.node == node))
         held = np.flatnonzero(mask[rows])
         after = int(held[-1]) + 1 if len(held) else 0
         inside[node] = rows[after - 1] if after else -1
@@ -104,16 +104,20 @@ def _cut(order: Causality, name: str, cut: Any, parameter: str) -> DrawnCut:
 
 
 def event_of(order: Causality, row: Any, parameter: str) -> int:
-    """A row that is an event."""
+    """Validate that ``row`` is the row of an event, and return it."""
     if isinstance(row, bool) or not isinstance(row, int | np.integer):
         raise ParameterTypeError(parameter, row, "a row of the trace")
-    if not 0 <= row < len(order) or not order.place[row]:
+    if not 0 <= row < len(order) or not order.position[row]:
         raise ParameterError(parameter, int(row), f"a row below {len(order)} that is an event at a node")
     return int(row)
 
 
 def chain_of(order: Causality, chain: Any) -> NDArray[np.int64]:
-    """A chain of causes: True for what the last event waited for, an event for what that waited for, or rows."""
+    """Return the rows of a causal chain.
+
+    ``chain`` is ``True`` for the critical path of the last event, a row for that event's critical path, or a list of
+    rows.
+    """
     if chain is None or chain is False:
         return np.empty(0, np.int64)
     if chain is True:
@@ -122,7 +126,7 @@ def chain_of(order: Causality, chain: Any) -> NDArray[np.int64]:
         return order.critical_path(event_of(order, chain, "chain"))
     rows = np.asarray(chain)
     if rows.ndim != 1 or (rows.size and rows.dtype.kind not in "iu"):
-        raise ParameterTypeError("chain", chain, "True, a row of the trace, or rows that follow from each other")
+        raise ParameterTypeError("chain", chain, "True, a row of the trace, or a list of rows that form a causal chain")
     rows = np.asarray([event_of(order, it, "chain") for it in rows], np.int64)
     if len(rows) > 1 and not np.all(order.happens_before(rows[:-1], rows[1:])):
         raise ParameterError("chain", rows.tolist(), "rows each of which happened before the next")

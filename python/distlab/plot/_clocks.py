@@ -40,13 +40,13 @@ def clock_error(
     runs : ClockErrors, or mapping of str to ClockErrors
         One run: a line for each clock. Several runs by name ("NTP on", "NTP off"): a line for the worst clock of each.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on. By default a new figure is created.
     of : {"error", "pairs"}
         "error": the difference from true time. "pairs": ``|Ci - Cj|``, the largest difference between any two clocks.
     hardware : bool
-        Whether to draw the hardware clocks too, dashed: what clocks would show if they were never synchronized.
+        Whether to also draw the hardware clocks, dashed. They show the error without synchronization.
     bounds : bool
-        Whether to shade the error bounds that clocks give; only for one run and ``of="error"``.
+        Whether to shade the error bounds that the clocks report. Applies only to a single run with ``of="error"``.
     scale : {"log", "linear"}, optional
         The scale of the error axis. By default "log" (of the absolute error) for several runs or with ``hardware``,
         otherwise "linear".
@@ -108,7 +108,7 @@ def truetime(errors: ClockErrors, ax: Axes | None = None, *, node: str | None = 
     errors : ClockErrors
         Samples of a :class:`distlab.TrueTime`'s clocks.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on. By default a new figure is created.
     node : str, optional
         The node whose clock to draw; the last one by default.
     seed : int, optional
@@ -146,9 +146,9 @@ def truetime(errors: ClockErrors, ax: Axes | None = None, *, node: str | None = 
     found = style.axes(ax)
     mean = float(np.nanmean(bound))
     found.fill_between(time, 0, bound, color=style.SKY, alpha=0.25, linewidth=0)
-    found.plot(time, bound, color=style.BLUE, linewidth=1.4, label="epsilon: what it can be off")
-    found.plot(time, error, color=style.BLACK, linewidth=1.0, label="what it is off")
-    found.axhline(mean, color=style.GREY, linewidth=0.9, ls="--", label=f"epsilon on average: {mean:.2g} ms")
+    found.plot(time, bound, color=style.BLUE, linewidth=1.4, label="error bound (epsilon)")
+    found.plot(time, error, color=style.BLACK, linewidth=1.0, label="actual error")
+    found.axhline(mean, color=style.GREY, linewidth=0.9, ls="--", label=f"mean epsilon: {mean:.2g} ms")
     wrong = error > bound + 5e-7
     if wrong.any():
         top = float(np.nanmax(np.where(wrong, error, bound)))
@@ -156,7 +156,7 @@ def truetime(errors: ClockErrors, ax: Axes | None = None, *, node: str | None = 
         at, offset, side = float(time[wrong][0]), (-4, -8), "right"
         if at < (time[0] + time[-1]) / 2:
             at, offset, side = float(time[wrong][-1]), (4, -8), "left"
-        style.write(found, "wrong, and does not know", (at, top), offset, ha=side, color=style.VERMILLION)
+        style.write(found, "error exceeds the bound", (at, top), offset, ha=side, color=style.VERMILLION)
     found.set(xlabel="true time in s", ylabel="ms", ylim=(0, None), xlim=(time[0], time[-1]))
     found.set_title(f"TrueTime at {name}", loc="left", fontsize=10)
     found.margins(y=0.15)
@@ -170,7 +170,7 @@ Line = tuple[str, Floats, Floats, bool]
 
 
 def _single(run: ClockErrors, of: str, hardware: bool) -> list[Line]:
-    """The lines of one run: of each clock, and of its hardware."""
+    """Return the lines for a single run: one for each clock, and optionally one for each hardware clock."""
     if of == "pairs":
         lines: list[Line] = [("clocks", run.time, run.spread(), False)]
         return [*lines, ("hardware", run.time, run.spread(hardware=True), True)] if hardware else lines
@@ -180,12 +180,12 @@ def _single(run: ClockErrors, of: str, hardware: bool) -> list[Line]:
 
 
 def _worst(runs: Mapping[str, ClockErrors], of: str, hardware: bool) -> list[Line]:
-    """The lines of several runs: of the worst clock of each."""
+    """Return the lines for several runs: one for the worst clock of each run."""
     lines: list[Line] = []
     for name, run in runs.items():
         for is_hardware in (False, True) if hardware else (False,):
             clocks = run.hardware if is_hardware else run.error
-            furthest = run.spread(hardware=is_hardware) if of == "pairs" else _furthest(_where_up(clocks, run.up))
+            furthest = run.spread(hardware=is_hardware) if of == "pairs" else _max_abs(_where_up(clocks, run.up))
             lines.append((f"{name}, hardware" if is_hardware else name, run.time, furthest, is_hardware))
     return lines
 
@@ -194,8 +194,8 @@ def _where_up(values: Floats, up: NDArray[np.bool_]) -> Floats:
     return np.where(up, values, np.nan)
 
 
-def _furthest(clocks: Floats) -> Floats:
-    """The largest absolute value of each row; nan where there is none."""
+def _max_abs(clocks: Floats) -> Floats:
+    """Return the largest absolute value in each row, or nan for a row without values."""
     found = np.full(len(clocks), np.nan)
     known = ~np.isnan(clocks).all(axis=1)
     found[known] = np.nanmax(np.abs(clocks[known]), axis=1)
@@ -203,12 +203,12 @@ def _furthest(clocks: Floats) -> Floats:
 
 
 def _log(values: Floats) -> Floats:
-    """For a logarithmic axis: an error of less than a nanosecond is drawn as one."""
+    """Return absolute values for a logarithmic axis, clamped to at least one nanosecond."""
     return np.maximum(np.abs(values), 1e-9)
 
 
 def _colours(lines: list[Line]) -> list[str]:
-    """A clock and its hardware have one colour."""
+    """Return a color for each line. A clock and its hardware clock share a color."""
     bases = list(dict.fromkeys(label.removesuffix(", hardware") for label, *_ in lines))
     palette = {base: style.PALETTE[i % len(style.PALETTE)] for i, base in enumerate(bases)}
     return [palette[label.removesuffix(", hardware")] for label, *_ in lines]

@@ -1,4 +1,4 @@
-"""Accounts that send each other money: an application to take snapshots of (notes 2.1)."""
+"""A bank of accounts that send each other money: a test application for global snapshots (lecture notes, 2.1)."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ from .sizes import MOST_CLIENTS, limited_names
 
 __all__ = ["Bank"]
 
-_MOST = 2**62
+_MAX_MONEY = 2**62
 
-_LISTED = 100
-"""Up to this many accounts, the state of each one names all of them; of more it has only the number."""
+_MAX_LISTED = 100
+"""The maximum number of accounts for which each account's state lists all names. Above it, only the count is stored."""
 
 
 class Bank(Cluster):
@@ -43,12 +43,12 @@ class Bank(Cluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many accounts (``n0, n1, ...``; at most 100,000), or their names.
+        The number of accounts (``n0, n1, ...``; at most 100,000), or their names.
     balance : int or mapping of str to int
         The initial balance of each account.
     every : duration
-        The average time between two transfers of an account. Each moves a random part of its balance to another, random
-        account. 0: it makes none.
+        The mean time between two transfers of an account. Each sends a random part of its balance to a random other
+        account. 0 disables these transfers.
     network : Network, optional
         Latency, loss and bandwidth; by default ``Network(fifo=True)``.
     **options
@@ -65,7 +65,7 @@ class Bank(Cluster):
     """
 
     _protocol = "bank"
-    _limit = Limit(("lossy",), options={"nodes": 3, "balance": 100}, check=lambda bank: _count(bank, 300))
+    _limit = Limit(("lossy",), options={"nodes": 3, "balance": 100}, check=lambda bank: _check_total(bank, 300))
     tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
 
     @aliases(accounts="nodes")
@@ -84,12 +84,12 @@ class Bank(Cluster):
             balances = {name: units.count(balance[name], f"balance[{name!r}]", least=0) for name in names}
         else:
             balances = dict.fromkeys(names, units.count(balance, "balance", least=0))
-        if sum(balances.values()) >= _MOST:
-            raise ParameterError("balance", balance, "less than 2**62 in all")
+        if sum(balances.values()) >= _MAX_MONEY:
+            raise ParameterError("balance", balance, "balances that add up to less than 2**62")
         wait = nanoseconds(every, "every")
         if options.get("network") is None:
             options["network"] = Network(fifo=True)
-        others = {"peers": names} if len(names) <= _LISTED else {"accounts": len(names)}
+        others = {"peers": names} if len(names) <= _MAX_LISTED else {"accounts": len(names)}
         accounts = {name: {"bank": {"balance": balances[name], "every": wait, **others}} for name in names}
         super().__init__(accounts, **options)
 
@@ -99,14 +99,14 @@ class Bank(Cluster):
 
     @property
     def total(self) -> int:
-        """The sum of all money, in accounts and under way. No node knows it, but a snapshot must find it."""
+        """The sum of all money in accounts and in flight. A consistent snapshot adds up to this total."""
         waiting = (it["message"] for it in self.pending(kind={"message", "service"}))
-        under_way = sum(int(it["bank"]["money"]) for it in waiting if "bank" in it)
-        return under_way + sum(balance for name, balance in self.balances.items() if self.up(name))
+        in_flight = sum(int(it["bank"]["money"]) for it in waiting if "bank" in it)
+        return in_flight + sum(balance for name, balance in self.balances.items() if self.up(name))
 
     @property
     def balances(self) -> dict[str, int]:
-        """The balance of each account, by name. Money under way is in no account."""
+        """The balance of each account, by name. It excludes money in flight."""
         return {name: int(self.status(name)["balance"]) for name in self.nodes}
 
     def transfer(self, src: str, dst: str, amount: int) -> Op:
@@ -121,19 +121,19 @@ class Bank(Cluster):
         (True, {'ann': 70, 'bob': 130})
         """
         amount = units.count(amount, "amount", least=0)
-        if amount >= _MOST:
+        if amount >= _MAX_MONEY:
             raise ParameterError("amount", amount, "less than 2**62")
         call = {"bank": {"transfer": {"to": self._known(dst), "amount": amount}}}
         return self.call(self._known(src), call)
 
     @workload_method(unused=KEY_OPTIONS, think=None)
     def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
-        """Start a workload: accounts transfer 1 at a time to random accounts, or 0 if they are empty.
+        """Start a workload in which accounts transfer 1 to random accounts, or 0 if they are empty.
 
         Parameters
         ----------
         clients : int or list of str, optional
-            The accounts that transfer: their names, or for a number the first so many; all by default.
+            The names of the accounts that make transfers, or a number n for the first n accounts. All by default.
         think : Distribution, duration, or pair of durations, optional
             In a closed loop: how long a client waits before each request. Some requests take no time, so the default is
             1 ms, or 0 with ``limit``.
@@ -154,17 +154,17 @@ class Bank(Cluster):
     def _check_results(self) -> None:
         """Check that all money that was sent has arrived or is in flight. No model applies to the history."""
         facts = [self.status(name) for name in self.nodes]
-        _count(self, sum(it["balance"] + it["sent"] - it["received"] for it in facts))
+        _check_total(self, sum(it["balance"] + it["sent"] - it["received"] for it in facts))
 
     @staticmethod
     def money(snapshot: Snapshot) -> int:
-        """Return the sum of all money in a snapshot: in accounts and under way."""
+        """Return the sum of all money in a snapshot, in accounts and in flight."""
         if not isinstance(snapshot, Snapshot) or not isinstance(snapshot.cluster, Bank):
             raise ParameterTypeError("snapshot", snapshot, "a Snapshot of a Bank")
         return int(snapshot.total(lambda it: it["balance"] if "balance" in it else it["money"]))
 
 
-def _count(bank: Bank, money: int) -> None:
-    """Raise an error if money was lost or made."""
+def _check_total(bank: Bank, money: int) -> None:
+    """Raise an error if the bank's total differs from ``money``."""
     if bank.total != money:
         raise bank._complained("money is kept", f"there is {bank.total} of {money}")

@@ -1,4 +1,4 @@
-"""Mutual exclusion without a coordinator (notes 1.3.2; Lamport 1978; Ricart and Agrawala 1981)."""
+"""Distributed mutual exclusion without a coordinator (Lamport 1978; Ricart and Agrawala 1981; lecture notes, 1.3.2)."""
 
 from __future__ import annotations
 
@@ -57,32 +57,32 @@ class MutualExclusion(Cluster):
     Parameters
     ----------
     nodes : int or list of str
-        How many nodes (``n0, n1, ...``; at most 10,000), or their names.
+        The number of nodes (``n0, n1, ...``; at most 10,000), or their names.
     algorithm : {"lamport", "ricart_agrawala"}
         Lamport's algorithm sends 3(n - 1) messages for each entry and needs FIFO channels; that of Ricart and Agrawala
         sends 2(n - 1), on any channels.
     hold : duration
         How long a node stays in the critical section each time, when a workload makes it enter.
     unsafe : bool
-        Whether Lamport's algorithm may run on channels that are not FIFO, where it is wrong.
+        Whether to allow Lamport's algorithm on channels that are not FIFO, where it is incorrect.
     network : Network, optional
         Latency, loss and bandwidth; by default ``Network(fifo=True)``.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: MutualExclusion, GrantOrder.
     mutant : str, optional
-        A rule that every node breaks, for mutation tests: one of ``MutualExclusion.mutants``.
+        A deliberate bug in every node, for mutation tests: one of ``MutualExclusion.mutants``.
     **options
         As for :class:`distlab.Cluster`.
 
     Raises
     ------
     ParameterError
-        If the algorithm needs FIFO channels and the network has none, ...
+        If an argument is invalid, or the algorithm needs FIFO channels and the network has none.
 
     Notes
     -----
-    No node may fail and no message may be lost. While a node is down, no other can enter. A node that was down takes no
-    further part, since it has forgotten which requests it had granted.
+    The algorithms tolerate neither crashes nor message loss. While a node is down, no other node can enter. A restarted
+    node takes no further part, because it has lost its record of the requests that it granted.
 
     Examples
     --------
@@ -102,7 +102,7 @@ class MutualExclusion(Cluster):
     tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
     _provoked: ClassVar[Mapping[str, Provocation]] = {
         **dict.fromkeys(("answer_inside", "ignore_ties"), Provocation({"algorithm": "ricart_agrawala"})),
-        # A node restarts while another one is inside, which it has let pass.
+        # A node restarts while another node, whose request it has acknowledged, is in the critical section.
         "forget_restart": Provocation(
             {"hold": "50ms"}, Plan([(1, {"crash": {"node": "n1"}}), (1.001, {"recover": {"node": "n1"}})]), within=()
         ),
@@ -135,27 +135,25 @@ class MutualExclusion(Cluster):
             options["network"] = Network(fifo=True)
         units.flag(unsafe, "unsafe")
         if algorithm == "lamport" and isinstance(network, Network) and not network.fifo and not unsafe:
-            allowed = (
-                "fifo=True: Lamport's algorithm is wrong on channels that do not keep their order (unsafe=True: try)"
-            )
+            allowed = "fifo=True, because Lamport's algorithm needs FIFO channels (pass unsafe=True to run it anyway)"
             raise ParameterError("network.fifo", network.fifo, allowed)
         config = {"peers": names, "algorithm": algorithm, "hold": nanoseconds(hold, "hold"), "mutant": mutant}
         super().__init__({name: {"mutual_exclusion": {"config": dict(config)}} for name in names}, **options)
 
-    def _ask(self, node: str, call: Any) -> EntryOp:
+    def _submit(self, node: str, call: Any) -> EntryOp:
         return EntryOp(self, self.call(self._known(node), {"mutual_exclusion": call}).number)
 
     def acquire(self, node: str) -> EntryOp:
-        """Let a node request the critical section. Once it has entered, it stays inside until :meth:`release`."""
-        return self._ask(node, "acquire")
+        """Request the critical section for a node. Once it has entered, it stays inside until :meth:`release`."""
+        return self._submit(node, "acquire")
 
     def release(self, node: str) -> EntryOp:
-        """Let a node leave the critical section. Fails (status ``"fail"``) if it did not enter by :meth:`acquire`."""
-        return self._ask(node, "release")
+        """Leave the critical section. Fails (status ``"fail"``) unless the node entered by :meth:`acquire`."""
+        return self._submit(node, "release")
 
     def enter(self, node: str, hold: Duration = "1ms") -> EntryOp:
-        """Let a node enter the critical section, stay for some time, and leave."""
-        return self._ask(node, {"enter": {"hold": nanoseconds(hold, "hold")}})
+        """Make a node enter the critical section, stay for ``hold``, and leave."""
+        return self._submit(node, {"enter": {"hold": nanoseconds(hold, "hold")}})
 
     def phases(self) -> dict[str, str]:
         """Return the phase of each node that is up: ``"outside"``, ``"waiting"``, ``"inside"``, or ``"forgotten"``.
@@ -172,12 +170,12 @@ class MutualExclusion(Cluster):
     @aliases(nodes="clients")
     @workload_method(unused=KEY_OPTIONS)
     def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
-        """Start a workload: nodes enter again and again, for ``hold`` each time.
+        """Start a workload in which nodes repeatedly enter the critical section, for ``hold`` each time.
 
         Parameters
         ----------
         clients : int or list of str, optional
-            The nodes that enter: their names, or for a number the first so many; all by default.
+            The names of the nodes that enter, or a number n for the first n nodes. All by default.
         **options
             As for :class:`distlab.Workload`.
         nodes
@@ -194,7 +192,7 @@ class MutualExclusion(Cluster):
         return self.load(workload_of(self, calling_nodes(self, clients, self.nodes, options), options))
 
     def entries(self) -> dict[str, Any]:
-        """Find in the trace when each node was in the critical section.
+        """Return the intervals in which nodes were in the critical section, according to the trace.
 
         Returns
         -------

@@ -1,4 +1,4 @@
-"""Transactions on sharded data, with optimistic concurrency control, locks, or neither (notes 2.6.1)."""
+"""Transactions on sharded data with optimistic concurrency control (OCC) or locking (lecture notes, 2.6.1)."""
 
 from __future__ import annotations
 
@@ -58,10 +58,10 @@ PROVOKED: Mapping[str, Provocation] = {
     "vote_before_sync": Provocation({"control": "2pl", **_SYNCS}),
     "commit_on_first_vote": Provocation({"control": "2pl"}),
 }
-"""The runs that expose mutants which show only in some situations."""
+"""The scenarios that expose the mutants which the default configuration does not."""
 
-MOST_CONFLICTS = 5_000_000
-"""The most pairs of accesses to the same key, one of them a write, in a batch for :func:`validate`."""
+MAX_CONFLICTS = 5_000_000
+"""The maximum number of conflicting pairs of accesses (same key, at least one write) for :func:`validate`."""
 
 _OPERATIONS = {"get": (), "put": ("value",), "add": ("by",), "take": ("by",), "append": ("value",)}
 
@@ -81,38 +81,39 @@ class Transaction(Op):
         wait-die), ``"deadlock"``, ``"timeout"`` (waiting for a lock), ``"lost"`` (a server lost its locks),
         ``"silent"`` (a server did not vote), ``"rollback"`` (``take`` of too much), ``"wrong_type"``.
     attempts : int
-        How many attempts it took; 0 until it has ended.
+        The number of attempts, or 0 until the transaction has ended.
     accesses : list of (str, key, value)
-        What it read and wrote, once it has ended: ``("r", key, value), ("w", key, value), ("append", key, element)``.
+        The reads and writes, once the transaction has ended:
+        ``("r", key, value), ("w", key, value), ("append", key, element)``.
     """
 
-    def _ended(self, what: str) -> dict[str, Any]:
+    def _reply_fields(self, kind: str) -> dict[str, Any]:
         reply = self.reply["concurrency_control"] if isinstance(self.reply, dict) else {}
-        found = reply.get(what, {})
+        found = reply.get(kind, {})
         return found if isinstance(found, dict) else {}
 
     @property
     def result(self) -> list[Any] | None:
-        done = self._ended("committed")
+        done = self._reply_fields("committed")
         return [value for kind, _, value in done["accesses"] if kind == "r"] if done else None
 
     @property
     def reason(self) -> str | None:
-        reason = self._ended("aborted").get("reason")
+        reason = self._reply_fields("aborted").get("reason")
         return None if reason is None else str(reason)
 
     @property
     def attempts(self) -> int:
-        return int((self._ended("committed") or self._ended("aborted")).get("attempts", 0))
+        return int((self._reply_fields("committed") or self._reply_fields("aborted")).get("attempts", 0))
 
     @property
     def accesses(self) -> list[tuple[Any, ...]]:
-        done = self._ended("committed") or self._ended("aborted")
+        done = self._reply_fields("committed") or self._reply_fields("aborted")
         return [tuple(it) for it in done.get("accesses", ())]
 
 
 class TransactionClient:
-    """A client of a cluster: a node of its own that runs transactions."""
+    """A client node that runs transactions. :meth:`Transactions.client` creates it."""
 
     def __init__(self, cluster: Transactions, name: str) -> None:
         self._cluster = cluster
@@ -148,8 +149,8 @@ class TransactionClient:
         """
         listed = [_operation(op) for op in units.listed(ops, "ops", "a list of operations")]
         with units.called("ops", "call.concurrency_control.run.ops"):
-            asked = self._cluster.call(self.name, {"concurrency_control": {"run": {"ops": listed}}})
-        return Transaction(self._cluster, asked.number)
+            op = self._cluster.call(self.name, {"concurrency_control": {"run": {"ops": listed}}})
+        return Transaction(self._cluster, op.number)
 
     def get(self, *keys: str) -> Transaction:
         """Read some keys in one transaction."""
@@ -160,7 +161,7 @@ class TransactionClient:
         return self.transaction([("put", key, value) for key, value in values.items()])
 
     def transfer(self, source: str, target: str, amount: int) -> Transaction:
-        """Move an amount from one key to another; aborts if ``source`` has less. A negative one goes the other way."""
+        """Move an amount from one key to another, or abort if ``source`` has less. A negative amount moves back."""
         given, taken = units.text(target, "target"), units.text(source, "source")
         units.whole(amount, "amount", "a whole number", least=1 - 2**63, most=2**63 - 1)
         if amount < 0:
@@ -172,44 +173,45 @@ class TransactionClient:
 
 
 class Transactions(Cluster):
-    """Data servers, a coordinator, and clients that run transactions.
+    """A sharded transactional store with a choice of concurrency control: data servers, a coordinator and clients.
 
     Parameters
     ----------
     nodes : int or list of str
-        How many data servers (at most 10,000), or their names. The coordinator is called ``tc``.
+        The number of data servers (at most 10,000), or their names. The coordinator is called ``tc``.
     control : {"occ", "timestamp", "2pl", "none"}
         The concurrency control. ``"occ"``: optimistic and centralized, where the coordinator looks for a serial order.
         ``"timestamp"``: optimistic and distributed, where each server validates its part in timestamp order. ``"2pl"``:
         strict two-phase locking. ``"none"``: no control. All but ``"none"`` are strict serializable.
     policy : {"validator", "all", "minimum"}
-        With ``"occ"``: which transactions of a dependency cycle are aborted: the one that closes it, all, or as few as
-        possible.
+        With ``"occ"``: the transactions to abort in a dependency cycle: the one that closes it, all of them, or as few
+        as possible.
     batch : duration
-        With ``"occ"``: how long transactions are collected to be validated together; 0: each is validated alone.
+        With ``"occ"``: the time for which transactions are collected to be validated together. With 0, each is
+        validated alone.
     deadlock : {"detect", "wound_wait", "wait_die", "timeout"}
-        With ``"2pl"``: how deadlocks are resolved or prevented.
+        With ``"2pl"``: the scheme that detects or prevents deadlocks.
     victim : {"youngest", "fewest_locks"}
-        With ``deadlock="detect"``: which transaction of a deadlock is aborted.
+        With ``deadlock="detect"``: the transaction in a deadlock that is aborted.
     lock_timeout : duration or (duration, duration)
-        With ``deadlock="timeout"``: how long a transaction waits for a lock before it is aborted.
+        With ``deadlock="timeout"``: the time that a transaction waits for a lock before it aborts.
     placement : mapping of str to str, optional
-        The server of some keys; all other keys are placed by a hash.
+        Explicit servers for some keys. All other keys are placed by their hash.
     tries : int or None
-        How often a client tries a transaction before it gives up; None: until it commits.
+        The maximum number of attempts for each transaction. With None, a client retries until it commits.
     backoff : (duration, duration)
-        How long it waits before the next attempt: a random time between these, of which the longer doubles each time,
-        up to 6 times. With ``deadlock="timeout"``, or ``policy="all"`` and a ``batch``, it doubles up to 12 times:
-        these may abort all transactions of a conflict, so a backlog drains only when few of them run at the same time.
+        The range of the random delay before a retry. Its upper end doubles with each attempt, up to 6 times. With
+        ``deadlock="timeout"``, or ``policy="all"`` and a ``batch``, it doubles up to 12 times: these may abort all
+        transactions in a conflict, so a backlog drains only when few of them run at the same time.
     timeout : duration, (duration, duration) or None
-        How long a node waits for an answer before it sends its message again; None: it never does. Then
-        ``tolerance`` has no crashes and no lost messages. A client with more than 8 open transactions waits longer
-        between further copies, so that they do not saturate a server.
+        The retransmission timeout. With None, messages are never retransmitted, and the fault model (``tolerance``)
+        excludes crashes and message loss. A client with more than 8 open transactions waits longer between further
+        retransmissions, so that they do not saturate a server.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: DecidedOnce, CommitDecided, NothingDropped,
         LocksCompatible, PreparedLocked, NoDeadlock, VersionsBehind.
     mutant : str, optional
-        A rule that is broken, for mutation tests: one of ``Transactions.mutants``.
+        A deliberate bug, for mutation tests: one of ``Transactions.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     attempts
@@ -220,7 +222,7 @@ class Transactions(Cluster):
     Raises
     ------
     ParameterError
-        If there are no servers, an option is not known, a range is empty, ...
+        If an argument is invalid: for example, there are no servers, an option is unknown, or a range is empty.
 
     Examples
     --------
@@ -268,7 +270,7 @@ class Transactions(Cluster):
     ) -> None:
         servers = limited_names(nodes, "nodes")
         if "tc" in servers:
-            raise ParameterError("nodes", servers, "names other than tc, which is the coordinator's")
+            raise ParameterError("nodes", servers, "names other than tc, which is reserved for the coordinator")
         if mutant is not None:
             units.choice(mutant, "mutant", MUTANTS)
         if placement is not None and not isinstance(placement, Mapping):
@@ -302,7 +304,7 @@ class Transactions(Cluster):
         if tries != 1:
             self.tolerance = replace(self.tolerance, heals="5min")  # a backlog drains slowly, between backoffs
 
-    # -- who there is ---------------------------------------------------------------------------------
+    # -- nodes ----------------------------------------------------------------------------------------
 
     @property
     def nodes(self) -> list[str]:
@@ -326,7 +328,7 @@ class Transactions(Cluster):
         return any(cls._is_server(cluster, name) for name in cluster._world.names)
 
     def _restore(self) -> None:
-        if "_config" not in vars(self):  # in a file of version 0.1.0: as a node says that was up
+        if "_config" not in vars(self):  # files of version 0.1.0 lack it: read it from a node that was up
             states = [state for name in self._world.names if (state := self._world.state(name)[0]) is not None]
             if not states:
                 raise ParameterError("source", self._world.names, "a cluster that was saved with a node that was up")
@@ -354,7 +356,7 @@ class Transactions(Cluster):
         return found
 
     def values(self) -> dict[str, Any]:
-        """Return the present value of every key, on the disks of their servers."""
+        """Return the current value of every key, read from the disks of the servers."""
         found = {key: item["value"] for server in self._servers for key, item in self._disk(server)["items"].items()}
         return dict(sorted(found.items()))
 
@@ -371,7 +373,7 @@ class Transactions(Cluster):
         return TransactionClient(self, name)
 
     def _add_clients(self, names: Sequence[str]) -> None:
-        """Add those of these clients that do not exist yet."""
+        """Add the clients in ``names`` that do not exist yet."""
         client = {"concurrency_control": {"client": {"config": self._config}}}
         if new := new_clients(names, self.nodes, self._world):
             self._join(dict.fromkeys(new, client))
@@ -383,7 +385,7 @@ class Transactions(Cluster):
         Parameters
         ----------
         clients : int or list of str
-            How many clients (``c0, c1, ...``), or their names.
+            The number of clients (``c0, c1, ...``), or their names.
         **options
             As for :class:`distlab.Workload`.
         mix : str or mapping, optional
@@ -410,12 +412,12 @@ class Transactions(Cluster):
 
 
 def without_retries(tolerance: Tolerance) -> Tolerance:
-    """Return the part of a fault model that is left if no message is ever sent again."""
+    """Return the fault model that remains without retransmissions: it excludes crashes and message loss."""
     return replace(tolerance, hazards=tuple(it for it in tolerance.hazards if it not in (*CRASHES, *LOSSES)))
 
 
 def aborted(notes: Mapping[str, int]) -> dict[str, int]:
-    """The numbers of aborted attempts among those of notes, by the reasons that transactions give."""
+    """Extract the number of aborted attempts for each reason from the counts of trace notes."""
     prefix = "abort: "
     return {it.removeprefix(prefix).replace(" ", "_"): n for it, n in notes.items() if it.startswith(prefix)}
 
@@ -473,14 +475,15 @@ class Validation(NamedTuple):
 
 
 def validate(transactions: Mapping[str, str], policy: str = "all") -> Validation:
-    """Find a serial order of transactions, as the validation of centralized OCC does (notes, Example 6.1).
+    """Find a serial order of transactions, as the validation of centralized OCC does.
 
     Parameters
     ----------
     transactions : mapping of str to str
-        Each transaction in the notation of the lecture notes: ``"Rx0 Wx1"`` reads version 0 of x and writes version 1.
+        The accesses of each transaction, by name. ``"Rx0 Wx1"`` reads version 0 of x and writes version 1 (lecture
+        notes, Example 6.1).
     policy : {"all", "validator", "minimum"}
-        Which transactions of a cycle are aborted: all, the one that closes it, or as few as possible.
+        The transactions to abort in a cycle: all of them, the one that closes it, or as few as possible.
 
     Examples
     --------
@@ -497,8 +500,8 @@ def validate(transactions: Mapping[str, str], policy: str = "all") -> Validation
     cluster = Transactions(1, trace="off")
     batch = [_footprint(name, text) for name, text in transactions.items()]
     reads, writes = (Counter(key for it in batch for key, _ in it[kind]) for kind in ("reads", "writes"))
-    if (conflicts := sum(count * (count + reads[key]) for key, count in writes.items())) > MOST_CONFLICTS:
-        raise ParameterError("transactions", conflicts, f"at most {MOST_CONFLICTS:,} pairs of conflicting accesses")
+    if (conflicts := sum(count * (count + reads[key]) for key, count in writes.items())) > MAX_CONFLICTS:
+        raise ParameterError("transactions", conflicts, f"at most {MAX_CONFLICTS:,} pairs of conflicting accesses")
     op = cluster.call("tc", {"concurrency_control": {"validate": {"batch": batch, "policy": policy}}})
     cluster.run_until(op)
     verdict = op.reply["concurrency_control"]["validated"]["verdict"]
@@ -523,7 +526,7 @@ def _footprint(name: str, text: Any) -> dict[str, Any]:
     return found
 
 
-def _compared(controls: Any) -> dict[str, Mapping[str, Any]]:
+def _checked_controls(controls: Any) -> dict[str, Mapping[str, Any]]:
     allowed = "a mapping of names to options of Transactions, such as {'occ': {'control': 'occ'}}"
     if not isinstance(controls, Mapping) or not all(isinstance(it, Mapping) for it in controls.values()):
         raise ParameterTypeError("controls", controls, allowed)
@@ -532,7 +535,7 @@ def _compared(controls: Any) -> dict[str, Mapping[str, Any]]:
     return {units.name(name, "controls", "names of controls"): options for name, options in controls.items()}
 
 
-def _exponents(skews: Any) -> list[float]:
+def _checked_skews(skews: Any) -> list[float]:
     allowed = "exponents of a Zipf distribution: numbers, 0 or more"
     found = [units.number(it, "skews", allowed, least=0) for it in units.listed(skews, "skews", allowed)]
     if not found:
@@ -557,21 +560,21 @@ def contention(
 ) -> dict[str, NDArray[Any]]:
     """Measure throughput, aborts and latency of concurrency controls under rising contention for a few popular keys.
 
-    Each client starts its next transaction at once when the last one has ended, and repeats aborted ones until they
-    commit.
+    The workload is a closed loop: each client starts its next transaction as soon as the last one has ended, and
+    retries aborted transactions until they commit.
 
     Parameters
     ----------
     controls : mapping of str to mapping, optional
-        What to compare: names, each with options of :class:`Transactions`. By default ``"occ"``, ``"timestamp"`` and
-        ``"2pl"``.
+        The configurations to compare: options of :class:`Transactions`, by name. By default ``"occ"``, ``"timestamp"``
+        and ``"2pl"``.
     skews : sequence of float
         Exponents of the Zipf distribution of keys; with 0 all keys are equally likely.
     clients, keys, width, mix, nodes
         The numbers of clients, keys, and keys per transaction; the kinds of transactions, as for
         ``Transactions.workload``; the number of data servers.
     service : Distribution, duration, or pair of durations
-        How long a node takes to process each message; others queue meanwhile.
+        The time that a node takes to process each message. Other messages queue meanwhile.
     network : Network, optional
         Latency, loss and bandwidth; by default a message takes 200 to 300 us.
     duration : duration
@@ -594,10 +597,10 @@ def contention(
     >>> bool(table["abort_rate"][0] < table["abort_rate"][1])
     True
     """
-    usual = {"occ": {"control": "occ"}, "timestamp": {"control": "timestamp"}, "2pl": {"control": "2pl"}}
+    defaults = {"occ": {"control": "occ"}, "timestamp": {"control": "timestamp"}, "2pl": {"control": "2pl"}}
     units.count(nodes, "nodes")
     units.positive(duration, "duration")
-    compared, exponents = _compared(usual if controls is None else controls), _exponents(skews)
+    compared, exponents = _checked_controls(defaults if controls is None else controls), _checked_skews(skews)
     rows = []
     for name, options in compared.items():
         for skew in exponents:

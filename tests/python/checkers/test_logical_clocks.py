@@ -149,7 +149,7 @@ def test_timestamps_are_hashable_and_picklable():
         (lambda: Hybrid(0.5, 0), dl.ParameterTypeError, "physical_ns"),
         (lambda: Interval(2, 1), dl.ClockError, "ends before it begins"),
         (lambda: Interval(float("nan"), 1), dl.ParameterError, "earliest"),
-        (lambda: dl.clocks.RoundTrips(["1s"]).timeout("10s", "2s"), dl.ParameterError, "least: expected no more than"),
+        (lambda: dl.clocks.RoundTrips(["1s"]).timeout("10s", "2s"), dl.ParameterError, "minimum: expected no more"),
     ],
 )
 def test_invalid_and_mismatched_timestamps_are_refused(call, kind, text):

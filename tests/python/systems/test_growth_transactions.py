@@ -1,4 +1,4 @@
-"""The cost of an event does not grow with keys, clients or waiting transactions: transactions, commit, PBFT."""
+"""Scaling tests for transactions, atomic commit and PBFT: the cost of an event must not grow with the system's size."""
 
 import time
 
@@ -9,7 +9,7 @@ from support.tiers import slow
 
 
 def growth(run, small, large):
-    """Returns by what factor the CPU time per event grows from one size to the other, construction included."""
+    """Return the factor by which the CPU time per event grows from one size to the other, including construction."""
 
     def cost(size):
         began = time.process_time()

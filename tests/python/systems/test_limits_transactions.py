@@ -1,4 +1,4 @@
-"""Sizes that would exhaust memory are refused at once: transactions, commit, Byzantine systems, RPC."""
+"""Sizes that would exhaust memory are rejected immediately by transactions, commit, Byzantine systems and RPC."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Swarms of the transactional systems, with options drawn from the seed."""
+"""Swarm tests of the transactional systems: fault injection with options that are drawn from the seed."""
 
 import pytest
 
@@ -46,7 +46,7 @@ def two_phase_commit(seed):
 
 
 def three_phase_commit(seed):
-    """Without `abort_on_missing_ack`, which is unsafe, and with bounded latency, which the protocol assumes."""
+    """Draw a cluster without the unsafe `abort_on_missing_ack`, and with the bounded latency that 3PC assumes."""
     draw = Draw(seed)
     return dl.ThreePhaseCommit(
         draw.of(1, 2, 3, 6),
@@ -115,7 +115,7 @@ def test_endure_has_work_for_a_single_participant(system):
 
 
 @pytest.mark.parametrize("seed", [1, 2])
-def test_leader_that_restarts_goes_on_once_its_clock_is_synchronized(seed):
+def test_restarted_leader_resumes_once_its_clock_is_synchronized(seed):
     cluster = dl.Spanner(
         2, replicas=1, zones=2, truetime={"poll": "2s"}, lease="300ms", seed=seed, check_invariants=True
     )

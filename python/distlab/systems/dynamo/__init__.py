@@ -1,4 +1,4 @@
-"""Dynamo: a key-value store that is always writeable, and what that costs (notes 2.12)."""
+"""Dynamo: a leaderless, eventually consistent key-value store with tunable quorums (lecture notes, 2.12)."""
 
 from ... import _moved
 from .client import DynamoClient, DynamoOp

@@ -1,4 +1,4 @@
-"""Clients of Dynamo: they read all versions of a key, and say what their writes replace."""
+"""Dynamo clients and their operations. A read returns all siblings, and a write passes a causal context."""
 
 from __future__ import annotations
 
@@ -19,45 +19,44 @@ MERGES = ("union", "latest")
 
 
 class DynamoOp(Op):
-    """A read or write of a key, and how it ended.
+    """A read or write of a key. It may still be pending.
 
     Attributes
     ----------
     values : list
-        Of an answered read: the values of all versions, each once; several if clients wrote without knowing of each
-        other.
+        For a completed read, the distinct values of all versions. There are several if clients wrote concurrently.
     context : VersionContext or None
-        What the client knows of the key after this operation: give it to the next write, to replace that. None while
-        there is no answer.
+        The causal context after this operation. Pass it to the next write to replace these versions. None until the
+        operation has succeeded.
     node : str or None
-        The node that answered: the coordinator, or one that forwarded the request to it.
+        The node that responded: the coordinator, or a node that forwarded the request to it.
     """
 
     @property
-    def _answer(self) -> Mapping[str, Any]:
+    def _reply_fields(self) -> Mapping[str, Any]:
         reply = (self.reply or {}).get("dynamo")
         return next(iter(reply.values())) if isinstance(reply, Mapping) else {}
 
     @property
     def values(self) -> list[Any]:
-        return [it for it in self._answer.get("values", ()) if it is not None]
+        return [it for it in self._reply_fields.get("values", ()) if it is not None]
 
     @property
     def context(self) -> VersionContext | None:
-        found = self._answer.get("context")
+        found = self._reply_fields.get("context")
         return None if found is None else VersionContext(self._row["key"], found)
 
     @property
     def node(self) -> str | None:
-        return self._answer.get("node")
+        return self._reply_fields.get("node")
 
 
 class DynamoClient:
-    """A client of Dynamo. It knows the ring, and asks another node when one does not answer.
+    """A Dynamo client. It routes requests by the ring, and fails over to another node on a timeout.
 
-    Every method returns an operation, which is pending until the cluster has run for long enough. It ends as "ok";
-    as "info", if too few nodes could be reached, but some may have stored the write; or as "fail", if none has. A node
-    that has just restarted cannot tell, and says "info".
+    Every method returns an operation, which is pending until the cluster has run for long enough. Its status becomes
+    "ok" on success. If the quorum is not reached, it becomes "info" when some node may have stored the write, and
+    "fail" when none has. A node that has just restarted cannot rule out an earlier attempt, and so reports "info".
     """
 
     def __init__(self, cluster: Dynamo, name: str) -> None:
@@ -72,10 +71,10 @@ class DynamoClient:
         key : str
             The key.
         **options
-            ``r`` and ``pr``: how many nodes must answer, and how many of them must be owners of the key. ``n``: how
-            many of the owners take part. ``node``: the name of the node to ask first.
+            ``r`` and ``pr``: the number of nodes that must respond, and how many of them must be owners of the key.
+            ``n``: the number of owners that take part. ``node``: the name of the coordinator to try first.
         """
-        return self._ask({"get": {"key": key, "manner": self._manner(options, "r")}})
+        return self._submit({"get": {"key": key, "manner": self._op_options(options, "r")}})
 
     def put(
         self,
@@ -94,25 +93,25 @@ class DynamoClient:
         value : object
             A bool, an int, a str, or a list of these and None.
         context : VersionContext or DynamoOp, optional
-            What the write replaces: what was read, as the operation that read it or its ``context``. By default what
-            this client has last read and written of the key. None: nothing, so that there is one more version.
+            The versions that the write replaces: an earlier operation, or its ``context``. By default, the versions of
+            the key that this client has read or written. With None, the write replaces nothing and adds a sibling.
         **options
-            ``w`` and ``pw``: how many nodes must acknowledge it, and how many of them must be owners of the key. ``n,
-            node``: as for :meth:`get`.
+            ``w`` and ``pw``: the number of nodes that must acknowledge the write, and how many of them must be owners
+            of the key. ``n`` and ``node``: as for :meth:`get`.
 
         Raises
         ------
         ParameterError
-            If the context is that of another key, or of an operation that has no answer.
+            If the context belongs to another key, or to an operation that has not succeeded.
         """
         if value is None:
-            raise ParameterError("value", value, "a value: delete() removes what is there")
+            raise ParameterError("value", value, "a value other than None; use delete() to remove a key")
         return self._write(key, value, context, options)
 
     def delete(
         self, key: str, *, context: VersionContext | DynamoOp | Literal["last"] | None = "last", **options: Any
     ) -> DynamoOp:
-        """Delete what the context stands for; other versions stay. Arguments as for :meth:`put`."""
+        """Delete the versions in the context, and keep concurrent ones. The arguments are as for :meth:`put`."""
         return self._write(key, None, context, options)
 
     def update(self, key: str, merge: str | Callable[[list[Any]], Any] = "union", **options: Any) -> DynamoOp:
@@ -132,11 +131,11 @@ class DynamoClient:
         Returns
         -------
         DynamoOp
-            The write; or the read, if that was not answered, or if there is no value that ``"union"`` or ``"latest"``
-            could merge. Then nothing is written.
+            The write. If the read failed, or found no value for ``"union"`` or ``"latest"`` to merge, nothing is
+            written and the read is returned.
         """
         if isinstance(merge, str) and units.choice(merge, "merge", MERGES) == "union":
-            return self._ask({"update": {"key": key, "manner": self._manner(options, "w")}})
+            return self._submit({"update": {"key": key, "manner": self._op_options(options, "w")}})
         if not isinstance(merge, str) and not callable(merge):
             raise ParameterTypeError("merge", merge, "'union', 'latest', or a function of the list of values")
         read = self.get(key)
@@ -147,21 +146,21 @@ class DynamoClient:
         return self.put(key, merged, context=read, **options)
 
     def _write(self, key: str, value: Any, context: Any, options: Mapping[str, Any]) -> DynamoOp:
-        asked = {"key": key, "value": value, "manner": self._manner(options, "w")}
+        request = {"key": key, "value": value, "manner": self._op_options(options, "w")}
         if not isinstance(context, str):
-            asked["context"] = _data(key, context)
+            request["context"] = _context_data(key, context)
         elif context != "last":
-            raise ParameterError("context", context, "what was read, 'last', or None")
-        return self._ask({"put": asked})
+            raise ParameterError("context", context, "an operation, its context, 'last', or None")
+        return self._submit({"put": request})
 
-    def _ask(self, call: Any) -> DynamoOp:
+    def _submit(self, call: Any) -> DynamoOp:
         ((kind, _),) = call.items()
         with units.called("", f"call.dynamo.{kind}"):
             return DynamoOp(self._cluster, self._cluster.call(self.name, {"dynamo": call}).number)
 
-    def _manner(self, options: Mapping[str, Any], which: str) -> dict[str, Any]:
-        """How an operation is done; ``which`` number it is about: ``r`` or ``w``."""
-        allowed = (which, f"p{which}", "n", "node")
+    def _op_options(self, options: Mapping[str, Any], quorum: str) -> dict[str, Any]:
+        """Convert an operation's options for the simulator. ``quorum`` is "r" for a read or "w" for a write."""
+        allowed = (quorum, f"p{quorum}", "n", "node")
         for name, given in options.items():
             if name not in allowed:
                 raise ParameterTypeError(name, given, f"no such option: only {', '.join(allowed)}")
@@ -174,15 +173,15 @@ class DynamoClient:
         return f"<DynamoClient {self.name} of {self._cluster!r}>"
 
 
-def _data(key: str, context: Any) -> Any:
-    """What a write replaces, as data."""
+def _context_data(key: str, context: Any) -> Any:
+    """Validate the context of a write, and convert it for the simulator."""
     if context is None:
         return {}
     found = context.context if isinstance(context, DynamoOp) else context
     if found is None:
         raise ParameterError("context", context, "an operation that was answered: run the cluster first")
     if not isinstance(found, VersionContext):
-        raise ParameterTypeError("context", context, "what get() or put() returned, 'last', or None")
+        raise ParameterTypeError("context", context, "an operation from get() or put(), its context, 'last', or None")
     if found.key != key:
         raise ParameterError("context", found, f"the context of {key!r}")
     return found.data

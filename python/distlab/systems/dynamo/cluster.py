@@ -35,93 +35,100 @@ VERSIONS = ("dotted", "vector", "timestamp")
 REPAIRS = ("after", "before", "off")
 COORDINATORS = ("first", "fastest", "any", "member")
 PLACEMENTS = ("hashed", "even")
-MOST_COPIES = 1_000
-MOST_MEMBERS = 10_000
-"""Every node keeps a list of all others."""
-MOST_TOKENS = 2**22
-"""The most tokens on the ring, and the most replicas of partitions."""
-MOST_LEAVES = 2**24
-"""The most leaves in the Merkle trees of all nodes together; each takes about 70 bytes."""
-MOST_SHOWN = 4
-"""With more keys, a picture of a node shows none."""
+MAX_REPLICAS = 1_000
+MAX_MEMBERS = 10_000
+"""The maximum number of members. It is limited because every node keeps a list of all others."""
+MAX_TOKENS = 2**22
+"""The maximum number of tokens on the ring, and of partition replicas."""
+MAX_LEAVES = 2**24
+"""The maximum number of leaves in the Merkle trees of all nodes together. Each takes about 70 bytes."""
+MAX_SHOWN_KEYS = 4
+"""The maximum number of keys that a node's portrait lists. With more keys, it lists none."""
 
 
 REQUESTS = ("ask", "told", "pass", "passed", "store", "stored", "read", "holds")
-"""The kinds of messages that carry out requests; all others are about members, hints, trees and tombstones."""
+"""The kinds of messages that execute client requests, as opposed to background maintenance."""
 
 OPERATIONS = ("read", "write", "delete")
-"""The kinds of operations of clients; all others are made by hand."""
+"""The kinds of client operations. All other kinds are administrative calls."""
 
 
 class Dynamo(ClientCluster):
-    """A key-value store without a master, which accepts writes as long as any node can be reached.
+    """A leaderless, eventually consistent key-value store with tunable quorums, modeled on Amazon's Dynamo.
 
-    Every key belongs to ``n`` nodes, its owners, which follow each other on a ring. A write is answered when ``w``
-    nodes have it, a read when ``r`` have answered. If an owner cannot be reached, another node stores the write for it
-    as a hint, and hands it off when the owner is back. Clients that write without knowing of each other create several
-    versions of a key, its siblings; a read returns all of them, and a client merges them with its next write.
+    Every key is replicated on ``n`` consecutive nodes of a consistent-hashing ring, its owners. A write is acknowledged
+    when ``w`` nodes have stored it, and a read returns when ``r`` have responded. If an owner is unreachable, another
+    node stores the write as a hint, and delivers it when the owner is back (hinted handoff). Concurrent writes create
+    several versions of a key, called siblings. A read returns all of them, and a client merges them with its next
+    write.
 
     Parameters
     ----------
     nodes : int or list of str
-        How many nodes, or their names; at most 10,000.
+        The number of nodes (at most 10,000), or their names.
     n : int, optional
-        How many nodes own each key; by default 3, or all if there are fewer.
+        The replication factor: the number of owners of each key. By default 3, or all nodes if there are fewer.
     r, w : int
-        How many nodes must answer a read, and acknowledge a write. If ``r + w <= n``, reads may miss the last write:
-        after faults, and with ``coordinator="any"`` also without; :class:`distlab.Quorum` predicts how often.
+        The read and write quorums: the number of nodes that must respond to a read, and acknowledge a write. Each is 2
+        by default, or ``n`` if that is smaller. If ``r + w <= n``, reads may miss the last write after faults, and with
+        ``coordinator="any"`` even without faults. :class:`distlab.Quorum` predicts how often.
     pr, pw : int
-        How many of these must be owners of the key, rather than nodes that stand in for them.
+        The number of nodes in a read or write quorum that must be owners (primaries) rather than substitutes.
     sloppy : bool
-        Whether other nodes stand in for owners that cannot be reached (a sloppy quorum). If not, only owners count.
+        Whether substitutes for unreachable owners count toward a quorum (a sloppy quorum). If not, only owners count.
     hints : {"substitute", "next", "all", "coordinator", "off"}, optional
-        Who stores what an owner has missed. ``"substitute"``: the next node on the ring that is not an owner, another
-        one for each (the coordinator, if there is none left), as in the paper; the default. ``"next"``: the next node
-        that can be reached, even if it is an owner, as in figure 2.61 of the notes. ``"all"``: all owners that can be
-        reached. ``"coordinator"``: the node that coordinates the write, as in Cassandra; the default without sloppy
-        quorums.
+        The node that stores writes for an unreachable owner. ``"substitute"``, the default, follows the paper: the next
+        node on the ring that is not an owner, a different one for each owner, or the coordinator if none is left.
+        ``"next"``: the next reachable node, even if it is an owner (lecture notes, figure 2.61). ``"all"``: all
+        reachable owners. ``"coordinator"``: the coordinator of the write, as in Cassandra; the default without sloppy
+        quorums. ``"off"``: no hinted handoff.
     hint_window : duration
-        How long hints are kept, counted anew when the node that has them restarts. If an owner is away for longer,
-        anti-entropy repairs it. A write that only hints have is lost then, and nobody takes more hints for that owner:
-        writes need other owners until it is back.
+        The time for which hints are kept. It starts again when the node that stores them restarts. If an owner is down
+        for longer, anti-entropy must repair it: a write that exists only in hints is lost, and further hints for that
+        owner are refused, so writes need other owners until it is back.
     hint_limit : int
-        The most keys for which a node stores hints, not counting those that it passes on while members change.
+        The maximum number of keys for which a node stores hints, excluding hints that it forwards during a membership
+        change.
     hint_rate : int or str
-        The most hints that a node hands off per second: a whole number, or text such as ``"200/s"``.
+        The maximum number of hints that a node hands off per second: an integer, or a string such as ``"200/s"``.
     versions : {"dotted", "vector", "timestamp"}
-        Which versions of a key replace others. ``"dotted"``: a write replaces exactly what its client had read (dotted
-        versions). ``"vector"``: vector clocks as in the paper, which can lose concurrent updates made through the same
-        node. ``"timestamp"``: the last write wins, by the clocks of the nodes.
+        The conflict resolution rule. ``"dotted"``: dotted version vectors, where a write replaces exactly the versions
+        that its client had read. ``"vector"``: vector clocks as in the paper, which can lose concurrent updates that go
+        through the same node. ``"timestamp"``: last write wins, by the clocks of the nodes.
     clock_limit : int, optional
-        With vector clocks: the most entries of a clock. The oldest is removed first, and replaced values may come back.
+        With vector clocks, the maximum number of entries in a clock. Truncation removes the oldest entry, which can
+        resurrect overwritten values.
     repair : {"after", "before", "off"}
-        When a read updates owners that lack something: after it is answered; also before (then, if ``r + w > n``, no
-        later read returns less); or never.
+        The read repair mode. ``"after"``: stale owners are updated after the read returns. ``"before"``: the read
+        blocks until its result is on a write quorum, so if ``r + w > n``, no later read returns older data. ``"off"``:
+        no read repair.
     anti_entropy : duration, optional
-        How often each node compares its keys with another node, using Merkle trees. None: never.
+        The interval at which each node compares its Merkle trees with another node's. None disables anti-entropy.
     leaves : int
-        How many leaves the Merkle tree of a partition has: a power of two.
+        The number of leaves in the Merkle tree of a partition. Must be a power of two.
     gossip : duration, optional
-        How often each node exchanges what it knows of members with another, chosen at random. None: never, so that
-        members cannot change.
+        The interval at which each node exchanges membership information with a random other node. None disables gossip,
+        and with it membership changes.
     timeout : duration
-        How long a node waits for another before it passes it over; clients wait three times as long.
+        The time that a node waits for a response before it marks the other node unreachable. Clients wait three times
+        as long.
     probe : duration, optional
-        How often a node tries those again that it passes over. None: never, so that they may stay unreachable; then
-        ``tolerance`` guarantees neither hand-off nor eventual consistency.
+        The interval at which a node pings the nodes that it considers unreachable. With None they may stay unreachable,
+        and ``tolerance`` guarantees neither hinted handoff nor eventual consistency.
     grace : duration, optional
-        How long tombstones of deleted keys are kept at least; it must be longer than ``hint_window``. They are also
-        kept while any member is down, since that may have older versions. None: forever.
+        The minimum time for which the tombstones of deleted keys are kept. It must be longer than ``hint_window``.
+        Tombstones are also kept while any member is down, since it may have older versions. None keeps them forever.
     coordinator : {"first", "fastest", "any", "member"}
-        Which node a client asks: the first owner that it can reach; the one that was fastest in its last read of the
-        key; any owner; or any node, which forwards the request to an owner, as behind a load balancer.
+        The node to which a client sends a request: the first reachable owner; the owner that was fastest in its last
+        read of the key; a random owner; or a random node, which forwards the request to an owner, as behind a load
+        balancer.
     placement : {"hashed", "even"}
-        Whether the positions of nodes on the ring are hashes of their names, or evenly spaced, as in the figures.
+        Whether the positions of nodes on the ring are hashes of their names, or evenly spaced.
     tokens : int, optional
-        How many positions each node has; by default 64, or 1 if they are evenly spaced.
+        The number of ring positions (virtual nodes) per node. By default 64, or 1 if they are evenly spaced.
     partitions : int or None, optional
-        Into how many equal partitions keys are divided; each belongs to the first ``n`` nodes after its end. None:
-        every key belongs to the nodes after its own position. By default 256, or as many as nodes if these are evenly
+        The number of equal partitions of the key space. Each belongs to the first ``n`` nodes after its end. With None,
+        every key belongs to the nodes after its own position. By default 256, or the number of nodes if they are evenly
         spaced.
     racks : mapping of str to str, optional
         The rack of each node. The owners of a key are in different racks, if there are enough.
@@ -130,19 +137,19 @@ class Dynamo(ClientCluster):
         AnsweredKept, TombstonesKept, RingsMeet. Vector clocks and timestamps lose writes, which breaks OnlyCoveredGo,
         HintsKept and AnsweredKept.
     mutant : str, optional
-        A rule that is broken, for mutation tests: one of ``Dynamo.mutants``.
+        A deliberate bug, for mutation tests: one of ``Dynamo.mutants``.
     **options
         As for :class:`distlab.Cluster`.
 
     Raises
     ------
     ParameterError
-        If ``n`` is greater than the number of nodes, or ``r`` or ``w`` is 0 or greater than ``n``; if the ring
-        has more than 2**22 tokens or replicas of partitions, or all Merkle trees together more than 2**24 leaves.
+        If ``n`` is greater than the number of nodes, or ``r`` or ``w`` is 0 or greater than ``n``. Also if the ring has
+        more than 2**22 tokens or partition replicas, or all Merkle trees together have more than 2**24 leaves.
 
     Examples
     --------
-    Ann and Bob change a shopping cart in two tabs, without knowing of each other:
+    Ann and Bob change the same shopping cart concurrently:
 
     >>> import distlab as dl
     >>> shop = dl.Dynamo(["A", "B", "C", "D", "E"], seed=1)
@@ -202,14 +209,16 @@ class Dynamo(ClientCluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = limited_names(nodes, "nodes", MOST_MEMBERS)
-        copies = min(3, len(names)) if n is None else units.count(n, "n", most=MOST_COPIES)
+        names = limited_names(nodes, "nodes", MAX_MEMBERS)
+        copies = min(3, len(names)) if n is None else units.count(n, "n", most=MAX_REPLICAS)
         if copies > len(names):
             raise ParameterError("n", n, f"at most the number of nodes, which is {len(names)}")
-        window, kept = units.positive(hint_window, "hint_window"), _every(grace, "grace")
+        window, kept = units.positive(hint_window, "hint_window"), _interval(grace, "grace")
         if kept is not None and kept <= window:
             raise ParameterError(
-                "grace", grace, f"longer than hint_window ({units.seconds(window):g} s): a hint is older"
+                "grace",
+                grace,
+                f"longer than hint_window ({units.seconds(window):g} s), so that no hint outlives a tombstone",
             )
         self._client_config = {
             "ring": _ring(names, copies, placement, tokens, partitions, racks),
@@ -220,57 +229,57 @@ class Dynamo(ClientCluster):
             "hint_rate": _hint_rate(hint_rate),
             "versions": _rule(versions, clock_limit),
             "repair": units.choice(repair, "repair", REPAIRS),
-            "compare": _every(anti_entropy, "anti_entropy"),
+            "compare": _interval(anti_entropy, "anti_entropy"),
             "leaves": _leaves(leaves),
-            "gossip": _every(gossip, "gossip"),
+            "gossip": _interval(gossip, "gossip"),
             "timeout": units.positive(timeout, "timeout"),
-            "probe": _every(probe, "probe"),
+            "probe": _interval(probe, "probe"),
             "grace": kept,
             "coordinator": units.choice(coordinator, "coordinator", COORDINATORS),
             "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
         }
-        usual = {"r": min(2, copies) if r is None else r, "w": min(2, copies) if w is None else w}
+        default = {"r": min(2, copies) if r is None else r, "w": min(2, copies) if w is None else w}
         self._client_config["quorum"] = {"r": 1, "w": 1}
-        self._client_config["quorum"] = self._quorum({**usual, "pr": pr, "pw": pw})
+        self._client_config["quorum"] = self._quorum({**default, "pr": pr, "pw": pw})
         _check_size(self._client_config, len(names), compares=anti_entropy is not None)
         self._servers, self._members, self._changes = list(names), list(names), []
         Cluster.__init__(self, identical(names, self._new_server()), **options)
         self._fit_tolerance()
 
     def _fit_tolerance(self) -> None:
-        """Adapt the tolerance to how soon nodes find each other again, and hand hints off."""
+        """Adapt the fault model's recovery time to the probe interval, the timeout and the handoff rate."""
         config = self._client_config
         if config["probe"] is None:
             narrow(self, idle=(), consistent=None)
-        hand_off = 100 * units.SECOND // config["hint_rate"]  # the 20 keys of its workload, for several owners
+        hand_off = 100 * units.SECOND // config["hint_rate"]  # the 20 keys of the default load, for several owners
         allow_recovery(self, 10 * (config["probe"] or 0) + 50 * config["timeout"] + hand_off)
 
     _members: list[str]
-    """Who belongs when all changes are made."""
+    """The members after all requested membership changes."""
     _changes: list[dict[str, Any]]
-    """All changes of members, as data."""
+    """All requested membership changes, in the simulator's format."""
 
     def _new_server(self) -> Any:
         return {"dynamo": {"server": {"config": self._client_config}}}
 
     def _new_client(self) -> dict[str, Any]:
-        """The state of a client that joins now. It knows who belongs now: all the first members may have left."""
+        """Return the state of a new client. It gets the latest view, because all initial members may have left."""
         known = [view for name in self._members if (view := self._view(name)) is not None] if self._changes else []
         return {**super()._new_client(), "view": max(known, key=lambda it: it["made"], default=None)}
 
     def _quorum(self, given: Mapping[str, Any]) -> dict[str, int]:
-        """How many nodes must answer, as data; what is not given is as usual."""
-        usual, copies = self._client_config["quorum"], self._client_config["ring"]["n"]
+        """Validate quorum sizes and convert them for the simulator. Missing ones take the cluster's defaults."""
+        default, copies = self._client_config["quorum"], self._client_config["ring"]["n"]
         owners = units.count(given["n"], "n", most=copies) if "n" in given else copies
         found = {"n": 0 if owners == copies else owners}
         for name in ("r", "w"):
-            number = given.get(name, min(usual[name], owners))
+            number = given.get(name, min(default[name], owners))
             found[name] = units.count(number, name, most=owners)
-            among = given.get(f"p{name}", min(usual.get(f"p{name}", 0), found[name]))
+            among = given.get(f"p{name}", min(default.get(f"p{name}", 0), found[name]))
             found[f"p{name}"] = units.count(among, f"p{name}", least=0, most=found[name])
         return found
 
-    # -- who there is ---------------------------------------------------------------------------------
+    # -- nodes ----------------------------------------------------------------------------------------
 
     @journaled
     def client(self, name: str) -> DynamoClient:
@@ -282,22 +291,22 @@ class Dynamo(ClientCluster):
             raise UnknownNode(node, tuple(self._servers))
         return str(node)
 
-    def _by_hand(self, node: str, call: Any) -> Any:
-        """Makes a call to a server, and returns the reply at once."""
+    def _admin_call(self, node: str, call: Any) -> Any:
+        """Make an administrative call to a server, run until it replies, and return the reply."""
         op = self.call(node, {"dynamo": call})
         if not self.manual:
             self.run_until(op)
         return op.reply["dynamo"]
 
     def preference_list(self, key: str, count: int | None = None) -> list[str]:
-        """Return the nodes that a key belongs to, in order: its ``n`` owners, and then those that stand in for them.
+        """Return the preference list of a key: its ``n`` owners in order, followed by their substitutes.
 
         Parameters
         ----------
         key : str
             The key.
         count : int, optional
-            How many nodes to return; by default the owners.
+            The number of nodes to return. By default only the owners.
 
         Examples
         --------
@@ -308,21 +317,21 @@ class Dynamo(ClientCluster):
         """
         units.text(key, "key", "the name of a key")
         most = self._client_config["ring"]["n"] if count is None else units.count(count, "count", least=0)
-        copy = self.fork()  # to ask changes a run
+        copy = self.fork()  # a call would change the run
         node = next(filter(copy.up, self._servers), self._servers[0])
         if not copy.up(node):
             copy.recover(node)
-        found: list[str] = copy._by_hand(node, {"owners": {"key": key}})["owners"]["nodes"]
+        found: list[str] = copy._admin_call(node, {"owners": {"key": key}})["owners"]["nodes"]
         return found[:most]
 
     def view(self, node: str) -> dict[str, list[str]]:
-        """Return what a node believes about the others.
+        """Return a node's view of the membership.
 
         Returns
         -------
         dict
-            ``members``: those that own keys; ``joining`` and ``leaving``: those for which a change is under way;
-            ``unreachable``: those that did not answer this node, and that it has not heard from since. All are empty
+            ``members``: the nodes that own keys. ``joining`` and ``leaving``: the node of the membership change in
+            progress. ``unreachable``: the nodes that timed out and have sent no message since. All lists are empty
             while the node is down.
 
         Examples
@@ -346,14 +355,14 @@ class Dynamo(ClientCluster):
             found["joining" if change["joins"] else "leaving"].append(change["member"]["node"])
         return found
 
-    # -- what is where --------------------------------------------------------------------------------
+    # -- stored data ----------------------------------------------------------------------------------
 
     def _disk(self, node: str, parts: Any) -> Any:
         _, disk = self._world.state(self._server(node), {"disk": {"dynamo": parts}})
         return disk["dynamo"]
 
     def versions(self, key: str) -> dict[str, list[Version]]:
-        """Return the versions of a key that each node has a copy of, without hints; also those of nodes that are down.
+        """Return the versions of a key in each node's replica. Includes nodes that are down, and excludes hints.
 
         Examples
         --------
@@ -368,7 +377,7 @@ class Dynamo(ClientCluster):
         return {node: [] if it is None else [version_of(one) for one in it["siblings"]] for node, it in held.items()}
 
     def portrait(self, node: str) -> Portrait:
-        """Return what pictures show of a node: its role and status, and while it has few keys, each with its clocks.
+        """Return the node's summary for the interactive views: its role, its status and, if few, its keys and clocks.
 
         Examples
         --------
@@ -378,12 +387,12 @@ class Dynamo(ClientCluster):
         >>> shop.portrait("B").facts["x"]
         'milk [A1]'
         """
-        face = plain_portrait(self, node)
-        if not 0 < face.facts.get("keys", 0) <= MOST_SHOWN:
-            return face
+        base = plain_portrait(self, node)
+        if not 0 < base.facts.get("keys", 0) <= MAX_SHOWN_KEYS:
+            return base
         copies = self._disk(node, {"copies": True})["copies"]
         shown = {key: " and ".join(short_version(one) for one in it["siblings"]) for key, it in copies.items()}
-        return replace(face, facts={**face.facts, **shown})
+        return replace(base, facts={**base.facts, **shown})
 
     def hints(self) -> dict[str, dict[str, list[str]]]:
         """Return the hints: for each node that has some, the keys that each owner has missed.
@@ -403,14 +412,14 @@ class Dynamo(ClientCluster):
                     found.setdefault(node, {}).setdefault(owner, []).append(key)
         return found
 
-    # -- by hand --------------------------------------------------------------------------------------
+    # -- administration -------------------------------------------------------------------------------
 
     @journaled
     def join(self, name: str, rack: str | None = None) -> Self:
         """Add a new node. It receives its share of the keys, and serves when all nodes know of it.
 
-        Changes of members are made one after the other. They wait for nodes that are down, until these are back or
-        :meth:`leave`.
+        Membership changes are executed one at a time. A change waits for nodes that are down, until they restart or are
+        removed with :meth:`leave`.
 
         Examples
         --------
@@ -421,7 +430,7 @@ class Dynamo(ClientCluster):
         """
         self._check_gossip()
         if units.name(name, "name", "the name of a node") in self._world.names:
-            raise ParameterError("name", name, "a name that nobody has")
+            raise ParameterError("name", name, "a name that no other node has")
         if rack is not None:
             units.text(rack, "rack", "the name of a rack")
         _check_size(self._client_config, len(self._members) + 1, compares=self._client_config["compare"] is not None)
@@ -432,10 +441,10 @@ class Dynamo(ClientCluster):
 
     @journaled
     def leave(self, name: str) -> Self:
-        """Remove a node. Its keys and hints move to other nodes first; if it is down, it counts as lost for good.
+        """Remove a node after moving its keys and hints to other nodes. A node that is down is removed as lost.
 
-        No change waits for a lost node, and if it recovers, the others ignore it. If a node crashes while it leaves,
-        remove it once more.
+        A lost node counts as permanently failed: no change waits for it, and if it restarts, the other nodes ignore it.
+        If a node crashes while it is leaving, call this method again.
 
         Raises
         ------
@@ -452,88 +461,88 @@ class Dynamo(ClientCluster):
         self._check_gossip()
         members, lost = self._members, not self.up(self._server(name))
         if name not in members:
-            if lost and (asked := next((it for it in self._servers if self._knows(it, name)), None)):
-                is_this = [it["member"]["node"] == name and not it["joins"] for it in self._changes]
-                changes = zip(self._changes, is_this, strict=True)
+            if lost and (contact := next((it for it in self._servers if self._has_member(it, name)), None)):
+                is_removal = [it["member"]["node"] == name and not it["joins"] for it in self._changes]
+                changes = zip(self._changes, is_removal, strict=True)
                 self._changes = [{**it, "lost": True} if this else it for it, this in changes]
-                self._spread(asked)
+                self._announce_changes(contact)
                 return self
             raise ParameterError("name", name, f"one of the members: {', '.join(members)}")
         copies = self._client_config["ring"]["n"]
         if len(members) <= copies:
             raise ParameterError("name", name, f"a node without which there are still n={copies} members")
-        asked = next((it for it in members if self.up(it) and it != name), None) if lost else name
-        if asked is None:
+        contact = next((it for it in members if self.up(it) and it != name), None) if lost else name
+        if contact is None:
             raise ParameterError("name", name, "a cluster in which some member is up")
         self._members = [it for it in members if it != name]
-        self._change(asked, {"member": {"node": name, "name": name}, "joins": False, "lost": lost})
+        self._change(contact, {"member": {"node": name, "name": name}, "joins": False, "lost": lost})
         return self
 
     def _check_gossip(self) -> None:
         if self._client_config["gossip"] is None:
-            raise ParameterError("gossip", None, "a duration: without gossip nobody hears of a change of members")
+            raise ParameterError("gossip", None, "a duration, because membership changes spread by gossip")
 
     def _view(self, node: str) -> Any:
-        """What a node believes about members, as data; None while it is down."""
+        """Return a node's membership view in the simulator's format, or None while it is down."""
         state, _ = self._world.state(node, {"state": {"dynamo": {"server": {"view": True}}}})
         return None if state is None else state["dynamo"]["server"]["view"]
 
-    def _knows(self, node: str, member: str) -> bool:
-        """Whether a node that is up still takes another one for a member."""
+    def _has_member(self, node: str, member: str) -> bool:
+        """Return whether ``node`` is up and still has ``member`` on its ring."""
         view = self._view(node)
         return node != member and view is not None and member in _members(view["ring"])
 
     def _change(self, node: str, change: dict[str, Any]) -> None:
-        """Spreads the next change of members, beginning at a node."""
+        """Record the next membership change, and announce it to ``node``, which spreads it by gossip."""
         self._changes = [*self._changes, change]
-        self._spread(node)
+        self._announce_changes(node)
 
-    def _spread(self, node: str) -> None:
-        """Tells a node of all changes that it has not made: nobody else may have heard of the last ones."""
+    def _announce_changes(self, node: str) -> None:
+        """Announce all changes that ``node`` has not completed, since a crash may have lost earlier ones."""
         made = (self._view(node) or {"made": 0})["made"]
         for number, change in enumerate(self._changes[made:], made + 1):
             self.call(node, {"dynamo": {"change": {"number": number, "change": change}}})
 
     @journaled
     def send(self, key: str, src: str, dst: str) -> Self:
-        """Make a node send all that it has of a key to another, as read repair, anti-entropy and hand-off do."""
+        """Make a node send all its versions of a key to another node, as read repair, anti-entropy and handoff do."""
         self.call(self._server(src), {"dynamo": {"send": {"key": key, "to": self._server(dst)}}})
         return self
 
     @journaled
     def compare(self, node: str, other: str) -> Self:
-        """Make a node compare its Merkle trees with those of another now, and exchange what differs."""
+        """Run anti-entropy between two nodes now: they compare their Merkle trees and exchange the keys that differ."""
         _check_size(self._client_config, len(self._members), compares=True)
         self.call(self._server(node), {"dynamo": {"compare": {"with": self._server(other)}}})
         return self
 
     @journaled
     def reap(self, key: str, nodes: Sequence[str] | None = None) -> Self:
-        """Make nodes forget the tombstone of a deleted key now, even if another has an older copy."""
+        """Remove the tombstone of a deleted key from nodes now, even if another node has an older version."""
         chosen = self._servers if nodes is None else units.members(nodes, "nodes", "a list of names of nodes")
         for node in chosen:
             self.call(self._server(node), {"dynamo": {"reap": {"key": key}}})
         return self
 
-    # -- what came of it ------------------------------------------------------------------------------
+    # -- results --------------------------------------------------------------------------------------
 
     @property
     def _spec(self) -> str | type | None:
         return "siblings"
 
     def _promised(self) -> str | None:
-        """Copies become alike by reads that repair them. Clocks that forget may bring back what was replaced."""
+        """Return the guaranteed consistency model. It needs read repair, and vector clocks that are not truncated."""
         rule = self._client_config["versions"]
-        forgets = isinstance(rule, Mapping) and rule["vector"]["limit"] is not None
-        return None if forgets or self._client_config["repair"] == "off" else self.tolerance.consistent
+        truncates = isinstance(rule, Mapping) and rule["vector"]["limit"] is not None
+        return None if truncates or self._client_config["repair"] == "off" else self.tolerance.consistent
 
     def _settled(self) -> History:
-        """The history, with what all clients read in the end: first that repairs the copies, then they must agree."""
+        """Return the history plus final reads by all clients. A first round repairs replicas; later ones must agree."""
         config, copy = self._client_config, self.fork()
         pause = max(2 * units.SECOND, 2 * (config["probe"] or 0), 10 * config["timeout"])
         since = read_until_settled(copy, sorted({it.key for it in self.history}), units.seconds(pause))
         history = copy.history
-        # Whoever read earlier may have done so before copies were alike.
+        # Earlier reads may precede convergence, so leave them out.
         late = [row for row, it in enumerate(history) if it.kind != "read" or it.invoked >= since]
         return self._told(history.select(late))
 
@@ -541,27 +550,29 @@ class Dynamo(ClientCluster):
     def history(self) -> History:
         """The history of all reads, writes and deletes.
 
-        The result of a read is the list of values, that of a write the list of values that it replaced.
+        The result of a read is the list of values that it returned. The result of a write is the list of values that it
+        replaced.
         """
         raw = self._world.history()
-        return self._told(History._of(raw, self._by_clients(raw), self._spec))
+        return self._told(History._of(raw, self._client_operations(raw), self._spec))
 
-    def _by_clients(self, raw: Mapping[str, Any]) -> Any:
-        """Which operations are clients'."""
-        asked = np.array([kind in OPERATIONS for kind in raw["kinds"]], dtype=bool)
-        chosen = asked[raw["kind"]] if len(raw["kind"]) else np.zeros(0, dtype=bool)
+    def _client_operations(self, raw: Mapping[str, Any]) -> Any:
+        """Return a mask of the client operations in a raw history."""
+        is_client_kind = np.array([kind in OPERATIONS for kind in raw["kinds"]], dtype=bool)
+        chosen = is_client_kind[raw["kind"]] if len(raw["kind"]) else np.zeros(0, dtype=bool)
         chosen[: self._asked_before] = False
         return chosen
 
     def staleness(self) -> list[StaleRead]:
-        """Return the reads that missed answered writes, and since when: :meth:`History.staleness`."""
+        """Return the reads that missed an acknowledged write, and how stale each was. See :meth:`History.staleness`."""
         return self.history.staleness()
 
     def lost(self) -> list[Operation]:
-        """Return the answered writes that are gone: no node has them, and nobody who had read them replaced them.
+        """Return the lost updates: acknowledged writes that no node stores and that no client knowingly overwrote.
 
-        Nodes that are down count with what is on their disks, unless they were removed as lost; hints count, too. A
-        delete is gone if something that it deleted is back. It looks at every key of every node.
+        The search includes hints and the disks of nodes that are down, except for nodes that were removed as lost. A
+        delete counts as lost if a value that it deleted has been resurrected. This method scans every key on every
+        node.
 
         Examples
         --------
@@ -583,20 +594,20 @@ class Dynamo(ClientCluster):
             for key, record in records:
                 held.setdefault(key, []).extend(record["siblings"])
         raw = self._world.history()
-        chosen = self._by_clients(raw)
+        chosen = self._client_operations(raw)
         puts: dict[int, Any] = {}
         deletes: dict[str, list[Any]] = {}
-        unsure: dict[str, int] = {}  # the last delete of a key of which nobody knows whether it took effect
+        unknown_deletes: dict[str, int] = {}  # for each key, the last delete whose outcome is unknown
         for row in np.flatnonzero(chosen).tolist():
             key, is_delete = raw["key"][row], raw["kinds"][raw["kind"][row]] == "delete"
-            kind, answer = self._answer(row)
+            kind, answer = self._reply_of(row)
             if kind == "put":
                 puts[row] = answer
-                if is_delete:  # its tombstone may be forgotten since
+                if is_delete:  # its tombstone may have been garbage collected since
                     seen = (answer["context"] or {"seen": []})["seen"]
                     deletes.setdefault(key, []).append({**answer, "seen": seen})
             elif is_delete and answer.get("spread", kind == "pending"):
-                unsure[key] = row
+                unknown_deletes[key] = row
         for row in np.flatnonzero(chosen).tolist():
             key, put = raw["key"][row], puts.get(row)
             versions, dead = held.get(key, []), deletes.get(key, [])
@@ -605,19 +616,19 @@ class Dynamo(ClientCluster):
             elif own := [it for it in dead if name_of(it) == name_of(put)]:
                 chosen[row] = any(has_write(own, name_of(it)) for it in versions)
             else:
-                chosen[row] = row > unsure.get(key, -1) and not has_write(dead, name_of(put))
+                chosen[row] = row > unknown_deletes.get(key, -1) and not has_write(dead, name_of(put))
         return list(History._of(raw, chosen, self._spec))
 
-    def _answer(self, row: int) -> tuple[str, Mapping[str, Any]]:
-        """The kind of the answer to an operation, and what it says."""
+    def _reply_of(self, row: int) -> tuple[str, Mapping[str, Any]]:
+        """Return the kind and the fields of the reply to the operation in ``row``."""
         answer = (self._world.op(row)["reply"] or {"dynamo": {"pending": {}}})["dynamo"]
         return next(iter(answer.items())) if isinstance(answer, Mapping) else (answer, {})
 
     def _latest(self, key: str, values: Sequence[Any]) -> Any:
-        """Of the values that were read of a key the one that was written last."""
+        """Return the most recently written value among the ``values`` that were read from a key."""
         raw = self._world.history()
-        rows = [row for row in np.flatnonzero(self._by_clients(raw)).tolist() if raw["key"][row] == key]
-        puts = {row: answer for row in rows for kind, answer in (self._answer(row),) if kind == "put"}
+        rows = [row for row in np.flatnonzero(self._client_operations(raw)).tolist() if raw["key"][row] == key]
+        puts = {row: answer for row in rows for kind, answer in (self._reply_of(row),) if kind == "put"}
         known = [{**it, "seen": it["context"]["seen"]} for it in puts.values() if it["context"]]
 
         def is_replaced(row: int) -> bool:
@@ -637,7 +648,7 @@ class Dynamo(ClientCluster):
 
 
 def _members(ring: Mapping[str, Any]) -> list[str]:
-    """The names of the members of a ring."""
+    """Return the names of the members of a ring."""
     members = [it["node"] for it in ring["members"]]
     for step in ring.get("steps", ()):
         if "join" in step:
@@ -666,11 +677,11 @@ def _ring(
         if name not in names:
             raise ParameterError(f"racks[{name!r}]", name, f"one of {', '.join(names)}")
     rack = {name: units.text(it, f"racks[{name!r}]", "the name of a rack") for name, it in (racks or {}).items()}
-    usual = 1 if even else 64
+    default = 1 if even else 64
     return {
         "members": [{"node": name, "name": name, "rack": rack.get(name)} for name in names],
         "n": copies,
-        "tokens": usual if tokens is None else units.count(tokens, "tokens", most=2**14),
+        "tokens": default if tokens is None else units.count(tokens, "tokens", most=2**14),
         "even": even,
         "partitions": partitions,
         "steps": [],
@@ -680,18 +691,18 @@ def _ring(
 def _check_size(config: Mapping[str, Any], members: int, *, compares: bool) -> None:
     """Refuse a ring, or Merkle trees if nodes compare them, that would not fit into memory."""
     ring = config["ring"]
-    if (tokens := members * ring["tokens"]) > MOST_TOKENS:
-        raise ParameterError("tokens", ring["tokens"], f"at most {MOST_TOKENS // members:,} with {members:,} nodes")
-    if (replicas := (ring["partitions"] or tokens) * ring["n"]) > MOST_TOKENS:
-        allowed = f"at most {MOST_TOKENS // ring['n']:,} with n={ring['n']}; None makes one for each token"
+    if (tokens := members * ring["tokens"]) > MAX_TOKENS:
+        raise ParameterError("tokens", ring["tokens"], f"at most {MAX_TOKENS // members:,} with {members:,} nodes")
+    if (replicas := (ring["partitions"] or tokens) * ring["n"]) > MAX_TOKENS:
+        allowed = f"at most {MAX_TOKENS // ring['n']:,} with n={ring['n']}; None makes one for each token"
         raise ParameterError("partitions", ring["partitions"], allowed)
-    if compares and replicas * config["leaves"] > MOST_LEAVES:
-        allowed = f"at most {MOST_LEAVES // replicas:,}: each of {replicas:,} replicas of partitions has a Merkle tree"
+    if compares and replicas * config["leaves"] > MAX_LEAVES:
+        allowed = f"at most {MAX_LEAVES // replicas:,}: each of {replicas:,} replicas of partitions has a Merkle tree"
         raise ParameterError("leaves", config["leaves"], allowed)
 
 
-def _every(period: Duration | None, parameter: str) -> int | None:
-    """How often something happens, in nanoseconds; None: never."""
+def _interval(period: Duration | None, parameter: str) -> int | None:
+    """Convert an optional interval to nanoseconds. None, which means never, is passed through."""
     return None if period is None else units.positive(period, parameter)
 
 

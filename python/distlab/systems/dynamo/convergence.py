@@ -9,23 +9,23 @@ if TYPE_CHECKING:
 
 __all__ = ["read_until_settled"]
 
-MOST_ROUNDS = 50
-"""The most rounds of reads. More than two are made only while messages are lost or time out."""
+MAX_ROUNDS = 50
+"""The maximum number of rounds of reads. More than two are needed only while messages are lost or time out."""
 
 
 def read_until_settled(shop: Dynamo, keys: list[str], pause: float) -> float:
-    """Let all clients read all keys in rounds of ``pause`` seconds. Return the time at which the second round began.
+    """Make all clients read all keys in rounds of ``pause`` seconds. Return the start time of the second round.
 
     The first round repairs the replicas, so the reads of the second must agree. But a read or its repair can be lost
     or time out even after all faults are repaired. Keys whose reads differ are therefore read again, until two rounds
     in a row were undisturbed.
     """
     clients, since, calm_rounds = [shop.client(name) for name in shop.clients], shop.now, 0
-    for number in range(MOST_ROUNDS):
-        before, unreachable = _mishaps(shop), any(shop.status(it).get("unreachable") for it in shop.nodes)
+    for number in range(MAX_ROUNDS):
+        before, unreachable = _disturbances(shop), any(shop.status(it).get("unreachable") for it in shop.nodes)
         reads = [[client.get(key) for key in keys] for client in clients]
         shop.run_for(pause)
-        calm_rounds = 0 if unreachable or _mishaps(shop) != before else calm_rounds + 1
+        calm_rounds = 0 if unreachable or _disturbances(shop) != before else calm_rounds + 1
         if number == 0:
             since = shop.now
             continue
@@ -36,7 +36,7 @@ def read_until_settled(shop: Dynamo, keys: list[str], pause: float) -> float:
     return since
 
 
-def _mishaps(shop: Dynamo) -> int:
+def _disturbances(shop: Dynamo) -> int:
     """Count the lost messages and the timeouts so far."""
     metrics = shop.metrics
     return int(metrics["lost"] + metrics["notes"].get("unreachable", 0))

@@ -1,4 +1,4 @@
-"""The rules of Dynamo that mutants break, and the runs in which that shows."""
+"""Dynamo's mutants (deliberate bugs), and a scenario that exposes each."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ MUTANTS = (
 
 
 def _delete_while_an_owner_is_down(shop: Any) -> None:
-    """An owner misses a delete, and the others forget it before that one is back."""
+    """Schedule a delete that one owner misses, so that the others remove the tombstone while that owner is down."""
     ann = shop.client("ann")
     ann.put("x", 1)
     shop.at("1s").crash("n2").at("1.5s").do(lambda it: it.client("ann").delete("x"))
 
 
 def _delete_and_write_again(shop: Any) -> None:
-    """A key is forgotten everywhere, and then written by somebody who has never read it, several times."""
+    """Schedule several cycles of a blind write and a delete whose tombstone is then removed from all nodes."""
     for second in range(0, 9, 2):
         shop.at(second + 0.1).do(lambda it, value=second: it.client("ann").put("x", value, context=None))
         shop.at(second + 0.5).do(lambda it: it.client("ann").delete("x"))

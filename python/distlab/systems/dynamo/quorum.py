@@ -1,4 +1,4 @@
-"""Quorums of N, R and W: how likely a read is to miss the last write, and how long both take."""
+"""Probabilistically bounded staleness (PBS): the probability of stale reads, and the latencies, of N/R/W quorums."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ from ...units import Duration, Rate
 
 __all__ = ["Quorum", "Staleness"]
 
-MOST_REPLICAS = 1_000
-MOST_TRIALS = 100_000_000
+MAX_REPLICAS = 1_000
+MAX_TRIALS = 100_000_000
 
 _TRIAL_BYTES = 40
-"""The three results of a trial, and two copies that are made to evaluate them."""
+"""The memory for one trial: its three results, and two temporary copies for evaluating them."""
 
 _SSD = Mixture((0.9122, Pareto("235us", 10)), (0.0878, Exponential(1e-3 / 1.66)))
 _DISK = Mixture((0.38, Pareto("1.05ms", 1.51)), (0.62, Exponential(1e-3 / 0.183)))
@@ -35,18 +35,18 @@ _DISK = Mixture((0.38, Pareto("1.05ms", 1.51)), (0.62, Exponential(1e-3 / 0.183)
 
 @dataclass(frozen=True, repr=False)
 class Quorum(Savable):
-    """``n`` replicas, of which ``r`` must answer a read and ``w`` acknowledge a write.
+    """A quorum configuration: ``n`` replicas, of which ``r`` must respond to a read and ``w`` acknowledge a write.
 
-    If ``r + w > n``, every read asks a replica that has the last write. Otherwise a read may miss it, and this class
-    says how likely that is: by formula, for replicas chosen at random, or by simulation, for delays that you have
-    measured.
+    If ``r + w > n``, every read reaches a replica that has the last write. Otherwise a read may be stale, and this
+    class computes the probability: by formula for randomly chosen replicas, or by Monte Carlo simulation for given
+    message delays.
 
     Parameters
     ----------
     n : int
-        How many replicas there are, up to 1,000.
+        The number of replicas, up to 1,000.
     r, w : int
-        How many of them must answer a read, and acknowledge a write: from 1 to ``n``.
+        The sizes of the read and write quorums, from 1 to ``n``.
 
     Attributes
     ----------
@@ -87,13 +87,13 @@ class Quorum(Savable):
     )
 
     def __post_init__(self) -> None:
-        units.count(self.n, "n", most=MOST_REPLICAS)
+        units.count(self.n, "n", most=MAX_REPLICAS)
         units.count(self.r, "r", most=self.n)
         units.count(self.w, "w", most=self.n)
 
     @property
     def strict(self) -> bool:
-        """Whether ``r + w > n``: every read asks a replica that has the last write."""
+        """Whether ``r + w > n``, so that every read quorum overlaps every write quorum."""
         return self.r + self.w > self.n
 
     def fresh(
@@ -115,9 +115,9 @@ class Quorum(Savable):
         Parameters
         ----------
         after : duration
-            How long after the answer to the write the read begins.
+            The time from the acknowledgement of the write to the start of the read.
         k : int
-            How many of the last writes count as fresh.
+            The number of most recent writes that count as fresh.
         write, other, local, trials, seed
             As for :meth:`simulate`.
 
@@ -145,12 +145,13 @@ class Quorum(Savable):
         return self.simulate(write, other, local=local, trials=trials, seed=seed).fresh(after)
 
     def monotonic(self, writes: Rate = 1.0, reads: Rate = 1.0) -> float:
-        """Return the probability that a client reads nothing older than it has read before.
+        """Return the probability of monotonic reads: that a client's read is not older than its previous one.
 
         Parameters
         ----------
         writes, reads : float or str
-            How often any client writes the key, and this one reads it, per second or as text such as ``"30/min"``.
+            The rate at which all clients write the key, and at which this client reads it: per second, or a string such
+            as ``"30/min"``.
 
         Examples
         --------
@@ -169,16 +170,16 @@ class Quorum(Savable):
         Parameters
         ----------
         write : Distribution, duration, or pair of durations
-            How long a write takes to reach a replica and to be stored there.
+            The time for a write to reach a replica and be stored there.
         other : Distribution, duration, or pair of durations, optional
-            How long the other messages take: acknowledgements of writes, requests to read, and answers to them. By
-            default as ``write``.
+            The delay of the other messages: write acknowledgements, read requests and read responses. By default the
+            same as ``write``.
         local : pair of the same, optional
-            ``(write, other)`` of a coordinator's own copy. The coordinators of a write and of the read after it are
-            then replicas, each drawn at random; ``(0, 0)`` is a node that stores and reads its own copy at once. None:
-            the coordinators are not replicas.
+            The delays ``(write, other)`` to a coordinator's own replica. The write and the read then each have a random
+            replica as coordinator. With ``(0, 0)``, local accesses take no time. With None, coordinators are not
+            replicas.
         trials : int
-            How many writes, up to 100,000,000. Each needs about 40 bytes of memory.
+            The number of writes, up to 100,000,000. Each needs about 40 bytes of memory.
         seed : int
             The seed of the simulation.
 
@@ -189,7 +190,7 @@ class Quorum(Savable):
         >>> f"{found.write.quantile(0.999) * 1e3:.0f} ms for a write, fresh after {found.until(0.999) * 1e3:.0f} ms"
         '21 ms for a write, fresh after 48 ms'
         """
-        count = units.count(trials, "trials", most=MOST_TRIALS)
+        count = units.count(trials, "trials", most=MAX_TRIALS)
         fits(_TRIAL_BYTES * count, "trials", count)
         both = [distribution(write, "write")]
         both.append(both[0] if other is None else distribution(other, "other"))
@@ -197,15 +198,15 @@ class Quorum(Savable):
         if local is not None:
             if not isinstance(local, tuple | list) or len(local) != 2:
                 raise ParameterError("local", local, "a pair (write, other) of distributions or durations")
-            one, two = (distribution(it, f"local[{place}]") for place, it in enumerate(local))
+            one, two = (distribution(it, f"local[{index}]") for index, it in enumerate(local))
             own = (one, two, two, two)
         shape = (self.n, self.r, self.w)
         found = quorum_trials(shape, (both[0], *3 * both[1:]), own, count, units.seed(seed))
         return Staleness(self, *found)
 
     def __repr__(self) -> str:
-        says = "> n, so a read sees the last write" if self.strict else "<= n, so a read may miss the last write"
-        return f"<Quorum of {self.n}, r={self.r}, w={self.w}: r + w {says}>"
+        verdict = "> n, so a read sees the last write" if self.strict else "<= n, so a read may miss the last write"
+        return f"<Quorum of {self.n}, r={self.r}, w={self.w}: r + w {verdict}>"
 
 
 class Staleness(Savable):
@@ -214,7 +215,7 @@ class Staleness(Savable):
     Attributes
     ----------
     quorum : Quorum
-        What was simulated.
+        The simulated quorum configuration.
     """
 
     def __init__(
@@ -225,24 +226,24 @@ class Staleness(Savable):
 
     @cached_property
     def write(self) -> Latency:
-        """How long each write took, in seconds."""
+        """The latency of each write, in seconds."""
         return Latency(self._written / units.SECOND)
 
     @cached_property
     def read(self) -> Latency:
-        """How long each read took, in seconds."""
+        """The latency of each read, in seconds."""
         return Latency(self._read / units.SECOND)
 
     def fresh(self, after: Duration = 0.0) -> float:
-        """Return the probability that a read which begins so long after the answer to a write returns it."""
+        """Return the probability that a read which starts ``after`` a write's acknowledgement returns that write."""
         count = np.count_nonzero(self._fresh_after <= nanoseconds(after, "after"))
         return float(count / len(self._fresh_after))
 
     def until(self, probability: float) -> float:
-        """Return how long after the answer to a write, in seconds, reads return it with this probability."""
+        """Return the seconds after a write's acknowledgement from which reads are fresh with this probability."""
         share = units.probability(probability, "probability")
-        place = max(int(np.ceil(share * len(self._fresh_after))) - 1, 0)
-        return max(float(np.partition(self._fresh_after, place)[place]) / units.SECOND, 0.0)
+        index = max(int(np.ceil(share * len(self._fresh_after))) - 1, 0)
+        return max(float(np.partition(self._fresh_after, index)[index]) / units.SECOND, 0.0)
 
     def __repr__(self) -> str:
         return (

@@ -1,4 +1,4 @@
-"""Versions of a key, and the context that a client writes with."""
+"""The versions of a key, and the causal context that a client passes with a write."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ class Version(NamedTuple):
     value : object
         The value; None if the key is deleted.
     clock : dict of str to int
-        How many writes of each node are part of its history. Writes that are not preceded by all earlier ones of the
-        same node are listed under ``"+"``, as pairs of a node and the number of the write.
+        The version vector: for each node, the number of its writes in the version's causal history. Writes that follow
+        a gap in a node's sequence are listed under ``"+"``, as pairs of a node and the number of the write.
     deleted : bool
         Whether it is a tombstone.
     """
@@ -31,7 +31,7 @@ class Version(NamedTuple):
 
 
 class VersionContext(Savable):
-    """What a client has read of a key. A write with this context replaces exactly that.
+    """The causal context of a read. A write with this context replaces exactly the versions that were read.
 
     Attributes
     ----------
@@ -61,19 +61,19 @@ class VersionContext(Savable):
 
 
 def actor_name(actor: Mapping[str, Any]) -> str:
-    """Return the name under which a node counts its writes: ``B``, and after it has forgotten some, ``B#2``."""
+    """Return the display name of an actor: ``B``, or ``B#2`` after node B has started a new epoch or lost its disk."""
     disk, turn = actor["disk"], actor["turn"]
     number = turn if disk == 1 else disk if turn == 1 else f"{disk}.{turn}"
     return str(actor["node"]) if number == 1 else f"{actor['node']}#{number}"
 
 
 def _is_client(actor: Mapping[str, Any]) -> bool:
-    """Return whether it names requests: clocks count the writes that nodes have taken."""
+    """Return whether an actor is a client. Clocks show only the dots of servers, not request IDs."""
     return bool(actor["turn"] == 0)
 
 
 def clock_of(data: Mapping[str, Any], dots: Iterable[Mapping[str, Any]] = ()) -> dict[str, Any]:
-    """Return what a context or version has seen as a clock; with a vector clock, that clock."""
+    """Return the causal history of a context or version as a version vector, or its vector clock if it has one."""
     if entries := data.get("clock"):
         return {actor_name(it["actor"]): it["count"] for it in entries}
     runs = [(it["actor"], it["first"], it["last"]) for it in data["seen"]]
@@ -90,7 +90,7 @@ def clock_of(data: Mapping[str, Any], dots: Iterable[Mapping[str, Any]] = ()) ->
 
 
 def version_of(data: Mapping[str, Any]) -> Version:
-    """Return a version as users see it."""
+    """Convert a version from the simulator's format into a :class:`Version`."""
     stamp = data["stamp"]
     if isinstance(stamp, Mapping) and "clock" in stamp:
         clock = clock_of({"clock": stamp["clock"]})
@@ -100,13 +100,13 @@ def version_of(data: Mapping[str, Any]) -> Version:
 
 
 def name_of(write: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the name of a version, or of an answered write: the one that its client has given it, if there is one."""
+    """Return the ID of a version or an acknowledged write: its request ID if it has one, otherwise its dot."""
     name: Mapping[str, Any] = write["request"] or write["dot"]
     return name
 
 
 def has_write(versions: Sequence[Mapping[str, Any]], name: Mapping[str, Any]) -> bool:
-    """Return whether a write is one of these versions, or its place was taken by somebody who had seen it."""
+    """Return whether the write with the ID ``name`` is one of these versions or in the causal history of one."""
     return any(
         name_of(it) == name
         or any(run["actor"] == name["actor"] and run["first"] <= name["count"] <= run["last"] for run in it["seen"])
@@ -115,7 +115,7 @@ def has_write(versions: Sequence[Mapping[str, Any]], name: Mapping[str, Any]) ->
 
 
 def short_version(data: Mapping[str, Any]) -> str:
-    """Return a version in the notation of the notes: ``milk [A1 B2]``."""
+    """Format a version with its clock, such as ``milk [A1 B2]``."""
     version = version_of(data)
     beyond = version.clock.get("+", ())
     counts = [f"{name}{count}" for name, count in (*version.clock.items(), *beyond) if name != "+"]

@@ -1,4 +1,4 @@
-"""Spanner: transactions over groups of replicas, in the order of real time (notes 2.13)."""
+"""Spanner: externally consistent transactions over replicated groups, using TrueTime (lecture notes, 2.13)."""
 
 from ... import _moved
 from .client import SpannerClient, SpannerRead, SpannerSteps, SpannerTransaction

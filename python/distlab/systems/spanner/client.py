@@ -1,4 +1,4 @@
-"""Clients of Spanner: transactions as a whole or step by step, reads without locks, reads of the past."""
+"""Spanner clients: one-shot and interactive transactions, read-only transactions and snapshot reads."""
 
 from __future__ import annotations
 
@@ -36,107 +36,108 @@ class SpannerTransaction(Op):
     groups : list of str or None
         The groups that took part, in the order in which the transaction first used them.
     coordinator : str or None
-        The group that decided: that of the last key.
+        The group that coordinated the commit, which is the group of the last key.
     waited : float or None
-        How long the answer waited for the clock, in seconds, after the commit was in the log.
+        The commit wait in seconds: the time from logging the commit until its timestamp had certainly passed.
     reason : str or None
-        If it was aborted, why: ``"wounded"`` (an older transaction needed its locks), ``"lost"`` (its locks were lost
-        with their leader, or with its client, which was down), ``"deadlock"``, ``"silent"``, ``"rollback"`` (``take``
-        of too much), ``"wrong_type"``.
+        The reason for an abort: ``"wounded"`` (an older transaction needed its locks), ``"lost"`` (its locks were lost
+        because their leader or its client crashed), ``"deadlock"``, ``"silent"`` (it timed out), ``"rollback"``
+        (``take`` of too much), or ``"wrong_type"``.
     attempts : int
-        How many attempts it took; 0 until it has ended.
+        The number of attempts, or 0 until the transaction has ended.
     accesses : list of (str, key, value)
-        What it read and wrote, once it has ended: ``("r", key, value), ("w", key, value), ("append", key, element)``.
+        The reads and writes, once the transaction has ended:
+        ``("r", key, value), ("w", key, value), ("append", key, element)``.
     """
 
     _cluster: Spanner
 
-    def _ended(self, what: str) -> dict[str, Any]:
+    def _reply_fields(self, kind: str) -> dict[str, Any]:
         reply = self.reply["spanner"] if isinstance(self.reply, dict) else {}
-        found = reply.get(what, {}) if isinstance(reply, dict) else {}
+        found = reply.get(kind, {}) if isinstance(reply, dict) else {}
         return found if isinstance(found, dict) else {}
 
     @property
     def result(self) -> list[Any] | None:
-        done = self._ended("committed")
+        done = self._reply_fields("committed")
         return [value for kind, _, value in done["accesses"] if kind == "r"] if done else None
 
     @property
     def stamp(self) -> float | None:
-        done = self._ended("committed")
+        done = self._reply_fields("committed")
         return units.seconds(done["stamp"]) if done else None
 
     @property
     def groups(self) -> list[str] | None:
-        done = self._ended("committed")
+        done = self._reply_fields("committed")
         return [self._cluster.groups[it] for it in done["groups"]] if done else None
 
     @property
     def coordinator(self) -> str | None:
-        done = self._ended("committed")
+        done = self._reply_fields("committed")
         return self._cluster.groups[done["coordinator"]] if done else None
 
     @property
     def waited(self) -> float | None:
-        done = self._ended("committed")
+        done = self._reply_fields("committed")
         return units.seconds(done["waited"]) if done else None
 
     @property
     def reason(self) -> str | None:
-        if self._ended("refused"):  # its client knows no such transaction
+        if self._reply_fields("refused"):  # the client has no such transaction
             return "lost"
-        reason = self._ended("aborted").get("reason")
+        reason = self._reply_fields("aborted").get("reason")
         return None if reason is None else str(reason)
 
     @property
     def attempts(self) -> int:
-        return int((self._ended("committed") or self._ended("aborted")).get("attempts", 0))
+        return int((self._reply_fields("committed") or self._reply_fields("aborted")).get("attempts", 0))
 
     @property
     def accesses(self) -> list[tuple[Any, ...]]:
-        done = self._ended("committed") or self._ended("aborted")
+        done = self._reply_fields("committed") or self._reply_fields("aborted")
         return [tuple(it) for it in done.get("accesses", ())]
 
 
 class SpannerRead(Op):
-    """A read without locks. It may still be running.
+    """A lock-free read: a read-only transaction or a snapshot read. It may still be running.
 
     Attributes
     ----------
     result : list or None
-        The values of the keys, in the order in which they were asked for; None for a key that was never written.
+        The values, in the order of the keys. A key that was never written has None.
     stamp : float or None
         The timestamp of the read, in seconds: the values are those of that time.
     reason : str or None
-        If it failed, why: for example, because time masters have found the client's clock to be wrong.
+        The reason for a failure: for example, the time masters have found the client's clock to be faulty.
     """
 
-    def _said(self, what: str) -> dict[str, Any]:
+    def _reply_fields(self, kind: str) -> dict[str, Any]:
         reply = self.reply["spanner"] if isinstance(self.reply, dict) else {}
-        found: dict[str, Any] = reply.get(what, {}) if isinstance(reply, dict) else {}
+        found: dict[str, Any] = reply.get(kind, {}) if isinstance(reply, dict) else {}
         return found
 
     @property
     def result(self) -> list[Any] | None:
-        found = self._said("values")
+        found = self._reply_fields("values")
         return list(found["values"]) if found else None
 
     @property
     def stamp(self) -> float | None:
-        found = self._said("values")
+        found = self._reply_fields("values")
         return units.seconds(found["stamp"]) if found else None
 
     @property
     def reason(self) -> str | None:
-        reason = self._said("refused").get("reason")
+        reason = self._reply_fields("refused").get("reason")
         return None if reason is None else str(reason)
 
 
 class SpannerSteps:
-    """A transaction that goes step by step, as :meth:`SpannerClient.begin` returns it.
+    """An interactive read-write transaction, which :meth:`SpannerClient.begin` returns.
 
-    What it has read stays locked until it ends: others can read it, but not write it. What it writes stays at the
-    client until it commits.
+    The keys that it reads stay locked until it ends: other transactions can read them, but not write them. Its writes
+    are buffered at the client until it commits.
 
     Examples
     --------
@@ -158,15 +159,15 @@ class SpannerSteps:
         self._written: dict[str, Any] = {}
         self._ended: str | None = None
 
-    def _still_open(self) -> None:
+    def _check_open(self) -> None:
         if self._ended is not None:
             raise ParameterError("transaction", self, "one that has not ended", f"this transaction has {self._ended}")
 
-    def _ask(self, call: Any) -> Op:
+    def _submit(self, call: Any) -> Op:
         return self._cluster.call(self._client, {"spanner": call})
 
     def _wait(self, op: Op) -> Op:
-        """Runs the cluster until a call is answered."""
+        """Run the cluster until ``op`` completes, unless it is in manual mode."""
         if not self._cluster.manual:
             self._cluster.run_until(op)
         return op
@@ -177,28 +178,28 @@ class SpannerSteps:
         Returns
         -------
         object
-            The value: what this transaction has written itself, or else the last committed one.
+            The transaction's own buffered write of the key, or else the last committed value.
 
         Raises
         ------
         TransactionAborted
-            If the transaction was aborted, or the group does not answer.
+            If the transaction was aborted, or the group does not respond.
         ManualModeError
             If the cluster is in manual mode, and the value would have to come from a group.
         """
-        self._cluster._group_of(key, "key")
-        self._still_open()
+        self._cluster._check_key(key, "key")
+        self._check_open()
         if key in self._written:
             value = deepcopy(self._written[key])
         elif self._cluster.manual:
-            raise ManualModeError("get() waits for an answer, which does not come by itself in manual mode")
+            raise ManualModeError("get() must wait for a response, but manual mode delivers no messages by itself")
         else:
-            op = self._wait(self._ask({"get": {"txn": self._txn, "key": key}}))
+            op = self._wait(self._submit({"get": {"txn": self._txn, "key": key}}))
             reply = op.reply["spanner"] if op.reply else {}
             if "got" not in reply:
-                self._ended = "been aborted" if "aborted" in reply else "got no answer"
+                self._ended = "been aborted" if "aborted" in reply else "received no response"
                 if op.reply is None and self._cluster.up(self._client):
-                    self._ask({"rollback": {"txn": self._txn}})  # or its client would keep its locks
+                    self._submit({"rollback": {"txn": self._txn}})  # otherwise the client would keep its locks
                 raise TransactionAborted(reply.get("aborted", {}).get("reason", "silent"))
             value = reply["got"]["value"]
         self._ops.append({"get": {"key": key}})
@@ -207,31 +208,31 @@ class SpannerSteps:
     def put(self, key: str, value: Any) -> None:
         """Write a key when the transaction commits.
 
-        The value is None, True or False, an integer of 64 bits, text, or a list of these.
+        The value is None, a bool, a 64-bit integer, a string, or a list of these.
         """
-        self._cluster._group_of(key, "key")
-        self._still_open()
-        kept = _kept(value)
-        self._ops.append(_operation(("put", key, kept)))
-        self._written[key] = kept
+        self._cluster._check_key(key, "key")
+        self._check_open()
+        stored = _stored_value(value)
+        self._ops.append(_operation(("put", key, stored)))
+        self._written[key] = stored
 
     def commit(self) -> SpannerTransaction:
         """Commit. Runs the cluster until the outcome is known, for a minute at most.
 
-        Without an answer the status of the result is ``"pending"``: it may still commit.
+        If no response arrives, the result's status is ``"pending"``, and the transaction may still commit.
         """
-        self._still_open()
+        self._check_open()
         if not self._ops:
             raise ParameterError("transaction", self, "one that has read or written something")
-        op = self._ask({"commit": {"txn": self._txn, "ops": self._ops}})
+        op = self._submit({"commit": {"txn": self._txn, "ops": self._ops}})
         self._ended = "ended"
         return SpannerTransaction(self._cluster, self._wait(op).number)
 
     def rollback(self) -> None:
         """Abort the transaction, and release its locks."""
-        self._still_open()
+        self._check_open()
         self._ended = "been rolled back"
-        self._wait(self._ask({"rollback": {"txn": self._txn}}))
+        self._wait(self._submit({"rollback": {"txn": self._txn}}))
 
     def __enter__(self) -> SpannerSteps:
         return self
@@ -242,9 +243,9 @@ class SpannerSteps:
         Raises
         ------
         TransactionAborted
-            If nothing of it took effect.
+            If the transaction aborted and had no effect.
         TransactionPending
-            If there is no answer: it may still take effect.
+            If no response arrived. The transaction may still commit.
         """
         if self._ended is None and (kind is not None or not self._ops):
             self.rollback()
@@ -260,19 +261,19 @@ class SpannerSteps:
 
 
 def name_of(txn: Any) -> str:
-    """The name of a transaction: ``client.count``, or ``client.incarnation.count`` after the client's first crash."""
+    """Format a transaction ID as ``client.count``, or as ``client.incarnation.count`` once the client has crashed."""
     client, seq = (txn["client"], txn["seq"]) if isinstance(txn, dict) else txn
     incarnation, count = (seq >> 32) + 1, seq & 0xFFFF_FFFF
     return f"{client}.{count}" if incarnation == 1 else f"{client}.{incarnation}.{count}"
 
 
-def _kept(value: Any) -> Any:
-    """A value as a group keeps it; others are refused."""
+def _stored_value(value: Any) -> Any:
+    """Validate a value, and convert it to the plain form in which a group stores it."""
     allowed = "None, True or False, an integer of 64 bits, text, or a list of these"
     if isinstance(value, np.generic | np.ndarray):
         value = value.tolist()
     if isinstance(value, list | tuple):
-        return [_kept(it) for it in value]
+        return [_stored_value(it) for it in value]
     if value is None or isinstance(value, bool):
         return value
     if isinstance(value, Integral):
@@ -281,7 +282,7 @@ def _kept(value: Any) -> Any:
 
 
 class SpannerClient:
-    """A client of Spanner: a node of its own, which runs transactions and repeats those that are aborted."""
+    """A client node, which runs transactions and retries those that abort. :meth:`Spanner.client` creates it."""
 
     def __init__(self, cluster: Spanner, name: str) -> None:
         self._cluster = cluster
@@ -318,13 +319,13 @@ class SpannerClient:
             raise ParameterError("ops", ops, "at least one operation")
         for op in listed:
             ((_, fields),) = op.items()
-            self._cluster._group_of(fields["key"], "ops")
+            self._cluster._check_key(fields["key"], "ops")
         with units.called("ops", "call.spanner.run.ops"):
-            asked = self._cluster.call(self.name, {"spanner": {"run": {"ops": listed}}})
-        return SpannerTransaction(self._cluster, asked.number)
+            op = self._cluster.call(self.name, {"spanner": {"run": {"ops": listed}}})
+        return SpannerTransaction(self._cluster, op.number)
 
     def begin(self) -> SpannerSteps:
-        """Begin a transaction that goes step by step."""
+        """Begin an interactive transaction, whose reads and writes you issue one by one."""
         op = self._cluster.call(self.name, {"spanner": "begin"})
         if not self._cluster.manual:
             self._cluster.run_until(op)
@@ -335,7 +336,7 @@ class SpannerClient:
     def read(
         self, keys: Iterable[str] | str, *, at: Duration | None = None, staleness: Duration | None = None
     ) -> SpannerRead:
-        """Read keys without locks: all values are those of one time.
+        """Read a consistent snapshot of some keys, without locks.
 
         Parameters
         ----------
@@ -344,7 +345,7 @@ class SpannerClient:
         at : duration, optional
             The timestamp to read at, in the past. By default the values are the latest.
         staleness : duration, optional
-            Instead of ``at``: how long ago. Reads of the past are answered by the nearest replica.
+            An alternative to ``at``: the age of the snapshot. With either, the nearest replica serves the read.
 
         Returns
         -------
@@ -371,9 +372,9 @@ class SpannerClient:
         if not given:
             raise ParameterError("keys", keys, "at least one key")
         for key in given:
-            self._cluster._group_of(key, "keys")
+            self._cluster._check_key(key, "keys")
         if at is not None and staleness is not None:
-            raise ParameterError("staleness", staleness, "None beside at: one says when, the other how long ago")
+            raise ParameterError("staleness", staleness, "None when at is given, because both set the read timestamp")
         call: Any = {"read": {"keys": given}}
         if at is not None or staleness is not None:
             now, keep = self._cluster._latest_at(self.name), self._cluster._config["keep"]

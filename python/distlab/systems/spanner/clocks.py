@@ -1,4 +1,4 @@
-"""The time masters of Spanner, and what nodes know of them."""
+"""The configuration of Spanner's time masters, and of the TrueTime daemons on its other nodes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ..timekeeping.cluster import interval, tolerance
 
 __all__ = ["masters"]
 
-USUAL: Mapping[str, Any] = {
+DEFAULTS: Mapping[str, Any] = {
     "gps": 2,
     "atomic": 1,
     "poll": "30s",
@@ -26,25 +26,25 @@ USUAL: Mapping[str, Any] = {
 
 
 def masters(options: Mapping[str, Any], zones: Sequence[str]) -> tuple[dict[str, Any], list[dict[str, Any]]]:
-    """Return the masters of all zones as nodes, zone by zone, and for each zone the daemon of its other nodes.
+    """Return the time masters of all zones as nodes, and the daemon configuration for each zone.
 
-    A daemon asks the masters of its own zone, and one of some others. These are fewer: an answer from far away says
-    less, and what a majority allows is to be what the near ones say.
+    A daemon polls all masters of its own zone, and one master in each of a few other zones. The remote masters are kept
+    in the minority, because their responses are less precise and should not widen the majority's interval.
     """
     if not isinstance(options, Mapping):
         raise ParameterTypeError("truetime", options, "a mapping of options of distlab.TrueTime")
     spelled = "patience" if "patience" in options else "timeout"
     options = renamed(options, {"patience": "timeout"})
     for name, value in options.items():
-        if name not in USUAL:
-            raise ParameterError(f"truetime[{name!r}]", value, "only " + ", ".join(USUAL))
-    given = {**USUAL, **options}
+        if name not in DEFAULTS:
+            raise ParameterError(f"truetime[{name!r}]", value, "only " + ", ".join(DEFAULTS))
+    given = {**DEFAULTS, **options}
     gps = units.count(given["gps"], "truetime['gps']", least=0, most=1_000)
     atomic = units.count(given["atomic"], "truetime['atomic']", least=0, most=1_000)
     if gps + atomic == 0:
         raise ParameterError("truetime['gps']", gps, "at least one master, gps or atomic")
     if (gps + atomic) * len(zones) > MOST_PEERS:
-        raise ParameterError("truetime", dict(options), f"at most {MOST_PEERS:,} masters in all zones together")
+        raise ParameterError("truetime", dict(options), f"at most {MOST_PEERS:,} masters in total")
     common = {
         "poll": interval(given["poll"], "truetime['poll']"),
         "patience": interval(given["timeout"], f"truetime[{spelled!r}]"),

@@ -42,19 +42,19 @@ from .mutants import MUTANTS, PROVOKED
 __all__ = ["HeldLock", "InDoubt", "KeyVersion", "Spanner"]
 
 SKEWED = ("clients", "all", "none")
-MOST_SERVERS = 25
-"""How many servers a zone has at most, unless it is said otherwise."""
+MAX_SERVERS = 25
+"""The default limit on the number of servers in a zone."""
 
-MOST_ZONES = 1_000
-"""The most zones."""
+MAX_ZONES = 1_000
+"""The maximum number of zones."""
 
-MOST_REPLICAS = 100_000
-"""The most replicas of all groups together."""
+MAX_REPLICAS = 100_000
+"""The maximum number of replicas of all groups together."""
 
 
 @savable
 class KeyVersion(NamedTuple):
-    """A version of a key: from ``stamp`` on, in seconds, it held ``value``."""
+    """A version of a key: the ``value`` that was committed at the timestamp ``stamp``, in seconds."""
 
     stamp: float
     value: Any
@@ -71,16 +71,16 @@ class HeldLock(NamedTuple):
 
 @savable
 class InDoubt(NamedTuple):
-    """A prepared transaction, which waits for the outcome.
+    """A prepared transaction that is waiting for the coordinator's decision.
 
     Attributes
     ----------
     transaction : str
         Its name, such as ``"ann.1"``.
     group, coordinator : str
-        The group in which it is prepared, and the group that decides.
+        The group in which it is prepared, and the group that coordinates it.
     seconds : float
-        For how long it has been prepared.
+        The time since it was prepared.
     keys : list of str
         The keys that it keeps locked.
     """
@@ -93,60 +93,61 @@ class InDoubt(NamedTuple):
 
 
 class Spanner(Cluster):
-    """A database of groups of replicas in several zones, with transactions in the order of real time.
+    """A sharded, replicated database with externally consistent transactions, modeled on Google's Spanner.
 
-    Every key belongs to a group, whose replicas agree by Raft. A transaction locks what it reads, commits in one group
-    or by two-phase commit over several, and gets a timestamp. It is answered when that time has certainly passed
-    everywhere (the commit wait): so a transaction that begins later gets a larger timestamp, and reads at a timestamp
-    need no locks.
+    Every key belongs to a group, which is replicated by Raft across zones. A transaction uses two-phase locking,
+    commits in one group or by two-phase commit across several, and gets a TrueTime timestamp. It is acknowledged only
+    when that timestamp has certainly passed (commit wait). So a transaction that begins later gets a larger timestamp,
+    and snapshot reads need no locks.
 
     Parameters
     ----------
     groups : int or list of str
-        How many groups there are (``g0, g1, ...``), or their names.
+        The number of groups (``g0, g1, ...``), or their names.
     nodes : int, optional
-        How many servers there are, spread evenly over the zones. By default every server has one replica, but there are
-        at most 25 in a zone.
+        The number of servers, spread evenly over the zones. By default each replica has its own server, up to 25
+        servers per zone.
     replicas : int
-        How many replicas each group has, in different zones if there are enough.
+        The number of replicas of each group. They are in different zones if there are enough.
     zones : int or list of str, optional
-        The zones, or how many; by default as many as replicas. Their servers are called ``us.0, us.1, ...``.
+        The names of the zones, or their number. By default there is one zone per replica. The servers of a zone ``us``
+        are called ``us.0, us.1, ...``.
     home : str, optional
-        The zone in which all groups are led at the start; by default every zone leads as many.
+        The zone of all initial leaders. By default they are spread evenly over the zones.
     servers : int, optional
-        Instead of ``nodes``: how many servers each zone has.
+        An alternative to ``nodes``: the number of servers in each zone.
     epsilon : duration, optional
         The error bound of every clock: by default 4 ms.
     truetime : mapping, optional
-        Instead of ``epsilon``: time masters in every zone, with the options ``gps, atomic, poll, timeout,
-        tolerance_ppm, atomic_tolerance_ppm, epsilon`` of :class:`distlab.TrueTime`. They are called ``us.gps0``. Nodes
-        ask those of their own zone, and fewer of others.
+        An alternative to ``epsilon``: time masters in every zone, with the options ``gps, atomic, poll, timeout,
+        tolerance_ppm, atomic_tolerance_ppm, epsilon`` of :class:`distlab.TrueTime`. They have names such as
+        ``us.gps0``. A node polls the masters of its own zone, and a smaller number from other zones.
     skewed : {"clients", "all", "none"}, optional
-        Whose clocks are wrong at the start, each by a random time of at most ``epsilon``: by default those of clients.
+        The nodes whose clocks start with a random offset of at most ``epsilon``. By default the clients.
     placement : mapping of str to str, optional
         The group of each range of keys: ``{"A": "g0", "M": "g1"}`` puts keys from A on into g0 and those from M on
         into g1. Keys before the first range belong to no group. By default keys are placed by a hash.
     lease : duration
-        How long a leader is sure that there is no other after each round of heartbeats. A new leader is elected when
-        the lease of the last one is over.
+        The duration of a leader lease, which each round of heartbeats renews. No new leader can be elected until the
+        old leader's lease expires.
     heartbeat : duration, optional
-        How often leaders send heartbeats; by default every 50 ms, or four times per lease.
+        The interval between a leader's heartbeats. By default 50 ms, or a quarter of the lease if that is shorter.
     commit_wait : bool
         Whether commits and reads wait until a timestamp has certainly passed.
     keep : duration
-        How long replaced versions are kept.
+        The time for which overwritten versions are kept for snapshot reads.
     promise : duration, optional
-        How often a leader promises that nothing earlier will be written, so that replicas can answer reads of the past
-        although nobody writes. None: only when a replica asks for it.
+        The interval at which a leader advances the safe time, so that followers can serve snapshot reads even if there
+        are no writes. With None, it does so only when a follower requests it.
     between : duration
         The additional latency between zones; ignored if you give a ``network``.
     tries : int or None
-        How often a client tries a transaction before it gives up; None: until it commits.
+        The maximum number of attempts for each transaction. With None, a client retries until it commits.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: StampsRise, ExternalConsistency, ReadsStand, PreparedLocked,
         DecidedOnce, and those of :class:`distlab.Raft` for each group.
     mutant : str, optional
-        A rule that is broken, for mutation tests: one of ``Spanner.mutants``.
+        A deliberate bug, for mutation tests: one of ``Spanner.mutants``.
     **options
         As for :class:`distlab.Cluster`.
     attempts
@@ -155,14 +156,14 @@ class Spanner(Cluster):
     Raises
     ------
     ParameterError
-        If there are no groups, a range is given to an unknown group, a zone has too few servers for the replicas of one
-        group, or ``epsilon`` or ``skewed`` is given beside ``truetime``; if there are more than 1,000 zones,
-        100,000 replicas in all, or so many servers that their configurations would not fit into memory.
+        If there are no groups, a range is assigned to an unknown group, a zone has too few servers for the replicas of
+        one group, or ``epsilon`` or ``skewed`` is combined with ``truetime``. Also if there are more than 1,000 zones,
+        more than 100,000 replicas in total, or so many servers that their configurations would not fit into memory.
 
     Notes
     -----
-    With a message delay d, a disk sync f and equal clocks, a commit takes ``2 d + max(2 d + f, 2 epsilon)`` in one
-    group, and ``2 d + max(5 d + 2 f, 2 epsilon)`` in several, however many they are, unless they share disks.
+    With a message delay d, a disk sync time f and equal clocks, a commit takes ``2 d + max(2 d + f, 2 epsilon)`` in one
+    group. Across any number of groups it takes ``2 d + max(5 d + 2 f, 2 epsilon)``, unless they share disks.
 
     Examples
     --------
@@ -226,16 +227,18 @@ class Spanner(Cluster):
     ) -> None:
         for parameter, given in (("epsilon", epsilon), ("skewed", skewed)):
             if given is not None and truetime is not None:
-                raise ParameterError(parameter, given, "None beside truetime: masters say how far clocks are off")
+                raise ParameterError(
+                    parameter, given, "None when truetime is given, because the masters determine the error bound"
+                )
         self._groups = limited_names(groups, "groups", "g", MOST_CLIENTS)
         copies = units.count(replicas, "replicas", most=1_000)
-        places = limited_names(copies if zones is None else zones, "zones", "z", MOST_ZONES)
+        places = limited_names(copies if zones is None else zones, "zones", "z", MAX_ZONES)
         first = None if home is None else places.index(units.choice(home, "home", places))
         layout, by_zone = _layout(len(self._groups), copies, places, nodes, servers, first)
         self._servers = [name for names in by_zone.values() for name in names]
         term = units.positive(lease, "lease")
         if term < 2:
-            raise ParameterError("lease", lease, "2 ns or more: leaders send heartbeats more often")
+            raise ParameterError("lease", lease, "2 ns or more, so that the heartbeat interval can be shorter")
         beat = min(50_000_000, term // 4 or 1) if heartbeat is None else units.positive(heartbeat, "heartbeat")
         if beat >= term:
             raise ParameterError("heartbeat", heartbeat, f"less than the lease, which is {units.seconds(term):g} s")
@@ -256,14 +259,14 @@ class Spanner(Cluster):
         self._clocks = [{"bounded": bound} for _ in places]
         if truetime is not None:
             others, self._clocks = masters(truetime, places)
-        usual = "clients" if truetime is None else "none"
-        self._skewed = usual if skewed is None else units.choice(skewed, "skewed", SKEWED)
+        default_skewed = "clients" if truetime is None else "none"
+        self._skewed = default_skewed if skewed is None else units.choice(skewed, "skewed", SKEWED)
         self._places = [at for _, at in self._config["zones"]]
         self._places += [at for at, zone in enumerate(places) for it in others if it.rpartition(".")[0] == zone]
-        way = units.seconds(nanoseconds(between, "between"))
-        if way > 0 and options.get("network") is None:
-            ways = [[0.0 if a == b else way for b in places] for a in places]
-            options["network"] = Network(places=self._places, between=ways)
+        delay = units.seconds(nanoseconds(between, "between"))
+        if delay > 0 and options.get("network") is None:
+            delays = [[0.0 if a == b else delay for b in places] for a in places]
+            options["network"] = Network(places=self._places, between=delays)
         states = {
             name: {"spanner": {"server": {"config": self._config, "clock": self._clocks[at]}}}
             for name, at in self._config["zones"]
@@ -283,7 +286,7 @@ class Spanner(Cluster):
         return found
 
     def _join(self, nodes: Mapping[str, Any]) -> None:
-        """Hardware clocks are what they are before anybody looks at them."""
+        """Add nodes, and skew their hardware clocks before they start."""
         self._world.spawn(dict(nodes))
         bound = self._clocks[0].get("bounded", 0)
         servers = set(self._servers)
@@ -294,7 +297,7 @@ class Spanner(Cluster):
         with self._explained():
             self._world.start_nodes()
 
-    # -- who there is ---------------------------------------------------------------------------------
+    # -- nodes ----------------------------------------------------------------------------------------
 
     @property
     def nodes(self) -> list[str]:
@@ -328,13 +331,13 @@ class Spanner(Cluster):
         return list(self._groups)
 
     def _group(self, name: Any, parameter: str = "group") -> int:
-        """The number of a group."""
+        """Validate the name of a group, and return its index."""
         if not isinstance(name, str) or name not in self._groups:
             raise ParameterError(parameter, name, "one of " + ", ".join(self._groups))
         return self._groups.index(name)
 
-    def _group_of(self, key: Any, parameter: str) -> None:
-        """Refuses a key that belongs to no group."""
+    def _check_key(self, key: Any, parameter: str) -> None:
+        """Raise an error if ``key`` belongs to no group."""
         text = units.text(key, parameter, "the name of a key")
         ranges = self._config["ranges"]
         if ranges and text < min(ranges):
@@ -344,8 +347,8 @@ class Spanner(Cluster):
         """Return the servers that have a replica of a group."""
         return list(self._config["groups"][self._group(group)])
 
-    def _leads(self) -> dict[int, tuple[int, str]]:
-        """For each group that somebody leads the latest term, and who."""
+    def _leaders(self) -> dict[int, tuple[int, str]]:
+        """Return the term and the name of each group's serving leader, preferring the highest term."""
         found: dict[int, tuple[int, str]] = {}
         for name in self._servers:
             if self.up(name):
@@ -362,7 +365,7 @@ class Spanner(Cluster):
         >>> dl.Spanner(zones=["us", "eu", "asia"], seed=1).run_for("1s").leader("g0")
         'us.0'
         """
-        _, name = self._leads().get(self._group(group), (0, None))
+        _, name = self._leaders().get(self._group(group), (0, None))
         return name
 
     def client(self, name: str) -> SpannerClient:
@@ -379,25 +382,25 @@ class Spanner(Cluster):
 
     def _add_clients(self, names: Sequence[str]) -> None:
         """Add clients that do not exist yet."""
-        known = self._leads()
+        known = self._leaders()
         leaders = [known.get(group, (0, None)) for group in range(len(self._groups))]
         shared = {"config": self._config, "leaders": [{"node": node, "term": term} for term, node in leaders]}
         nodes = {}
         for index, name in enumerate(names, self._world.node_count):
-            zone = self._places[index % len(self._places)]  # as the network counts
+            zone = self._places[index % len(self._places)]  # the same mapping that the network uses
             nodes[name] = {"spanner": {"client": {**shared, "clock": self._clocks[zone], "zone": zone}}}
         self._join(nodes)
 
     def _latest_at(self, node: str) -> int:
-        """``TT.now().latest`` at a node, in nanoseconds."""
+        """Return ``TT.now().latest`` at a node, in nanoseconds."""
         at = self._world.names.index(node)
         seen = self._world.clocks()
         return int(seen["time_ns"][at]) + max(int(seen["within_ns"][at]), 0)
 
-    # -- what is where --------------------------------------------------------------------------------
+    # -- replica state --------------------------------------------------------------------------------
 
-    def _look(self, group: str, key: str | None = None, node: str | None = None) -> dict[str, Any]:
-        """What a server knows of a group: by default its leader, or else the replica that has come furthest."""
+    def _inspect(self, group: str, key: str | None = None, node: str | None = None) -> dict[str, Any]:
+        """Return a replica's state: that of ``node``, or else the leader's, or else the most up-to-date replica's."""
         number = self._group(group)
         if node is None:
             node = self.leader(group)
@@ -408,22 +411,24 @@ class Spanner(Cluster):
         up = [it for it in self._config["groups"][number] if self.up(it)] if node is None else [node]
         if not up:
             raise ParameterError("group", group, "a group with a replica that is up")
-        copy = self.fork()  # to ask changes a run
-        copy.watch(False)  # one that has broken an invariant stands still
-        found = [copy._ask_at_once(name, {"look": {"group": number, "key": key}})["looked"] for name in up]
+        copy = self.fork()  # a call would change the run
+        copy.watch(False)  # a cluster with a violated invariant would not run
+        found = [copy._call_immediately(name, {"look": {"group": number, "key": key}})["looked"] for name in up]
         best: dict[str, Any] = max(found, key=lambda it: it["safe"])
         return best
 
-    def _ask_at_once(self, node: str, call: Any) -> Any:
-        """Has a server answer before all that waits for it, also if it is paused or busy. For forks only."""
+    def _call_immediately(self, node: str, call: Any) -> Any:
+        """Make a call that bypasses the server's queue, even if it is paused or busy. Use it only on a fork."""
         world = self.resume(node)._world
         number = world.call(node, {"spanner": call})
         while (reply := world.op(number)["reply"]) is None:
-            world.deliver(max(it["id"] for it in world.pending(False)))  # the call, and then its turn to be served
+            world.deliver(
+                max(it["id"] for it in world.pending(False))
+            )  # deliver the call, then the event that serves it
         return reply["spanner"]
 
     def locks(self, group: str) -> list[HeldLock]:
-        """Return the locks that the leader of a group has given. A group without a leader has none.
+        """Return the locks that the leader of a group has granted. A group without a leader has none.
 
         Examples
         --------
@@ -436,7 +441,7 @@ class Spanner(Cluster):
         if self.leader(group) is None:
             return []
         letters = {"shared": "S", "exclusive": "X"}
-        return [HeldLock(name_of(txn), key, letters[mode]) for txn, key, mode in self._look(group)["locks"]]
+        return [HeldLock(name_of(txn), key, letters[mode]) for txn, key, mode in self._inspect(group)["locks"]]
 
     def versions(self, key: str) -> list[KeyVersion]:
         """Return the versions of a key that are kept, the oldest first.
@@ -450,13 +455,13 @@ class Spanner(Cluster):
         >>> [version.value for version in bank.versions("x")]
         [1, 2]
         """
-        self._group_of(key, "key")
-        found = self._look(self.group_of(key), key)["versions"]
+        self._check_key(key, "key")
+        found = self._inspect(self.group_of(key), key)["versions"]
         return [KeyVersion(units.seconds(it["stamp"]), it["value"]) for it in found]
 
     @property
     def directory(self) -> dict[str, str]:
-        """The group of each range of keys, by the key with which it begins. Clients keep copies, and correct them.
+        """The group of each key range, by the range's first key. Clients cache this map and update it after moves.
 
         Without ``placement`` there are no ranges.
 
@@ -470,18 +475,18 @@ class Spanner(Cluster):
         """
         moves = self._moves()
         edges = {*self._config["ranges"], *(it["first"] for it in moves), *(it["end"] for it in moves)} - {None}
-        return {key: self._groups[self._whose(key, moves)] for key in sorted(edges)}
+        return {key: self._groups[self._owner_of(key, moves)] for key in sorted(edges)}
 
     def _moves(self) -> list[Any]:
-        """The ranges that were moved or split, in order."""
+        """Return all moves and splits of key ranges, oldest first."""
         found: dict[tuple[int, int], Any] = {}
         for group in self._groups if self._has_moves else ():
             if any(map(self.up, self.replicas(group))):
-                found.update(((it["stamp"], it["from"]), it) for it in self._look(group)["moves"])
+                found.update(((it["stamp"], it["from"]), it) for it in self._inspect(group)["moves"])
         return [found[it] for it in sorted(found)]
 
-    def _whose(self, key: str, moves: Sequence[Any]) -> int:
-        """The number of the group that a key of some range belongs to."""
+    def _owner_of(self, key: str, moves: Sequence[Any]) -> int:
+        """Return the index of the group that owns a key after ``moves``."""
         for it in reversed(moves):
             if it["first"] <= key and (it["end"] is None or key < it["end"]):
                 return int(it["to"])
@@ -489,57 +494,57 @@ class Spanner(Cluster):
         return int(ranges[max(it for it in ranges if it <= key)])
 
     def split(self, at: str) -> Op:
-        """Split a range of keys in two. The second one begins with this key, and can be moved by itself."""
+        """Split a key range in two. The second part begins with the key ``at``, and can be moved separately."""
         return self._give(at, "at", None)
 
     def move(self, key: str, to: str) -> Op:
-        """Move the range of keys that a key is in to another group, with all its versions.
+        """Move the key range that contains ``key`` to another group, with all its versions.
 
-        Transactions that have locks there are aborted and repeated; those that are prepared are waited for. Who asks
-        the old group is told where the range is now.
+        Transactions that hold locks in the range are aborted and retried, except that the move waits for prepared ones.
+        The old group redirects clients to the new one.
 
         Parameters
         ----------
         key : str
             Any key of the range; :attr:`directory` lists them.
         to : str
-            The group.
+            The destination group.
 
         Returns
         -------
         Op
-            It is answered when the other group has the range. If it fails because the leader has changed, the next one
-            may go on with it.
+            Completes when the destination has the range. If it fails because of a leader change, the next leader may
+            still finish the move.
         """
         return self._give(key, "key", to)
 
     @journaled
     def _give(self, key: str, parameter: str, to: str | None) -> Op:
-        self._group_of(key, parameter)
+        self._check_key(key, parameter)
         if not self._config["ranges"]:
             raise ParameterError("placement", None, "ranges of keys: without them, keys are placed by a hash")
         group = self.group_of(key)
         if to is not None and self._group(to, "to") == self._group(group):
-            raise ParameterError("to", to, "another group than that of the key")
+            raise ParameterError("to", to, "a group other than the key's current group")
         leader = self.leader(group)
         if leader is None:
             raise ParameterError(parameter, key, f"a key of a group with a leader: {group} has none")
         self._has_moves = True
-        told = {"group": self._group(group), "key": key, "to": self._group(group if to is None else to)}
-        return self.call(leader, {"spanner": {"move": told}})
+        request = {"group": self._group(group), "key": key, "to": self._group(group if to is None else to)}
+        return self.call(leader, {"spanner": {"move": request}})
 
     def group_of(self, key: str) -> str:
         """Return the group that a key belongs to."""
-        self._group_of(key, "key")
+        self._check_key(key, "key")
         if self._config["ranges"]:
-            return self._groups[self._whose(key, self._moves())]
+            return self._groups[self._owner_of(key, self._moves())]
         mixed = 0x811C9DC5
         for byte in key.encode():
             mixed = (mixed ^ byte) * 0x01000193 & 0xFFFFFFFF
         return self._groups[mixed % len(self._groups)]
 
     def safe_time(self, group: str, node: str | None = None) -> float:
-        """Return the safe time of a replica, in seconds: it answers reads up to then without asking anybody.
+        """Return a replica's safe time in seconds: the latest timestamp at which it can serve reads locally.
 
         Parameters
         ----------
@@ -551,18 +556,18 @@ class Spanner(Cluster):
         Examples
         --------
         >>> import distlab as dl
-        >>> bank = dl.Spanner(seed=1).run_for("20s")     # nobody writes, but the leader makes promises
+        >>> bank = dl.Spanner(seed=1).run_for("20s")     # the leader advances it even without writes
         >>> bank.now - bank.safe_time("g0") < 8.1
         True
         """
-        return units.seconds(self._look(group, node=node)["safe"])
+        return units.seconds(self._inspect(group, node=node)["safe"])
 
     def prepared(self) -> list[InDoubt]:
-        """Return the transactions that are prepared, and for how long: they hold up locks and safe times.
+        """Return the prepared transactions. Each holds locks and holds back the safe time until it is decided.
 
         Examples
         --------
-        The coordinator dies before it has decided:
+        The coordinator crashes before it has decided:
 
         >>> import distlab as dl
         >>> bank = dl.Spanner(placement={"A": "g0", "B": "g1"}, network=dl.Network(latency="1ms"), seed=1).run_for("1s")
@@ -574,15 +579,17 @@ class Spanner(Cluster):
         found = []
         for group in self._groups:
             if any(map(self.up, self.replicas(group))):
-                for it in self._look(group)["prepared"]:
+                for it in self._inspect(group)["prepared"]:
                     seconds, coordinator = units.seconds(it["since"]), self._groups[it["coordinator"]]
                     keys = list(dict.fromkeys(it["keys"]))  # some are both read and written
                     found.append(InDoubt(name_of(it["txn"]), group, coordinator, seconds, keys))
         return found
 
     @journaled
-    def hand_over(self, group: str, to: str) -> Op:
-        """Let the leader of a group hand its office over to another server, once its last timestamp has passed.
+    def transfer_leadership(self, group: str, to: str) -> Op:
+        """Transfer the leadership of a group to another replica, once the leader's last timestamp has passed.
+
+        ``hand_over`` is the old name of this method.
 
         Examples
         --------
@@ -590,7 +597,7 @@ class Spanner(Cluster):
         >>> bank = dl.Spanner(zones=["us", "eu", "asia"], seed=1).run_for("1s")
         >>> bank.leader("g0"), bank.replicas("g0")
         ('us.0', ['us.0', 'eu.0', 'asia.0'])
-        >>> _ = bank.hand_over("g0", to="eu.0")
+        >>> _ = bank.transfer_leadership("g0", to="eu.0")
         >>> bank.run_for("1s").leader("g0")
         'eu.0'
         """
@@ -601,14 +608,16 @@ class Spanner(Cluster):
             raise ParameterError("group", group, "a group with a leader")
         return self.call(leader, {"spanner": {"hand_over": {"group": self._group(group), "to": to}}})
 
-    # -- what came of it ------------------------------------------------------------------------------
+    hand_over = transfer_leadership
+
+    # -- results --------------------------------------------------------------------------------------
 
     @property
     def history(self) -> History:
         """The history of all transactions and reads.
 
-        Reads of the past have a process of their own (``ann.past1``). Everything is serializable;
-        ``strict-serializable`` is about real time, and is checked without reads of the past.
+        Each snapshot read has its own process (``ann.past1``). The whole history is serializable.
+        ``strict-serializable`` also requires real-time order, and is therefore checked without the snapshot reads.
         """
         raw: dict[str, Any] = {**self._world.history()}
         kinds, names = list(raw["kinds"]), list(raw["nodes"])
@@ -643,7 +652,7 @@ class Spanner(Cluster):
         Parameters
         ----------
         clients : int or list of str
-            How many clients (``c0, c1, ...``), or their names.
+            The number of clients (``c0, c1, ...``), or their names.
         **options
             As for :class:`distlab.Workload`.
         mix : str or mapping, optional
@@ -675,7 +684,7 @@ class Spanner(Cluster):
 
 
 def _entries(groups: int, replicas: int, servers: int) -> int:
-    """Return the memory of one node's configuration, as a multiple of that of an entry in a list of nodes."""
+    """Return the memory that one node's configuration needs, in units of one entry in a list of nodes."""
     return groups * (replicas + 8) + 4 * servers
 
 
@@ -683,20 +692,20 @@ def _layout(
     groups: int, replicas: int, zones: Sequence[str], nodes: int | None, servers: int | None, home: int | None
 ) -> tuple[list[list[str]], dict[str, list[str]]]:
     """Return the servers of each group, and of each zone."""
-    in_one = -(-replicas // len(zones))  # replicas of one group in one zone, at most
+    per_zone = -(-replicas // len(zones))  # the most replicas that one group has in a zone
     if nodes is None:
-        most = max(min(groups * in_one, MOST_SERVERS), in_one)
+        most = max(min(groups * per_zone, MAX_SERVERS), per_zone)
         parameter, count = "servers", most if servers is None else units.count(servers, "servers", most=100_000)
-        total, least = count * len(zones), in_one
+        total, least = count * len(zones), per_zone
     elif servers is None:
         parameter, count = "nodes", units.count(nodes, "nodes")
-        total, least = count, in_one * len(zones)
+        total, least = count, per_zone * len(zones)
     else:
-        raise ParameterTypeError("servers", servers, "None beside nodes, which counts the servers of all zones")
+        raise ParameterTypeError("servers", servers, "None when nodes is given, which counts the servers of all zones")
     if count < least:
-        allowed = f"at least {least}: each of {len(zones)} zones has up to {in_one} of the replicas of a group"
+        allowed = f"at least {least}: each of {len(zones)} zones has up to {per_zone} of the replicas of a group"
         raise ParameterError(parameter, count, allowed)
-    if groups * replicas > (limit := min(MOST_REPLICAS, MOST_ENTRIES // (100 * replicas))):
+    if groups * replicas > (limit := min(MAX_REPLICAS, MOST_ENTRIES // (100 * replicas))):
         raise ParameterError("groups", groups, f"at most {limit // replicas:,}, with {replicas:,} replicas each")
     if total * _entries(groups, replicas, total) > MOST_ENTRIES:
         allowed = f"fewer servers or groups: each of {total:,} servers has a list of all servers and replicas"
@@ -706,6 +715,6 @@ def _layout(
 
     def place(group: int, replica: int) -> str:
         own = by_zone[zones[((group if home is None else home) + replica) % len(zones)]]
-        return own[(group * in_one + replica // len(zones)) % len(own)]
+        return own[(group * per_zone + replica // len(zones)) % len(own)]
 
     return [[place(group, replica) for replica in range(replicas)] for group in range(groups)], by_zone

@@ -1,4 +1,4 @@
-"""The rules of Spanner that mutants break, and the runs in which that shows."""
+"""Spanner's mutants (deliberate bugs), and a scenario that exposes each."""
 
 from __future__ import annotations
 
@@ -29,10 +29,11 @@ _SHORT = {"lease": "150ms", "heartbeat": "30ms", "promise": "100ms", "skewed": "
 _CLOCKS = {**_SHORT, "epsilon": "20ms", "network": Network(latency=("50us", "200us"))}
 
 
-def _busy(keys: int, hand_over: bool = False) -> Callable[[Any], None]:
-    """Clients that write and read few keys, now and in the past; perhaps leaders that go.
+def _busy(keys: int, transfers: bool = False) -> Callable[[Any], None]:
+    """Return a scenario with transactions and snapshot reads on few keys, and optionally leadership transfers.
 
-    Each client waits for its answer: how much groups can do depends on the clocks' bound, and more would pile up.
+    The workload is a closed loop. A group's throughput depends on the clock bound, so a fixed rate could build a
+    backlog.
     """
 
     def begin(bank: Any) -> None:
@@ -40,14 +41,14 @@ def _busy(keys: int, hand_over: bool = False) -> Callable[[Any], None]:
         bank.workload(6, think="5ms", keys=keys, width=(1, 2), until="6s", mix=mix)
         for tenth in range(2, 60):
             bank.at(tenth / 10).do(lambda it: it.client("past").read([f"k{i}" for i in range(keys)], staleness="5ms"))
-            if hand_over and tenth % 3 == 0:
+            if transfers and tenth % 3 == 0:
                 bank.at(tenth / 10 + 0.05).do(_next_leader)
 
     return begin
 
 
-def _late(bank: Any) -> None:
-    """Commit messages that come late to their coordinator: participants have asked it already, and it has given up."""
+def _delay_commits(bank: Any) -> None:
+    """Delay commit requests, so that the coordinator aborts on a participant's query before they arrive."""
     clients = [bank.client(f"c{number}") for number in range(8)]
     for client in clients:
         for node in bank.replicas("g1"):
@@ -61,7 +62,7 @@ def _next_leader(bank: Any) -> None:
     for group in bank.groups:
         leader, replicas = bank.leader(group), bank.replicas(group)
         if leader is not None:
-            bank.hand_over(group, replicas[(replicas.index(leader) + 1) % len(replicas)])
+            bank.transfer_leadership(group, replicas[(replicas.index(leader) + 1) % len(replicas)])
 
 
 PROVOKED = {
@@ -71,11 +72,11 @@ PROVOKED = {
     "show_early": Provocation(_CLOCKS, begin=_busy(3), within=()),
     "unsafe_time": Provocation(_SHORT, begin=_busy(3), within=()),
     "ignore_lease": Provocation(_SHORT, begin=_busy(3), within=("isolate", "partition")),
-    "leave_early": Provocation(_CLOCKS, begin=_busy(3, hand_over=True), within=()),
-    "forget_prepared": Provocation(_SHORT, begin=_busy(3, hand_over=True), within=("crash",)),
-    "ignore_term": Provocation(_SHORT, begin=_busy(2, hand_over=True), within=("crash",)),
+    "leave_early": Provocation(_CLOCKS, begin=_busy(3, transfers=True), within=()),
+    "forget_prepared": Provocation(_SHORT, begin=_busy(3, transfers=True), within=("crash",)),
+    "ignore_term": Provocation(_SHORT, begin=_busy(2, transfers=True), within=("crash",)),
     "wound_prepared": Provocation(_SHORT, begin=_busy(2), within=("slow",)),
-    "abort_unwritten": Provocation(_SHORT, begin=_busy(3, hand_over=True), within=("lossy", "crash")),
+    "abort_unwritten": Provocation(_SHORT, begin=_busy(3, transfers=True), within=("lossy", "crash")),
     "last_outcome_counts": Provocation(
         {
             "lease": "1s",
@@ -83,7 +84,7 @@ PROVOKED = {
             "network": Network(latency="1ms"),
             "disk": Disk(sync="60ms"),
         },
-        begin=_late,
+        begin=_delay_commits,
         within=(),
     ),
 }

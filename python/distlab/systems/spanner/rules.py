@@ -1,4 +1,4 @@
-"""The rules of Spanner that need no cluster: stamps, safe time, wound-wait, inquiries, external consistency."""
+"""Spanner's rules as pure functions: commit timestamps, safe time, wound-wait, outcomes and external consistency."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ class SafeTime(NamedTuple):
     Attributes
     ----------
     safe : int
-        The safe time: nothing more can come at this time or before.
+        The safe time: no further write can get a timestamp at or below it.
     answers : bool
-        Whether the replica answers the read.
+        Whether the replica can serve the read.
     by_key : bool
-        Whether it answers if safe times are kept for each key.
+        Whether it could serve the read with a separate safe time for each key.
     """
 
     safe: int
@@ -56,15 +56,15 @@ class WoundWait(NamedTuple):
     wounded: list[int]
 
 
-def _ask(question: Any) -> Any:
-    """What a server says to a question about its rules."""
+def _evaluate(question: Any) -> Any:
+    """Evaluate one of the protocol's rules on a temporary server, and return the result."""
     config = {"groups": [[_NODE]]}
     node = {"spanner": {"server": {"config": config, "clock": {"bounded": 0}}}}
     cluster = Cluster({_NODE: node}, trace="off")
     op = cluster.call(_NODE, {"spanner": {"consider": {"question": question}}})
     cluster.run_until(op)
-    ((_, said),) = op.reply["spanner"]["considered"]["said"].items()
-    return said
+    ((_, result),) = op.reply["spanner"]["considered"]["said"].items()
+    return result
 
 
 def commit_stamp(now: Sequence[int], prepared: Iterable[int] = (), last: int = 0) -> int:
@@ -75,9 +75,9 @@ def commit_stamp(now: Sequence[int], prepared: Iterable[int] = (), last: int = 0
     now : (int, int)
         ``TT.now()`` at the coordinator when the commit message arrives: earliest and latest.
     prepared : iterable of int
-        The timestamps with which the participants are prepared.
+        The prepare timestamps of the participants.
     last : int
-        The last timestamp that the coordinator has given.
+        The last timestamp that the coordinator has assigned.
 
     Examples
     --------
@@ -85,7 +85,7 @@ def commit_stamp(now: Sequence[int], prepared: Iterable[int] = (), last: int = 0
     >>> dl.spanner.commit_stamp((100, 105)), dl.spanner.commit_stamp((100, 105), [103, 111], last=108)
     (105, 111)
     """
-    allowed = "two whole numbers: the earliest and the latest that it can be"
+    allowed = "two whole numbers: the earliest and the latest possible time"
     given = units.listed(now, "now", allowed)
     if len(given) != 2:
         raise ParameterError("now", now, allowed)
@@ -93,12 +93,12 @@ def commit_stamp(now: Sequence[int], prepared: Iterable[int] = (), last: int = 0
     if earliest > latest:
         raise ParameterError("now", now, "an interval that ends after it begins")
     stamps = [_time(it, "prepared") for it in units.listed(prepared, "prepared", "a list of whole numbers")]
-    found: int = _ask({"stamp": {"latest": latest, "prepared": stamps, "last": _time(last, "last")}})
+    found: int = _evaluate({"stamp": {"latest": latest, "prepared": stamps, "last": _time(last, "last")}})
     return found
 
 
 def safe_time(applied: Iterable[Sequence[Any]], read_at: int, key: str) -> SafeTime:
-    """Return the safe time of a replica, and whether it answers a read.
+    """Return the safe time of a replica, and whether it can serve a read.
 
     Parameters
     ----------
@@ -119,7 +119,7 @@ def safe_time(applied: Iterable[Sequence[Any]], read_at: int, key: str) -> SafeT
     """
     records = _records(applied, "applied")
     units.text(key, "key", "the name of a key")
-    return SafeTime(**_ask({"safe": {"applied": records, "at": _time(read_at, "read_at"), "key": key}}))
+    return SafeTime(**_evaluate({"safe": {"applied": records, "at": _time(read_at, "read_at"), "key": key}}))
 
 
 def wound_wait(steps: Iterable[Sequence[Any]]) -> WoundWait:
@@ -129,11 +129,11 @@ def wound_wait(steps: Iterable[Sequence[Any]]) -> WoundWait:
     ----------
     steps : iterable of tuple
         ``("lock", transaction, key, "S" or "X")``, ``("prepared", transaction)``, ``("outcome", transaction)``, where
-        transactions are numbers, the oldest with the lowest.
+        transactions are numbers, and a lower number means an older transaction.
 
     Examples
     --------
-    The older transaction aborts the younger, unless that is prepared:
+    The older transaction wounds the younger one, unless that one is prepared:
 
     >>> import distlab as dl
     >>> dl.spanner.wound_wait([("lock", 2, "x", "X"), ("lock", 1, "x", "X")])
@@ -141,14 +141,14 @@ def wound_wait(steps: Iterable[Sequence[Any]]) -> WoundWait:
     >>> dl.spanner.wound_wait([("lock", 2, "x", "X"), ("prepared", 2), ("lock", 1, "x", "X")]).waiting
     [1]
     """
-    said = _ask({"locks": {"steps": [_step(it) for it in units.listed(steps, "steps", "a list of steps")]}})
+    result = _evaluate({"locks": {"steps": [_step(it) for it in units.listed(steps, "steps", "a list of steps")]}})
     letters = {word: letter for letter, word in MODES.items()}
-    held = [(owner, key, letters[mode]) for owner, key, mode in said["held"]]
-    return WoundWait(held, list(said["waiting"]), list(said["wounded"]))
+    held = [(owner, key, letters[mode]) for owner, key, mode in result["held"]]
+    return WoundWait(held, list(result["waiting"]), list(result["wounded"]))
 
 
 def outcome(log: Iterable[Sequence[Any]], deciding: bool = False) -> tuple[Any, bool]:
-    """Return what the coordinator's group answers to an inquiry about a transaction, and whether it writes that first.
+    """Return the coordinator's response to a query for a transaction's outcome, and whether it logs an abort first.
 
     Parameters
     ----------
@@ -175,15 +175,15 @@ def outcome(log: Iterable[Sequence[Any]], deciding: bool = False) -> tuple[Any, 
             raise ParameterError("log", record, "('commit', stamp) or ('abort',)")
         full.append((kind, "T", *rest, *([[]] if kind == "commit" else [])))
     question = {"log": _records(full, "log"), "txn": _txn(1), "deciding": units.flag(deciding, "deciding")}
-    said = _ask({"outcome": question})
-    if isinstance(said, str):
-        return ("wait", False) if said == "wait" else ("abort", True)
-    end = said["ended"]
+    result = _evaluate({"outcome": question})
+    if isinstance(result, str):
+        return ("wait", False) if result == "wait" else ("abort", True)
+    end = result["ended"]
     return ("abort", False) if isinstance(end, str) else (("commit", end["committed"]), False)
 
 
 def misordered(commits: Mapping[str, Sequence[float]]) -> list[tuple[str, str]]:
-    """Find violations of external consistency: a commit ended before another one began, but has no smaller stamp.
+    """Find violations of external consistency: a commit ended before another began, but its timestamp is not smaller.
 
     Parameters
     ----------
@@ -202,14 +202,14 @@ def misordered(commits: Mapping[str, Sequence[float]]) -> list[tuple[str, str]]:
     [('T1', 'T2')]
     """
     rows = _commits(commits)
-    # Ranks keep the order of any real numbers exactly, also of fractions and of integers that a float would round.
+    # Ranks preserve the order of any real numbers exactly, including fractions and integers that a float would round.
     ranks = {number: rank for rank, number in enumerate(sorted({it for row in rows for it in row[1:]}))}
     pairs = _core.misordered_commits([(ranks[begin], ranks[end], ranks[stamp]) for _, begin, end, stamp in rows])
     return [(rows[earlier][0], rows[later][0]) for earlier, later in pairs]
 
 
 def _commits(commits: Any) -> list[tuple[str, float, float, float]]:
-    """The name, begin, end and stamp of each commit."""
+    """Validate ``commits``, and return the name, start time, end time and timestamp of each."""
     if not isinstance(commits, Mapping):
         raise ParameterTypeError("commits", commits, "a mapping of names to (begin, end, stamp)")
     rows: list[tuple[str, float, float, float]] = []
@@ -230,7 +230,7 @@ def _time(value: Any, parameter: str) -> int:
 
 
 def _txn(number: int) -> dict[str, Any]:
-    """A name of a transaction as the core has it."""
+    """Return a transaction ID in the simulator's format."""
     return {"client": _NODE, "seq": number}
 
 

@@ -30,8 +30,9 @@ __all__ = [
 
 Floats = NDArray[np.float64]
 
-MOST_SAMPLES = 5_000_000
-"""The most clock readings (clocks times samples): more would not fit into the memory of small machines."""
+MAX_SAMPLES = 5_000_000
+"""The maximum number of clock readings (clocks times samples). More would not fit into the memory of small machines."""
+MOST_SAMPLES = MAX_SAMPLES  # the old name
 
 
 @savable
@@ -45,9 +46,9 @@ class ClockReading(NamedTuple):
     time : float
         The node's own estimate of true time.
     bound : float
-        The error bound of that estimate, as the node knows it; nan if it knows none.
+        The error bound that the node reports for that estimate, or nan if it has none.
     error : float
-        How far that estimate is ahead of true time.
+        The estimate minus the true time.
     """
 
     hardware: float
@@ -63,18 +64,18 @@ class DriftingClock(Savable):
     Parameters
     ----------
     offset : duration
-        How far it is ahead at time 0; may be negative.
+        The clock's offset from true time at time 0. It may be negative.
     drift_ppm : float
         The drift rate rho, in parts per million: dC/dt = 1 + rho. Above -1e6: a clock does not run backwards.
 
     Raises
     ------
     ParameterError, ParameterTypeError
-        If it would stand still or run backwards, or is no number.
+        If the clock would stand still or run backwards, or an argument is not a number.
 
     Notes
     -----
-    Notes, Theorem 3.1.
+    Lecture notes, Theorem 3.1.
 
     Examples
     --------
@@ -108,11 +109,11 @@ class ClockErrors(Savable):
     time : array of float, shape (samples,)
         True time of each sample.
     error : array of float, shape (samples, nodes)
-        How far the node's estimate of the time is ahead of true time.
+        The node's estimate of the time minus the true time.
     hardware : array of float, shape (samples, nodes)
-        How far its hardware clock is ahead of true time: the error without synchronization.
+        The node's hardware clock minus the true time: the error without synchronization.
     bound : array of float, shape (samples, nodes)
-        The error bound that the node knows; nan if it knows none.
+        The error bound that the node reports, or nan if it has none.
     up : array of bool, shape (samples, nodes)
         Whether the node was up.
 
@@ -170,7 +171,7 @@ def clock_errors(
     cluster : Cluster
         A cluster of any protocol. Nodes that do not synchronize their clocks use their hardware clocks.
     duration : duration
-        How long to run.
+        The simulated time to run for.
     every : duration
         The time from one sample to the next; the first is taken now.
     nodes : sequence of str, optional
@@ -205,8 +206,8 @@ def clock_errors(
     if not chosen:
         raise ParameterError("nodes", nodes, "at least one")
     count = length // step + 1
-    if count * len(chosen) > MOST_SAMPLES:
-        raise ParameterError("every", every, f"an interval with at most {MOST_SAMPLES:,} readings in all")
+    if count * len(chosen) > MAX_SAMPLES:
+        raise ParameterError("every", every, f"an interval with at most {MAX_SAMPLES:,} readings in total")
     at = np.array([cluster._world.names.index(node) for node in chosen])
     start = cluster._world.now
     time = start + step * np.arange(count)
@@ -255,7 +256,7 @@ def delta_synchronized(
 
     Notes
     -----
-    Notes, Definition 3.1. Equality counts, to within half a nanosecond.
+    Lecture notes, Definition 3.1. A difference of exactly ``delta`` passes, with a tolerance of half a nanosecond.
 
     Examples
     --------
@@ -264,15 +265,15 @@ def delta_synchronized(
     >>> dl.delta_synchronized(clocks, "50s", "10ms"), dl.delta_synchronized(clocks, "51s", "10ms")
     (True, False)
     """
-    most = units.seconds(nanoseconds(delta, "delta")) + 5e-10
+    limit = units.seconds(nanoseconds(delta, "delta")) + 5e-10
     if isinstance(clocks, ClockErrors):
         spread = clocks.spread()
         if t is None:
-            return not bool((spread > most).any())
+            return not bool((spread > limit).any())
         time = units.seconds(nanoseconds(t, "t"))
         if not clocks.time[0] <= time <= clocks.time[-1]:
             raise ParameterError("t", t, f"a time from {clocks.time[0]:g} s to {clocks.time[-1]:g} s, or None")
-        return not bool(spread[np.searchsorted(clocks.time, time, "right") - 1] > most)
+        return not bool(spread[np.searchsorted(clocks.time, time, "right") - 1] > limit)
     each = list(clocks.values()) if isinstance(clocks, Mapping) else clocks
     allowed = "samples from clock_errors, or functions of time"
     if isinstance(each, str) or not isinstance(each, Sequence) or not all(callable(it) for it in each):
@@ -280,9 +281,9 @@ def delta_synchronized(
     if not each:
         raise ParameterError("clocks", clocks, "at least one clock")
     if t is None:
-        raise ParameterError("t", t, "a time: only samples have an end")
+        raise ParameterError("t", t, "a time, because None is allowed only with samples from clock_errors")
     shown = [it(units.seconds(nanoseconds(t, "t"))) for it in each]
-    return bool(max(shown) - min(shown) <= most)
+    return bool(max(shown) - min(shown) <= limit)
 
 
 def resync_period(delta: Duration, drift_ppm: float) -> float:
@@ -311,14 +312,14 @@ def resync_period(delta: Duration, drift_ppm: float) -> float:
 
 @savable
 class ClockOffset(NamedTuple):
-    """The offset of another clock and the delay to it, in the unit of the time stamps.
+    """The offset of another clock and the round-trip delay to it, in the unit of the timestamps.
 
     Attributes
     ----------
     offset : float, or array of float
-        How far the other clock is ahead (theta).
+        The amount by which the other clock is ahead (theta).
     delay : float, or array of float
-        The round trip without the time between request and answer at the other clock (delta).
+        The round-trip time, excluding the server's processing time (delta).
     """
 
     offset: Any
@@ -331,19 +332,19 @@ class ClockOffset(NamedTuple):
 
 
 def clock_offset(t1: Any, t2: Any, t3: Any, t4: Any) -> ClockOffset:
-    """Compute the offset of another clock and the delay to it from the four time stamps of NTP.
+    """Compute the offset of another clock and the round-trip delay to it from the four timestamps of NTP.
 
     offset = ((T2 - T1) + (T3 - T4)) / 2, delay = (T4 - T1) - (T3 - T2).
 
     Parameters
     ----------
     t1 : number, or array of them
-        When the request was sent, by the client's clock.
+        The time at which the request was sent, on the client's clock.
     t2, t3 : number, or array of them
-        When the request arrived and when the answer was sent, by the other clock.
+        The times at which the request arrived and the response was sent, on the server's clock.
     t4 : number, or array of them
-        When the answer arrived, by the client's clock. All four are in the same unit; integers, such as nanoseconds
-        since 1970, are subtracted exactly.
+        The time at which the response arrived, on the client's clock. All four are in the same unit. Integers, such as
+        nanoseconds since 1970, are subtracted exactly.
 
     Returns
     -------
@@ -353,18 +354,19 @@ def clock_offset(t1: Any, t2: Any, t3: Any, t4: Any) -> ClockOffset:
     Raises
     ------
     ParameterTypeError
-        If a time stamp is not a number.
+        If a timestamp is not a number.
     ParameterError
         If arrays have different shapes, a number is not finite, or a clock runs backwards: ``t4`` before ``t1``, or
         ``t3`` before ``t2``.
 
     Notes
     -----
-    RFC 5905, section 8; notes 1.3.1. The error of the offset is half the difference between the two one-way delays.
+    RFC 5905, section 8; lecture notes, 1.3.1. The error of the offset is half the difference between the two one-way
+    delays.
 
     Examples
     --------
-    A request sent at 13.430 s arrives at 23.480 s; the answer is sent at 25.700 s and arrives at 15.725 s:
+    A request sent at 13.430 s arrives at 23.480 s. The response is sent at 25.700 s and arrives at 15.725 s:
 
     >>> import distlab as dl
     >>> offset, delay = dl.clock_offset(13.430, 23.480, 25.700, 15.725)
@@ -387,13 +389,15 @@ def clock_offset(t1: Any, t2: Any, t3: Any, t4: Any) -> ClockOffset:
             at = int(np.argmax(wrong.ravel()))
             value, least = late.ravel()[at].item(), early.ravel()[at].item()
             place = f"{name}[{at}]" if wrong.ndim else name
-            raise ParameterError(place, value, f"no earlier than {before}, which is {least}: both are of one clock")
+            raise ParameterError(
+                place, value, f"no earlier than {before}, which is {least}, because both are readings of the same clock"
+            )
     offset, delay = ((two - one) + (three - four)) / 2, (four - one) - (three - two)
     return ClockOffset(offset, delay) if np.ndim(offset) else ClockOffset(float(offset), delay.item())
 
 
 def _stamps(given: Any, parameter: str) -> NDArray[Any]:
-    """Time stamps as signed integers or floats."""
+    """Validate timestamps, and convert them to an array of signed integers or floats."""
     allowed = "a number, or an array of numbers"
     try:
         found = np.asarray(given)

@@ -17,8 +17,8 @@ from .accuracy import ClockReading
 
 __all__ = ["ClockCluster"]
 
-MOST_LINKS = 1_000_000
-"""The most pairs of a node and a time source that it polls."""
+MAX_LINKS = 1_000_000
+"""The maximum number of pairs of a node and a time source that it polls."""
 
 
 class ClockOptions(ClusterOptions, total=False):
@@ -36,9 +36,9 @@ class ClockCluster(Cluster):
     nodes : mapping of str to node
         As for :class:`distlab.Cluster`.
     offsets : mapping of str to duration, optional
-        How far hardware clocks are ahead at the start, by node; may be negative. By default they are right.
+        The initial offset of each node's hardware clock from true time. It may be negative, and is 0 by default.
     drift_ppm : mapping of str to float, optional
-        How fast hardware clocks run, by node, in parts per million; negative is slow. By default they do not drift.
+        The drift rate of each node's hardware clock, in parts per million. Negative means slow, and the default is 0.
     **options
         As for :class:`distlab.Cluster`.
     """
@@ -53,7 +53,7 @@ class ClockCluster(Cluster):
         drift_ppm: Mapping[str, float] | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        # Hardware clocks are what they are before anybody looks at them.
+        # `_join` applies these skews before the nodes start and first read their clocks.
         self._skews: list[tuple[str, dict[str, Any]]] = []
         for parameter, given in (("offset", offsets), ("drift_ppm", drift_ppm)):
             name = "offsets" if parameter == "offset" else parameter
@@ -80,7 +80,7 @@ class ClockCluster(Cluster):
         super()._restore()
 
     def _live(self, node: str) -> dict[str, Any] | None:
-        """A node's live state; None while it is down."""
+        """Return a node's volatile state, or None while it is down."""
         state, _ = self._world.state(self._known(node))
         return None if state is None else dict(state[self._protocol])
 
@@ -103,13 +103,13 @@ class ClockCluster(Cluster):
 
 def check_size(parameter: str, value: Any, nodes: int, links: int) -> None:
     """Refuse a topology that would not fit into memory. A link is a pair of a node and a time source that it polls."""
-    if nodes > MOST_NODES or links > MOST_LINKS:
-        allowed = f"at most {MOST_NODES:,} nodes that poll {MOST_LINKS:,} sources in all, not {nodes:,} and {links:,}"
+    if nodes > MOST_NODES or links > MAX_LINKS:
+        allowed = f"at most {MOST_NODES:,} nodes that poll {MAX_LINKS:,} sources in total, not {nodes:,} and {links:,}"
         raise ParameterError(parameter, value, allowed)
 
 
 def discipline(slew_ppm: float, step: Duration) -> dict[str, int]:
-    """Return how a clock is corrected, as data for the simulator."""
+    """Validate the slew rate and the step threshold, and convert them for the simulator."""
     allowed = "parts per million, above 0 and below 1e6"
     slew = round(units.number(slew_ppm, "slew_ppm", allowed) * 1_000)
     if not 0 < slew < units.SECOND:
@@ -127,7 +127,7 @@ def tolerance(drift: float, parameter: str) -> int:
 
 
 def interval(value: Duration | tuple[Duration, Duration], parameter: str) -> dict[str, int]:
-    """Return a range of durations above 0."""
+    """Validate a positive duration or range of durations, and convert it for the simulator."""
     span = units.span(value, parameter)
     if span["min"] == 0:
         raise ParameterError(parameter, value, "durations above 0")

@@ -1,4 +1,4 @@
-"""Clock synchronization over a network: NTP (notes 1.3.1; RFC 5905), Cristian's and the Berkeley algorithm."""
+"""Clock synchronization over a network: NTP (RFC 5905), Cristian's algorithm and the Berkeley algorithm."""
 
 from __future__ import annotations
 
@@ -25,21 +25,21 @@ class Ntp(ClockCluster):
     Parameters
     ----------
     nodes : int, sequence of int, or mapping of str to sequence of str
-        The number of nodes in stratum 0, 1, 2, ... (``s0n0``, ``s1n0``, ``s1n1``, ...), each of which asks all nodes of
-        the stratum before; or, by node, the nodes that it asks. A node that asks none is a reference clock (stratum 0):
-        it is right, unless ``offsets`` or ``drift_ppm`` make it a falseticker. A single number counts all nodes: one
-        reference clock, and the others in stratum 1.
+        The number of nodes in stratum 0, 1, 2, ... (``s0n0``, ``s1n0``, ``s1n1``, ...), each of which polls all nodes
+        of the previous stratum. Or a mapping of each node to its upstream servers. A node without upstreams is a
+        reference clock (stratum 0), which is correct unless ``offsets`` or ``drift_ppm`` make it a falseticker. A
+        single number counts all nodes: one reference clock, and the others in stratum 1.
     poll : duration or (duration, duration)
-        The time from one poll to the next, for a node that is synchronized.
+        The poll interval of a synchronized node.
     burst : duration or (duration, duration)
-        The same, for a node that is not synchronized yet.
+        The poll interval of a node that is not synchronized yet.
     slew_ppm : float
-        How fast small errors are corrected gradually, in parts per million.
+        The rate at which small errors are corrected gradually (slewed), in parts per million.
     step : duration
-        Errors above this are corrected at once (a step), but only after they have lasted for ``stepout``.
+        The step threshold. Larger errors are corrected in one step, but only after they have lasted for ``stepout``.
     stepout : duration
-        How long such errors are ignored as spikes. The first synchronization of a node is always immediate. With 0, no
-        error is ignored.
+        The time for which such errors are ignored as spikes. A node's first synchronization is always immediate. With
+        0, no error is ignored.
     tolerance_ppm : float
         The assumed limit on the drift of hardware clocks (phi), in parts per million: error bounds grow at this rate.
     precision : duration
@@ -48,7 +48,7 @@ class Ntp(ClockCluster):
         Whether to check the invariants after every step: ErrorBound, SlewRate, Stratum. ErrorBound does not hold if a
         reference clock is wrong, or hardware drifts more than ``tolerance_ppm``.
     mutant : str, optional
-        A rule that every node breaks, for mutation tests: one of ``Ntp.mutants``.
+        A deliberate bug in every node, for mutation tests: one of ``Ntp.mutants``.
     **options
         As for :class:`distlab.ClockCluster`.
     upstreams
@@ -57,14 +57,14 @@ class Ntp(ClockCluster):
     Raises
     ------
     ParameterError
-        If there are no nodes or more than 100,000, more than a million pairs of a node and its upstream, a duration is
-        zero, a clock would run backwards, ...
+        If an argument is invalid: for example, there are no nodes or more than 100,000, there are more than a million
+        pairs of a node and an upstream, a duration is zero, or a clock would run backwards.
     UnknownNode
         If an upstream is not a node of the cluster.
 
     Notes
     -----
-    Each poll sends one request to each upstream and gets one answer. The error of a measured offset is half the
+    Each poll sends one request to each upstream and gets one response. The error of a measured offset is half the
     difference between the two one-way delays, and so at most half the round trip.
 
     Examples
@@ -138,12 +138,12 @@ class Ntp(ClockCluster):
         return None if found is None else str(found)
 
     def falsetickers(self, node: str) -> list[str]:
-        """Return the servers that a node rejects, because most others contradict them."""
+        """Return the servers that a node rejects because they contradict the majority."""
         state = self._live(node)
         return [] if state is None else list(state["falsetickers"])
 
     def status(self, node: str) -> dict[str, Any]:
-        """Return what a node knows: its stratum and upstream, its measurements, and the time.
+        """Return a node's stratum, upstream, measurements and estimate of the time.
 
         Returns
         -------
@@ -167,21 +167,21 @@ class Ntp(ClockCluster):
 
 
 class Cristian(ClockCluster):
-    """Cristian's algorithm: clients ask a time server, and add half the round trip to its answer.
+    """Cristian's algorithm: clients query a time server, and add half the round-trip time to its response.
 
     Parameters
     ----------
     nodes : int or list of str
-        How many clients (``c0, c1, ...``), or their names; at most 100,000. The server is called ``server``; its
-        clock is right.
+        The number of clients (``c0, c1, ...``; at most 100,000), or their names. The server is called ``server``, and
+        its clock is correct.
     poll : duration or (duration, duration)
         The time from one request of a client to the next.
     retry : duration or (duration, duration)
-        The same after an answer that was rejected.
-    most_delay : duration, optional
-        Answers with a longer round trip are rejected; by default none are.
-    least_way : duration
-        The shortest time that a message can take in one direction.
+        The time until the next request after a rejected response.
+    max_delay : duration, optional
+        The maximum round-trip time. Slower responses are rejected. No limit by default.
+    min_delay : duration
+        The minimum one-way message delay.
     slew_ppm, step, tolerance_ppm
         As for :class:`distlab.Ntp`.
     check_invariants : bool or list of str
@@ -190,11 +190,15 @@ class Cristian(ClockCluster):
         As for :class:`distlab.ClockCluster`.
     clients
         The old name of ``nodes``.
+    most_delay
+        The old name of ``max_delay``.
+    least_way
+        The old name of ``min_delay``.
 
     Notes
     -----
     Cristian, *Probabilistic Clock Synchronization* (1989). The error is at most half the round trip minus
-    ``least_way``.
+    ``min_delay``.
 
     Examples
     --------
@@ -207,15 +211,15 @@ class Cristian(ClockCluster):
     _protocol = "cristian"
     _limit = Limit(("clock_jump",), options={"poll": "1s"})
 
-    @aliases(clients="nodes")
+    @aliases(clients="nodes", most_delay="max_delay", least_way="min_delay")
     def __init__(
         self,
         nodes: int | Sequence[str] = 2,
         *,
         poll: Duration | tuple[Duration, Duration] = "16s",
         retry: Duration | tuple[Duration, Duration] = "1s",
-        most_delay: Duration | None = None,
-        least_way: Duration = 0.0,
+        max_delay: Duration | None = None,
+        min_delay: Duration = 0.0,
         slew_ppm: float = 500.0,
         step: Duration = "128ms",
         tolerance_ppm: float = 15.0,
@@ -223,12 +227,12 @@ class Cristian(ClockCluster):
     ) -> None:
         names = limited_names(nodes, "nodes", prefix="c")
         if "server" in names:
-            raise ParameterError("nodes", names, "names other than server, which is the server's")
+            raise ParameterError("nodes", names, "names other than server, which is reserved for the time server")
         config = {
             "poll": interval(poll, "poll"),
             "retry": interval(retry, "retry"),
-            "most_delay": None if most_delay is None else units.positive(most_delay, "most_delay"),
-            "least_way": nanoseconds(least_way, "least_way"),
+            "most_delay": None if max_delay is None else units.positive(max_delay, "max_delay"),
+            "least_way": nanoseconds(min_delay, "min_delay"),
             "discipline": discipline(slew_ppm, step),
             "drift_ppb": tolerance(tolerance_ppm, "tolerance_ppm"),
         }
@@ -242,24 +246,24 @@ class Cristian(ClockCluster):
         return self.nodes[1:]
 
     def status(self, node: str) -> dict[str, Any]:
-        """Return a node's ``role``, and ``offset, delay, within`` (error bound) of its last answer, in seconds."""
+        """Return a node's ``role``, and the ``offset, delay, within`` (error bound) of its last sample, in seconds."""
         return _in_seconds(super().status(node))
 
 
 class Berkeley(ClockCluster):
-    """The Berkeley algorithm: a master sets all clocks to the average of them.
+    """The Berkeley algorithm: a master synchronizes all clocks to their average.
 
     Parameters
     ----------
     nodes : int or list of str
-        How many nodes there are besides the master (``m0, m1, ...``), or their names; at most 100,000. The master is
-        called ``master``.
+        The number of nodes besides the master (``m0, m1, ...``; at most 100,000), or their names. The master is called
+        ``master``.
     poll : duration or (duration, duration)
         The time from one round to the next.
     timeout : duration or (duration, duration)
-        How long the master waits for answers in a round.
+        The time that the master waits for the responses in a round.
     gamma : duration
-        The largest difference between clocks that are averaged. Clocks further off are corrected, but not counted.
+        The largest difference between clocks that are averaged. Outliers are corrected, but do not count.
     slew_ppm, step
         As for :class:`distlab.Ntp`.
     check_invariants : bool or list of str
@@ -287,7 +291,7 @@ class Berkeley(ClockCluster):
     """
 
     _protocol = "berkeley"
-    _limit = Limit()  # it promises no bound, and the next round mends whatever has happened
+    _limit = Limit()  # it guarantees no error bound, and the next round corrects any fault
 
     @aliases(members="nodes", patience="timeout")
     def __init__(
@@ -303,7 +307,7 @@ class Berkeley(ClockCluster):
     ) -> None:
         names = limited_names(nodes, "nodes", prefix="m")
         if "master" in names:
-            raise ParameterError("nodes", names, "names other than master, which is the master's")
+            raise ParameterError("nodes", names, "names other than master, which is reserved for the master")
         config = {
             "poll": interval(poll, "poll"),
             "patience": interval(timeout, "timeout"),
@@ -325,22 +329,22 @@ class Berkeley(ClockCluster):
 
 
 def _topology(nodes: Any) -> dict[str, list[str]]:
-    """Whom each node asks."""
-    allowed = "a number of nodes; their numbers from stratum 0 on; or a mapping of nodes to lists of those they ask"
+    """Validate ``nodes``, and return the upstream servers of each node."""
+    allowed = "a number of nodes; their numbers from stratum 0 on; or a mapping of nodes to their upstreams"
     if isinstance(nodes, Integral):
         others = units.count(nodes, "nodes") - 1
         nodes = (1, others) if others else (1,)
     if isinstance(nodes, Mapping):
-        asked: dict[str, list[str]] = {}
+        upstreams: dict[str, list[str]] = {}
         for name, above in nodes.items():
             if isinstance(above, str | Mapping) or not isinstance(above, Sequence):
                 raise ParameterTypeError(f"nodes[{name!r}]", above, "a list of nodes")
-            asked[name] = list(above)
-        check_size("nodes", f"{len(asked):,} nodes", len(asked), sum(map(len, asked.values())))
-        for name, above in asked.items():
+            upstreams[name] = list(above)
+        check_size("nodes", f"{len(upstreams):,} nodes", len(upstreams), sum(map(len, upstreams.values())))
+        for name, above in upstreams.items():
             for it in above:
-                if it not in asked:
-                    raise UnknownNode(it, tuple(asked))
+                if it not in upstreams:
+                    raise UnknownNode(it, tuple(upstreams))
             if name in above or len(set(above)) != len(above):
                 raise ParameterError(f"nodes[{name!r}]", above, "other nodes, each of them once")
     elif isinstance(nodes, str) or not isinstance(nodes, Sequence):
@@ -349,14 +353,14 @@ def _topology(nodes: Any) -> dict[str, list[str]]:
         widths = [units.count(width, f"nodes[{level}]") for level, width in enumerate(nodes)]
         check_size("nodes", nodes, sum(widths), sum(above * below for above, below in pairwise(widths)))
         levels = [[f"s{level}n{i}" for i in range(width)] for level, width in enumerate(widths)]
-        asked = {name: list(above) for above, level in zip([[], *levels], levels, strict=False) for name in level}
-    if not asked:
+        upstreams = {name: list(above) for above, level in zip([[], *levels], levels, strict=False) for name in level}
+    if not upstreams:
         raise ParameterError("nodes", nodes, allowed)
-    return asked
+    return upstreams
 
 
 def _in_seconds(status: Mapping[str, Any]) -> dict[str, Any]:
-    """A status with everything that is in nanoseconds in seconds, last."""
+    """Convert the entries of a status that end in ``_ns`` to seconds, and move them to the end."""
     plain = {name: value for name, value in status.items() if not name.endswith("_ns")}
     times = {name[:-3]: units.seconds(value) for name, value in status.items() if name.endswith("_ns")}
     return plain | times

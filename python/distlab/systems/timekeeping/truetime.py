@@ -1,4 +1,4 @@
-"""TrueTime: clocks with known error bounds (notes 2.13; Corbett et al. 2012, section 3)."""
+"""TrueTime: clocks with guaranteed error bounds (Corbett et al. 2012, section 3; lecture notes, 2.13)."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class WaitOp(Op):
     Attributes
     ----------
     stamp : float or None
-        That time, the timestamp of a commit, in seconds; None until it has passed.
+        The timestamp that was waited for, in seconds, or None until it has passed.
     """
 
     @property
@@ -53,36 +53,36 @@ class TrueTime(ClockCluster):
     Parameters
     ----------
     nodes : int
-        How many machines there are in each data centre (``dc0.d0``, ``dc0.d1``, ...). Each runs a time daemon.
+        The number of machines in each data centre (``dc0.d0``, ``dc0.d1``, ...). Each runs a time daemon.
     gps : int
-        How many masters with a GPS receiver (``dc0.gps0``, ...) each data centre has. Their error is at most
+        The number of masters with a GPS receiver (``dc0.gps0``, ...) in each data centre. Their error is at most
         ``epsilon``.
     atomic : int
-        How many masters with an atomic clock (``dc0.atomic0``, ...) each data centre has. They are right at the start,
-        drift slowly, and compare themselves with the GPS masters of their data centre.
+        The number of masters with an atomic clock (``dc0.atomic0``, ...) in each data centre. They are correct at the
+        start, drift slowly, and cross-check with the GPS masters of their data centre.
     datacenters : int
-        How many data centres there are. Daemons also ask the first master of every other one.
+        The number of data centres. Daemons also poll the first master of every other data centre.
     poll : duration or (duration, duration)
         The time from one poll of the masters to the next.
     timeout : duration or (duration, duration)
-        How long a poll waits for answers.
+        The time that a poll waits for responses.
     tolerance_ppm : float
         The assumed limit on the drift of a machine's clock, in parts per million (us per second).
     atomic_tolerance_ppm : float
-        The same for atomic clocks.
+        The assumed limit on the drift of an atomic clock, in parts per million.
     epsilon : duration
         The assumed limit on the error of a master.
     between : duration
         The additional latency between data centres; ignored if you give a ``network``.
     offsets : mapping of str to duration, optional
-        How far hardware clocks are ahead at the start, by node; a master with an offset gives out a wrong time.
+        The initial offset of each node's hardware clock. A master with an offset reports a wrong time.
     network : Network, optional
         Latency, loss and bandwidth; by default a message takes 1 ms within a data centre.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: ErrorBound (the interval contains true time),
         ExternalConsistency. A clock fault breaks ErrorBound.
     mutant : str, optional
-        A rule that every node breaks, for mutation tests: one of ``TrueTime.mutants``.
+        A deliberate bug in every node, for mutation tests: one of ``TrueTime.mutants``.
     **options
         As for :class:`distlab.ClockCluster`.
     daemons
@@ -93,14 +93,14 @@ class TrueTime(ClockCluster):
     Raises
     ------
     ParameterError
-        If there are no masters or no daemons, more than 100,000 nodes, more than a million pairs of a node and a master
-        that it polls, a duration is zero, ...
+        If an argument is invalid: for example, there are no masters or no daemons, more than 100,000 nodes, more than a
+        million pairs of a node and a master that it polls, or a duration is zero.
 
     Notes
     -----
     Over time, the error bound is a sawtooth: the uncertainty from the latency to the masters, plus ``tolerance_ppm``
-    for each second since the last poll. With the defaults that is 1 to 7 ms, on average 4 ms, as in the paper. A node
-    that finds its own clock outside of its error bound gives no more answers until it is restarted.
+    for each second since the last poll. With the defaults it is 1 to 7 ms and averages 4 ms, as in the paper. A node
+    that finds its own clock outside its error bound is evicted: it reports no time until it is restarted.
 
     Examples
     --------
@@ -129,7 +129,7 @@ class TrueTime(ClockCluster):
                 }
             ),
         ),
-        # The master that a daemon hears first tells it, and nobody else, a wrong time.
+        # The first master in a daemon's list sends a wrong time to that daemon only.
         "believe_all": Provocation(
             faults=Plan([(0, {"lie": {"node": "dc0.gps0", "how": {"set": {"time": 10**10}}, "peer": "dc0.d0"}})]),
             within=(),
@@ -182,15 +182,14 @@ class TrueTime(ClockCluster):
             for kind, names in own.items():
                 config = {**kinds[kind], "sources": sources[kind]}
                 states |= identical(names, {"truetime": {"config": config}})
-        way = units.seconds(nanoseconds(between, "between"))
+        delay = units.seconds(nanoseconds(between, "between"))
         if options.get("network") is None:
             places = [i for i, own in enumerate(members.values()) for names in own.values() for _ in names]
-            ways = [[0.0 if a == b else way for b in centres] for a in centres]
-            options["network"] = Network(latency="1ms", places=places, between=ways)
+            delays = [[0.0 if a == b else delay for b in centres] for a in centres]
+            options["network"] = Network(latency="1ms", places=places, between=delays)
         super().__init__(states, **options)
-        allow_recovery(
-            self, 10 * common["poll"]["max"]
-        )  # a daemon that restarts serves after its first successful poll
+        # A restarted daemon serves only after its first successful poll.
+        allow_recovery(self, 10 * common["poll"]["max"])
 
     def _of_kind(self, *kinds: str) -> list[str]:
         return [name for name in self.nodes if self.status(name)["kind"] in kinds]
@@ -244,20 +243,20 @@ class TrueTime(ClockCluster):
         Returns
         -------
         WaitOp
-            Answered after the wait. Every commit that begins after that, on any node, gets a larger timestamp. The
-            status is ``"fail"`` if the node is not synchronized.
+            Completes after the commit wait. Every commit that begins after that, on any node, gets a larger timestamp.
+            The status is ``"fail"`` if the node is not synchronized.
         """
         return WaitOp(self, self.call(self._known(node), {"truetime": "commit"}).number)
 
     @aliases(nodes="clients")
     @workload_method(unused=KEY_OPTIONS, think=None)
     def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
-        """Start a workload: machines commit again and again.
+        """Start a workload in which machines commit repeatedly.
 
         Parameters
         ----------
         clients : int or list of str, optional
-            The machines that commit: their names, or for a number the first so many; all by default.
+            The names of the machines that commit, or a number n for the first n machines. All by default.
         think : Distribution, duration, or pair of durations, optional
             In a closed loop: how long a client waits before each request. Some requests take no time, so the default is
             1 ms, or 0 with ``limit``.
@@ -283,7 +282,7 @@ class TrueTime(ClockCluster):
         return WaitOp(self, self.call(self._known(node), call).number)
 
     def liars(self, node: str) -> list[str]:
-        """Return the masters that a node rejected at its last poll, because most others contradict them."""
+        """Return the masters that a node rejected at its last poll because they contradicted the majority."""
         state = self._live(node)
         return [] if state is None else list(state["liars"])
 

@@ -1,4 +1,4 @@
-"""Dynamo: the figures by hand, what is always writeable, and what that costs."""
+"""Dynamo's known-answer cases: versions, hints, quorums, partitions, Merkle trees and message costs."""
 
 import json
 from collections.abc import Callable
@@ -16,11 +16,11 @@ QUIET: dict[str, Any] = {"gossip": None, "anti_entropy": None}
 
 
 def key_of(shop: dl.Dynamo, first: str) -> str:
-    """A key that belongs to a node first."""
+    """Return a key whose first owner is the node ``first``."""
     return next(key for key in (f"k{i}" for i in range(10_000)) if shop.preference_list(key, 1) == [first])
 
 
-# -- one function a kind of case ------------------------------------------------------------------------
+# -- one function for each kind of case -----------------------------------------------------------------
 
 
 def writers(given: Any) -> Any:
@@ -40,8 +40,8 @@ def writers(given: Any) -> Any:
     }  # fmt: skip
 
 
-class ByHand:
-    """One key on nodes that say nothing to each other but what they are told to."""
+class ManualCluster:
+    """A single key on nodes in manual mode, which exchange only the messages that a case delivers."""
 
     def __init__(self, given: Any) -> None:
         self.nodes = given["nodes"]
@@ -56,7 +56,7 @@ class ByHand:
         self.said: dict[str, Any] = {}
 
     def settle(self, reached: list[str]) -> None:
-        """Delivers what goes to and from some nodes, and loses the rest."""
+        """Deliver the messages among the ``reached`` nodes and the client, and drop all others."""
         while messages := self.shop.pending(kind="message"):
             for it in messages:
                 if {it["src"], it["dst"]} <= {*reached, "ann"}:
@@ -92,7 +92,7 @@ class ByHand:
 
 
 def versions(given: Any) -> Any:
-    hand, found = ByHand(given), []
+    hand, found = ManualCluster(given), []
     for step in given["steps"]:
         verb = next(it for it in ("get", "holds", "send", "reap", "put", "delete") if it in step)
         answer = getattr(hand, "write" if verb in ("put", "delete") else verb)(step)
@@ -128,7 +128,7 @@ def delays(given: Any) -> Any:
 
 
 def partition(given: Any) -> Any:
-    """Of each node's part of the ring one key is written and read from either side of a cut."""
+    """Write and read one key of each node's ring range, from both sides of a partition."""
     names = [f"n{i}" for i in range(given["nodes"])]
     left = [names[i] for i in given["left"]]
     sides = {"left": left, "right": [name for name in names if name not in left]}
@@ -147,7 +147,7 @@ def partition(given: Any) -> Any:
 
 
 def before_handoff(given: Any) -> Any:
-    """A write while owners are down, and then a read that hears of some R owners first, before any hint is handed off."""
+    """Write while owners are down, then read from a chosen set of R owners before any hint is handed off."""
     shop = dl.Dynamo(
         given["ring"], n=given["n"], r=given["r"], w=min(2, given["n"]), placement="even", network=DELAY, **QUIET
     )
@@ -172,7 +172,7 @@ def before_handoff(given: Any) -> Any:
 
 
 def merkle(given: Any) -> Any:
-    """Two owners of everything differ in some leaves of their only tree."""
+    """Run anti-entropy between two nodes that differ in some leaves of their only Merkle tree."""
     shop = dl.Dynamo(2, w=1, r=1, partitions=1, leaves=given["leaves"], network=DELAY, trace="full", gossip=None)
     size = 2**64 // given["leaves"]
     ring = dl.hashing.HashRing(["any"], vnodes=1)
@@ -208,30 +208,32 @@ KINDS: dict[str, Callable[[Any], Any]] = {
 }
 
 
-def asked(expected: Any, found: Any) -> Any:
-    """The fields of a record that a case names: it may leave some out."""
+def specified_fields(expected: Any, found: Any) -> Any:
+    """Return the fields of ``found`` that the case specifies. A case may omit fields."""
     return {name: it for name, it in found.items() if name in expected}
 
 
-def alike(expected: Any, found: Any, within: float) -> bool:
-    """Whether exactly what is expected was found; a fraction may be a pair."""
+def matches(expected: Any, found: Any, within: float) -> bool:
+    """Return whether ``found`` matches ``expected``. A fraction may be given as a pair."""
     if isinstance(expected, dict) and isinstance(found, dict):
         names = expected.keys() - {"+"}
         beyond = pairs(found.get("+", ())) == pairs(expected.get("+", ()))
-        return beyond and names == found.keys() - {"+"} and all(alike(expected[it], found[it], within) for it in names)
+        return (
+            beyond and names == found.keys() - {"+"} and all(matches(expected[it], found[it], within) for it in names)
+        )
     if isinstance(found, float):
         value = expected[0] / expected[1] if isinstance(expected, list) else expected
         return bool(found == pytest.approx(value, abs=within))
     if isinstance(expected, list) and isinstance(found, list):
-        return len(expected) == len(found) and all(map(lambda a, b: alike(a, b, within), expected, found))
+        return len(expected) == len(found) and all(map(lambda a, b: matches(a, b, within), expected, found))
     return bool(expected == found)
 
 
 def pairs(beyond: Any) -> list[list[Any]]:
-    """Dots beyond a clock, as pairs of a node and a number."""
+    """Normalize the dots after a gap in a clock to sorted pairs of a node and a count."""
     if isinstance(beyond, dict):
         counts = {name: it if isinstance(it, list) else [it] for name, it in beyond.items()}
-        return sorted([name, count] for name, them in counts.items() for count in them)
+        return sorted([name, count] for name, numbers in counts.items() for count in numbers)
     return sorted(map(list, beyond))
 
 
@@ -242,16 +244,18 @@ def test_dynamo_cases() -> None:
         expected, within = case["expect"], 1e-9
         if isinstance(expected, dict):
             within = expected.pop("within", within)
-            found = asked(expected, found)
+            found = specified_fields(expected, found)
         elif len(expected) == len(found):
-            found = [asked(one, it) if "values" in one else it for one, it in zip(expected, found, strict=True)]
-        if not alike(expected, found, within):
+            found = [
+                specified_fields(one, it) if "values" in one else it for one, it in zip(expected, found, strict=True)
+            ]
+        if not matches(expected, found, within):
             wrong.append(f"{case['id']} ({case['kind']}): {found}, not {expected}")
     assert not wrong, "\n".join(wrong)
 
 
 def test_cases_are_compared_exactly() -> None:
-    assert alike({"A": 1, "+": [["B", 3]]}, {"A": 1, "+": [("B", 3)]}, 0)
-    assert not alike({"A": 1}, {"A": 1, "B": 9}, 0), "a wrong clock"
-    assert not alike({"A": 1}, {"A": 1, "+": [("B", 3)]}, 0)
-    assert not alike({}, {"D": ["A"]}, 0), "a hint too many"
+    assert matches({"A": 1, "+": [["B", 3]]}, {"A": 1, "+": [("B", 3)]}, 0)
+    assert not matches({"A": 1}, {"A": 1, "B": 9}, 0), "a wrong clock"
+    assert not matches({"A": 1}, {"A": 1, "+": [("B", 3)]}, 0)
+    assert not matches({}, {"D": ["A"]}, 0), "a surplus hint must not match"

@@ -1,4 +1,4 @@
-"""Dynamo's promises that have a number or a name: what is kept for how long, who answers, and which versions stay."""
+"""Dynamo's specific guarantees: retention times, sloppy quorums, and the number of siblings."""
 
 import pytest
 
@@ -9,7 +9,7 @@ HOUR, DAY = 3_600, 86_400
 
 
 def test_two_tabs_that_write_in_turn_leave_two_versions() -> None:
-    """One clock for all versions of a key would leave twenty. Who says that it has read nothing replaces nothing."""
+    """A single clock for all siblings would leave twenty. A write with an empty context replaces nothing."""
     shop = dl.Dynamo(3, network=DELAY, check_invariants=True)
     tabs = [shop.client(name) for name in ("ann", "bob")]
     for number in range(20):
@@ -22,7 +22,7 @@ def test_two_tabs_that_write_in_turn_leave_two_versions() -> None:
     assert len(found[1].values) == 40
 
 
-def test_versions_are_merged_as_one_wants() -> None:
+def test_update_merges_siblings_with_the_chosen_function() -> None:
     shop = dl.Dynamo(3, network=DELAY)
     ann, bob = shop.client("ann"), shop.client("bob")
     for merge, merged in (("union", [[1, 2, 3]]), ("latest", [[2, 3]]), (len, [2])):
@@ -33,7 +33,7 @@ def test_versions_are_merged_as_one_wants() -> None:
         assert [sorted(it) if isinstance(it, list) else it for it in read.values] == merged
 
 
-def test_whoever_stands_in_answers_but_is_no_owner() -> None:
+def test_a_substitute_counts_toward_the_quorum_but_not_as_an_owner() -> None:
     shop = dl.Dynamo(3, n=1, network=DELAY)
     ann, (owner,) = shop.client("ann"), shop.preference_list("x")
     shop.crash(owner).run_until(ann.put("x", 1))
@@ -46,7 +46,7 @@ def test_whoever_stands_in_answers_but_is_no_owner() -> None:
 
 
 def test_hints_are_kept_for_three_hours_and_tombstones_for_ten_days() -> None:
-    """As in Cassandra."""
+    """The defaults are those of Cassandra."""
     shop = dl.Dynamo(3, network=DELAY, gossip=None, anti_entropy=None, probe=None)
     ann, owners = shop.client("ann"), shop.preference_list("x")
     shop.run_until(ann.put("gone", 1))
@@ -59,6 +59,6 @@ def test_hints_are_kept_for_three_hours_and_tombstones_for_ten_days() -> None:
     assert not any(shop.run_for(31 * DAY).versions("gone").values())
 
 
-@pytest.mark.parametrize(("r", "w", "says"), [(1, 1, True), (2, 2, False)])
-def test_a_store_says_that_its_reads_may_be_stale(r: int, w: int, says: bool) -> None:
-    assert ("r + w <= n" in repr(dl.Dynamo(3, r=r, w=w))) == says
+@pytest.mark.parametrize(("r", "w", "warns"), [(1, 1, True), (2, 2, False)])
+def test_repr_warns_that_reads_may_be_stale(r: int, w: int, warns: bool) -> None:
+    assert ("r + w <= n" in repr(dl.Dynamo(3, r=r, w=w))) == warns

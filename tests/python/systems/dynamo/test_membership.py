@@ -1,4 +1,4 @@
-"""Dynamo: what is deleted stays deleted, and members that come, go, and die on the way."""
+"""Dynamo's tombstones and membership changes, including crashes during a change."""
 
 import pytest
 
@@ -8,8 +8,8 @@ DELAY = dl.Network(latency="1ms")
 SHORT = {"hint_window": "1s", "grace": "2s"}
 
 
-def test_an_old_hint_brings_nothing_back() -> None:
-    """Whoever keeps a write for an owner is down while the key is deleted, for much longer than hints are kept."""
+def test_an_old_hint_does_not_resurrect_a_deleted_value() -> None:
+    """The node with a hint for the key is down while the key is deleted, for much longer than the hint window."""
     shop = dl.Dynamo(list("ABCDEF"), placement="even", anti_entropy="1s", network=DELAY, check_invariants=True, **SHORT)
     key = next(key for key in (f"k{i}" for i in range(100)) if shop.preference_list(key) == ["A", "B", "C"])
     ann = shop.client("ann")
@@ -19,11 +19,11 @@ def test_an_old_hint_brings_nothing_back() -> None:
     assert any(shop.run_for("20s").versions(key).values()), "the tombstone waits for D"
     shop.recover("D").run_for("20s").run_until(read := ann.get(key))
     assert read.values == []
-    assert not any(shop.versions(key).values()), "nobody needs the tombstone any more"
+    assert not any(shop.versions(key).values()), "the tombstone must be removed"
     assert shop.lost() == []
 
 
-def test_a_deletion_that_is_forgotten_is_no_alarm() -> None:
+def test_a_removed_tombstone_is_not_reported_as_lost() -> None:
     shop = dl.Dynamo(3, network=DELAY, check_invariants=True, **SHORT)
     ann = shop.client("ann")
     for op in (lambda: ann.put("x", 1, node="n0"), lambda: ann.get("x"), lambda: ann.delete("x", node="n1")):
@@ -32,7 +32,7 @@ def test_a_deletion_that_is_forgotten_is_no_alarm() -> None:
     assert shop.lost() == []
 
 
-def test_what_only_a_lost_node_had_is_lost() -> None:
+def test_a_write_stored_only_on_a_lost_node_is_lost() -> None:
     shop = dl.Dynamo(4, r=1, w=1, hints="off", anti_entropy=None, network=DELAY)
     first, *others = shop.preference_list("x")
     ann = shop.client("ann")
@@ -47,7 +47,7 @@ def test_what_only_a_lost_node_had_is_lost() -> None:
 
 
 @pytest.mark.parametrize("merge", ["union", "latest"])
-def test_nothing_is_merged_where_nothing_is(merge: str) -> None:
+def test_merging_a_missing_key_writes_nothing(merge: str) -> None:
     shop = dl.Dynamo(3, network=DELAY)
     ann = shop.client("ann")
     for _ in range(2):
@@ -62,7 +62,7 @@ def test_nothing_is_merged_where_nothing_is(merge: str) -> None:
     assert op.status == "fail"
 
 
-def test_no_change_waits_for_who_is_lost() -> None:
+def test_no_change_waits_for_a_lost_node() -> None:
     shop = dl.Dynamo(4, network=DELAY).crash("n3").join("new").run_for("10s")
     assert shop.view("n0")["joining"] == ["new"]
     shop.leave("n3").run_for("60s")
@@ -71,13 +71,13 @@ def test_no_change_waits_for_who_is_lost() -> None:
     assert shop.view("n0") == {"members": ["n0", "n1", "n2", "new"], "joining": [], "leaving": [], "unreachable": []}
 
 
-def test_a_node_that_dies_while_it_joins() -> None:
-    """Nobody else has heard of it."""
+def test_a_node_that_crashes_while_joining_can_be_removed() -> None:
+    """The node crashes before any other node has learned of its join."""
     shop = dl.Dynamo(4, network=DELAY).join("new").run_for("1ms").crash("new").leave("new").join("more").run_for("90s")
     assert shop.view("n0")["members"] == ["n0", "n1", "n2", "n3", "more"]
 
 
-def test_a_node_that_dies_while_it_leaves() -> None:
+def test_a_node_that_crashes_while_leaving_can_be_removed() -> None:
     shop = dl.Dynamo(5, network=DELAY).leave("n1").run_for("1500ms").crash("n1").run_for("20s")
     assert "n1" in shop.view("n0")["members"]
     shop.leave("n1").run_for("60s")

@@ -1,4 +1,4 @@
-"""Dynamo beside what its authors have measured: who coordinates, how load spreads, and how often versions diverge."""
+"""Dynamo compared with the paper's measurements: choice of coordinator, load balance, and divergent versions."""
 
 import numpy as np
 import pytest
@@ -9,7 +9,7 @@ QUIET = {"gossip": None, "anti_entropy": None}
 
 
 def latencies(coordinator: str, away: str) -> list[dl.Latency]:
-    """Reads and writes of a client that is so far from all of five servers, which are 1 ms from each other."""
+    """Return the read and write latencies of a client that is ``away`` from five servers, which are 1 ms apart."""
     between = [[0 if one == other else away if 5 in (one, other) else "1ms" for one in range(6)] for other in range(6)]
     network = dl.Network(latency=dl.Exponential("0.2ms"), places=range(6), between=between)
     shop = dl.Dynamo(5, coordinator=coordinator, network=network, seed=1, **QUIET)
@@ -20,19 +20,21 @@ def latencies(coordinator: str, away: str) -> list[dl.Latency]:
 
 
 def test_a_client_that_coordinates_itself_saves_a_hop() -> None:
-    """Table 2: through a load balancer 3.9 and 4.02 ms on average, 68.9 and 68.5 ms at the 99.9th percentile; by a
-    coordinator on the client's own machine 1.55 and 1.9 ms, and 30.4 ms: from 2.1 to 2.5 times as fast.
+    """Table 2: client-driven coordination is 2.1 to 2.5 times as fast as a load balancer.
+
+    Reads and writes through a load balancer average 3.9 and 4.02 ms, with 68.9 and 68.5 ms at the 99.9th percentile.
+    With a coordinator on the client's machine they average 1.55 and 1.9 ms, with 30.4 ms at that percentile.
     """
     for balanced, own in zip(latencies("member", away="1ms"), latencies("first", away="0ms"), strict=True):
         assert 2 < balanced.mean() / own.mean() < 2.6, (balanced.mean(), own.mean())
         assert balanced.quantile(0.999) > own.quantile(0.999)
-    # Who knows the ring saves two of six delays, where the node that is asked is not an owner: two of five are not.
-    for anybody, owner in zip(latencies("member", away="1ms"), latencies("first", away="1ms"), strict=True):
-        assert anybody.mean() / owner.mean() == pytest.approx(1 + 2 / 5 * 2 / 4, abs=0.05)
+    # Routing by the ring saves two of six delays whenever the random node is not an owner, which is two times in five.
+    for random_node, owner in zip(latencies("member", away="1ms"), latencies("first", away="1ms"), strict=True):
+        assert random_node.mean() / owner.mean() == pytest.approx(1 + 2 / 5 * 2 / 4, abs=0.05)
 
 
 def out_of_balance(rate: float) -> float:
-    """The share of nodes whose load is off by more than 15 %, on average over half minutes."""
+    """Return the mean fraction of nodes whose load deviates from the average by more than 15 %."""
     shop = dl.Dynamo(30, seed=6, trace="full", placement="even", partitions=240, **QUIET)
     shop.workload(8, rate=rate, keys=dl.Zipf(20_000, 0.7), until="12s")
     shop.run(until="13s")
@@ -46,13 +48,13 @@ def out_of_balance(rate: float) -> float:
     return float(np.mean(shares))
 
 
-def test_load_is_more_even_the_more_there_is() -> None:
-    """Figure 6: about one node in ten is off by more than 15 % at the peak, up to one in five at an eighth of that."""
+def test_load_is_more_balanced_at_higher_rates() -> None:
+    """Figure 6: about 10 % of the nodes are out of balance at peak load, and up to 20 % at an eighth of that load."""
     assert out_of_balance(2_000) < out_of_balance(250)
 
 
-def test_versions_diverge_rarely_and_many_at_once_hardly_ever() -> None:
-    """Section 6.3: of all reads of a cart 99.94 % saw one version, .00057 % two, .00047 % three, .00009 % four."""
+def test_versions_rarely_diverge() -> None:
+    """Section 6.3: 99.94 % of all reads of a cart saw one version, .00057 % two, .00047 % three, and .00009 % four."""
     shop = dl.Dynamo(5, seed=3, **QUIET)
     for name in (f"c{i}" for i in range(12)):
         shop.client(name)
@@ -63,9 +65,11 @@ def test_versions_diverge_rarely_and_many_at_once_hardly_ever() -> None:
 
 
 @pytest.mark.parametrize("repair", ["after", "before"])
-def test_fresh_reads_may_still_see_less_than_earlier_ones(repair: str) -> None:
-    """With r + w > n no read misses an answered write. One that is on its way may be seen, and then not, unless a read
-    first brings it to as many nodes as a write.
+def test_reads_are_monotonic_only_with_blocking_read_repair(repair: str) -> None:
+    """With r + w > n, no read misses an acknowledged write, but reads need not be monotonic.
+
+    A write in flight may be seen by one read and missed by the next, unless blocking read repair first copies it to a
+    write quorum.
     """
     less, slow = 0, dl.Network(latency=dl.LogNormal("1ms", sigma=1.5))
     for seed in range(60):

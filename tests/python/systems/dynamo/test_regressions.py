@@ -1,4 +1,4 @@
-"""Dynamo: what was lost, shut out or misjudged once, each in the fewest steps that showed it."""
+"""Regression tests for Dynamo: minimal scenarios for lost writes, refused hints and false verdicts."""
 
 import pytest
 
@@ -11,8 +11,8 @@ def two(shop):
     return shop.client("ann"), shop.client("bob")
 
 
-def test_hints_stay_while_their_owner_is_back_and_takes_them() -> None:
-    """Two hundred, five a second: that takes longer than hints are kept."""
+def test_hints_outlive_the_window_while_their_owner_receives_them() -> None:
+    """Handing off 200 hints at five per second takes longer than the hint window."""
     shop = dl.Dynamo(4, partitions=1, w=1, hint_window="10s", hint_rate=5, check_invariants=True)
     ann, owners = shop.client("ann"), shop.preference_list("x")
     for node in owners:
@@ -26,7 +26,7 @@ def test_hints_stay_while_their_owner_is_back_and_takes_them() -> None:
     assert not any(shop.run_for("3min").hints().values())
 
 
-def test_who_is_away_for_long_does_not_keep_others_from_having_hints() -> None:
+def test_an_expired_owner_does_not_block_hints_for_others() -> None:
     shop = dl.Dynamo(3, w=1, hint_window="5s")
     ann, (_, second, third) = shop.client("ann"), shop.preference_list("x")
     shop.crash(third).run_until(ann.put("x", 0))
@@ -48,7 +48,7 @@ def test_an_update_covers_what_was_written_while_it_read() -> None:
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_an_update_without_an_answer_may_have_made_any_list() -> None:
+def test_an_unanswered_update_may_have_written_any_list() -> None:
     shop = dl.Dynamo(3, seed=1)
     ann, bob = two(shop)
     shop.run_until(ann.put("x", ["milk"]))
@@ -59,7 +59,7 @@ def test_an_update_without_an_answer_may_have_made_any_list() -> None:
     assert shop.history.check("eventual").ok
 
 
-def test_reads_after_a_forgotten_tombstone_are_not_stale() -> None:
+def test_reads_after_tombstone_removal_are_not_stale() -> None:
     shop = dl.Dynamo(3, hint_window="5s", grace="10s")
     ann, bob = two(shop)
     for write in (lambda: ann.put("x", 1), lambda: ann.delete("x")):
@@ -82,7 +82,7 @@ def test_the_last_read_is_that_of_a_client_and_not_of_one_of_its_processes() -> 
     assert shop.history.check("eventual").ok
 
 
-def test_clients_that_come_late_know_who_belongs() -> None:
+def test_late_clients_know_the_current_members() -> None:
     shop = dl.Dynamo(3)
     shop.run_until(shop.client("ann").put("x", 1))
     for number in range(3):
@@ -92,7 +92,7 @@ def test_clients_that_come_late_know_who_belongs() -> None:
 
 
 @pytest.mark.parametrize("deleted", [False, True])
-def test_a_delete_without_an_answer_excuses_only_what_was_written_before(deleted) -> None:
+def test_an_unanswered_delete_explains_only_the_loss_of_earlier_writes(deleted) -> None:
     shop = dl.Dynamo(5, hint_window="5s")
     (ann, bob), owners = two(shop), shop.preference_list("x")
     if deleted:
@@ -104,7 +104,7 @@ def test_a_delete_without_an_answer_excuses_only_what_was_written_before(deleted
     assert (write.status, [it.argument for it in shop.run_for("10s").lost()]) == ("ok", ["milk"])
 
 
-def test_the_latest_value_is_that_of_the_latest_write_that_is_still_there() -> None:
+def test_latest_merge_picks_the_newest_surviving_write() -> None:
     shop = dl.Dynamo(3, network=DELAY)
     ann, bob = two(shop)
     shop.run_until(ann.put("x", "old"))

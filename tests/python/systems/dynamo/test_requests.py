@@ -1,4 +1,4 @@
-"""Dynamo's requests: quorums of their own, racks, hints with their limits, and what becomes of writes that fail."""
+"""Dynamo's requests: per-request quorums, racks, hint limits, retries, and the status of failed writes."""
 
 import pytest
 
@@ -13,7 +13,7 @@ def messages(shop: dl.Dynamo, op: dl.DynamoOp) -> int:
     return sum(shop.run_for("1s").message_counts().values()) - before
 
 
-def test_each_request_may_have_a_quorum_of_its_own() -> None:
+def test_each_request_may_override_the_quorum() -> None:
     shop = dl.Dynamo(5, sloppy=False, network=DELAY, gossip=None)
     ann, owners = shop.client("ann"), shop.preference_list("x")
     assert messages(shop, ann.put("x", 1)) == messages(shop, ann.get("x", r=3)) == 6
@@ -24,17 +24,17 @@ def test_each_request_may_have_a_quorum_of_its_own() -> None:
     assert [op.status for op in ops] == ["info", "ok", "fail", "ok"]
 
 
-def test_a_write_that_fails_may_spread_and_one_that_nobody_was_asked_for_does_not() -> None:
+def test_a_failed_write_may_spread_unless_it_was_never_sent() -> None:
     shop = dl.Dynamo(3, w=3, r=1, hints="off", network=DELAY)
     ann = shop.client("ann")
     first = ann.put("x", 1)
     shop.crash(shop.preference_list("x")[2]).run_for("1s")
-    second = ann.put("x", 2)  # by now it is known that one is down
+    second = ann.put("x", 2)  # the coordinator has now marked an owner unreachable
     shop.run_for("1s").run_until(read := ann.get("x"))
     assert (first.status, second.status, read.values) == ("info", "fail", [1])
 
 
-def test_copies_are_on_different_racks() -> None:
+def test_replicas_are_on_different_racks() -> None:
     racks = {f"n{i}": f"rack {i % 3}" for i in range(9)}
     shop = dl.Dynamo(9, racks=racks)
     assert all(len({racks[node] for node in shop.preference_list(f"k{i}")}) == 3 for i in range(100))
@@ -45,14 +45,14 @@ def hints(shop: dl.Dynamo) -> int:
 
 
 def missed(**options: object) -> dl.Dynamo:
-    """One of four nodes misses forty writes."""
+    """Return a cluster in which one of four nodes has missed forty writes."""
     shop = dl.Dynamo(4, network=DELAY, anti_entropy=None, repair="off", **options).crash("n0").run_for("1s")
     for number in range(40):
         shop.client("ann").put(f"k{number}", number)
     return shop.run_for("1s")
 
 
-def test_hints_are_kept_for_some_time_and_only_so_many() -> None:
+def test_hints_are_limited_in_age_and_number() -> None:
     kept = hints(missed())
     assert kept > 20
     assert hints(missed(hint_window="3s", grace=None).run_for("1s")) == kept
@@ -60,14 +60,14 @@ def test_hints_are_kept_for_some_time_and_only_so_many() -> None:
     assert 0 < hints(missed(hint_limit=3)) <= 3 * 3
 
 
-def test_hints_are_handed_off_so_many_a_second() -> None:
+def test_handoff_is_rate_limited() -> None:
     slow, fast = missed(hint_rate=2).recover("n0").run_for("2s"), missed().recover("n0").run_for("2s")
     assert hints(fast) == 0 < hints(slow)
     assert hints(slow.run_for("20s")) == 0
 
 
 @pytest.mark.parametrize("coordinator", ["first", "fastest", "any", "member"])
-def test_whoever_is_asked_a_client_reads_what_it_wrote(coordinator: str) -> None:
+def test_a_client_reads_its_writes_with_any_coordinator(coordinator: str) -> None:
     shop = dl.Dynamo(5, coordinator=coordinator, network=DELAY, seed=4)
     ann, nodes = shop.client("ann"), set()
     for number in range(30):
@@ -78,8 +78,8 @@ def test_whoever_is_asked_a_client_reads_what_it_wrote(coordinator: str) -> None
     assert len(nodes) == {"first": 1, "fastest": len(nodes), "any": 3, "member": 5}[coordinator]
 
 
-def test_where_the_last_write_wins_each_write_has_a_name_of_its_own() -> None:
-    """A node's first write is replaced by one that had not read it: its next write is its second one."""
+def test_dots_stay_unique_with_last_write_wins() -> None:
+    """A node's first write is replaced by a write that had not read it. Its next write must still get the count 2."""
     named = ["HintsKept", "TreesEqualStore", "NamesOnce", "AnsweredKept"]
     shop = dl.Dynamo(3, versions="timestamp", network=DELAY, check_invariants=named)
     ann, bob = shop.client("ann"), shop.client("bob")
@@ -91,8 +91,8 @@ def test_where_the_last_write_wins_each_write_has_a_name_of_its_own() -> None:
     assert [it.argument for it in shop.lost()] == ["a", "b"]
 
 
-def test_a_write_that_a_client_asks_for_twice_is_one() -> None:
-    """The first node that it asks cannot answer, but others hear of the write."""
+def test_a_retried_write_creates_one_version() -> None:
+    """The first coordinator cannot respond, but it has replicated the write."""
     shop = dl.Dynamo(3, network=DELAY, check_invariants=True)
     ann, first = shop.client("ann"), shop.preference_list("x")[0]
     shop.omit(first, send=1.0, kind="told")
@@ -103,8 +103,8 @@ def test_a_write_that_a_client_asks_for_twice_is_one() -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_a_write_that_both_sides_of_a_cut_take_is_one(seed: int) -> None:
-    """Ann's write is taken on either side, and replaced on one of them, or on both."""
+def test_a_write_accepted_on_both_sides_of_a_partition_creates_one_version(seed: int) -> None:
+    """Ann's write is accepted on both sides of a partition, and then replaced on one side or on both."""
     shop = dl.Dynamo(5, network=DELAY, seed=seed, check_invariants=True)
     first, second, third = shop.preference_list("x")
     others = [node for node in shop.nodes if node not in (first, second)]
@@ -121,8 +121,8 @@ def test_a_write_that_both_sides_of_a_cut_take_is_one(seed: int) -> None:
     assert shop.lost() == []
 
 
-def test_a_restarted_node_does_not_say_that_a_write_was_not_done_which_others_have() -> None:
-    """Ann's request arrives twice: before the node restarts, which hands it on, and when that can reach nobody."""
+def test_a_restarted_node_does_not_fail_a_write_that_others_stored() -> None:
+    """Ann's request arrives twice: the node forwards it once, restarts, and then can reach no owner."""
     shop = dl.Dynamo(4, hints="off", probe=None, network=DELAY, gossip=None, anti_entropy=None)
     ann, bob, owners = shop.client("ann"), shop.client("bob"), shop.preference_list("x")
     (other,) = {*shop.nodes} - {*owners}
@@ -149,20 +149,20 @@ def test_a_restarted_node_does_not_say_that_a_write_was_not_done_which_others_ha
     assert write.status == "info"
 
 
-def test_soon_after_a_restart_nobody_says_that_a_write_was_not_done() -> None:
-    """A request may arrive twice, and who did it has forgotten that. Later its client has given up."""
+def test_no_write_is_reported_as_failed_soon_after_a_restart() -> None:
+    """A restarted node may have executed a duplicate before its crash. It reports "fail" only once clients time out."""
     shop = dl.Dynamo(3, w=3, hints="off", network=DELAY, probe=None)
     owners, ann = shop.preference_list("x"), shop.client("ann")
     shop.crash(owners[2]).crash(owners[0]).recover(owners[0])
     ops = []
-    for pause in ("120ms", "1s", "1s"):  # after the first it is known that one is down
+    for pause in ("120ms", "1s", "1s"):  # after the first, the crashed owner is marked unreachable
         ops.append(ann.put("x", len(ops), node=owners[0]))
         shop.run_for(pause)
     assert [op.status for op in ops] == ["info", "info", "fail"]
 
 
 @pytest.mark.parametrize("took", [True, False])
-def test_an_owner_that_had_no_room_does_not_count(took):
+def test_an_owner_that_refused_a_write_does_not_count(took):
     shop = dl.Dynamo(3, w=3, network=DELAY, gossip=None, anti_entropy=None).crash("n2")
     put = shop.client("ann").put("x", 1, node="n0")
     (number,) = shop.run_for("10ms").state("n0")["state"]["dynamo"]["server"]["requests"]

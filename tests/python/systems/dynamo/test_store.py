@@ -1,4 +1,4 @@
-"""Dynamo as a store: what it survives, what its mutants lose, members that come and go, and bad input."""
+"""Dynamo as a store: fault injection, mutants, membership changes, model checking and invalid input."""
 
 from typing import Any
 
@@ -11,8 +11,8 @@ from support.tiers import scaled
 DELAY = dl.Network(latency="1ms")
 
 
-def whole(shop: dl.Dynamo) -> None:
-    """Nothing is lost, and once all copies have been compared, whoever asks is told the same."""
+def assert_converged(shop: dl.Dynamo) -> None:
+    """Assert that no write is lost, and that all clients read the same values after anti-entropy."""
     assert shop.lost() == []
     shop.run_for("150s")
     keys = sorted({it.key for it in shop.history})
@@ -23,7 +23,9 @@ def whole(shop: dl.Dynamo) -> None:
 
 
 def test_nothing_is_lost_under_faults() -> None:
-    dl.swarm(lambda seed: dl.Dynamo(5, seed=seed), runs=scaled(6, 30), until="10s", check=whole).raise_if_bad()
+    dl.swarm(
+        lambda seed: dl.Dynamo(5, seed=seed), runs=scaled(6, 30), until="10s", check=assert_converged
+    ).raise_if_bad()
 
 
 def test_nothing_is_lost_under_faults_while_members_change() -> None:
@@ -32,25 +34,29 @@ def test_nothing_is_lost_under_faults_while_members_change() -> None:
         shop.at("2s").do(lambda it: it.join("new")).at("5s").do(lambda it: it.leave("n1"))
         return shop
 
-    dl.swarm(changing, runs=scaled(5, 20), until="10s", within=("crash", "partition"), check=whole).raise_if_bad()
+    dl.swarm(
+        changing, runs=scaled(5, 20), until="10s", within=("crash", "partition"), check=assert_converged
+    ).raise_if_bad()
 
 
-def test_what_is_written_during_a_cut_is_there_afterwards() -> None:
-    """Each key is written once, on one side, and read from both: no later write hides a loss."""
+def test_writes_during_a_partition_survive_it() -> None:
+    """Each key is written once on one side and read from both, so no later write can hide a loss."""
 
     def found(**options: Any) -> float:
         shop = dl.Dynamo(5, seed=1, **options)
         sides = {"ann": ["n0", "n1"], "bob": ["n2", "n3", "n4"]}
         clients = [shop.client(name) for name in sides]
         shop.partition(*([*nodes, name] for name, nodes in sides.items())).run_for("1s")
-        writes = [who.put(f"{who.name} {number}", number) for who in clients for number in range(40)]
+        writes = [writer.put(f"{writer.name} {number}", number) for writer in clients for number in range(40)]
         shop.run_for("5s").heal()
-        for share in (0.5, 0):  # hints are lost on their way at first
+        for share in (0.5, 0):  # at first, handoff messages are lost
             for node in shop.nodes[:5]:
                 shop.omit(node, send=share, kind="hand_off")
             shop.run_for("5s")
         assert all(it.status == "ok" for it in writes)
-        reads = [(who.get(f"{other} {number}"), number) for who in clients for other in sides for number in range(40)]
+        reads = [
+            (writer.get(f"{other} {number}"), number) for writer in clients for other in sides for number in range(40)
+        ]
         shop.run_for("1s")
         return float(np.mean([read.values == [number] for read, number in reads]))
 
@@ -65,12 +71,12 @@ def test_every_mutant_is_found() -> None:
 
 def outage(store: Any) -> list[float]:
     one, other = ["n0", "n1", "ann"], ["n2", "n3", "n4", "bob"]
-    loads = [store.workload([who], rate=200, keys=100, until="15s") for who in ("ann", "bob")]
+    loads = [store.workload([writer], rate=200, keys=100, until="15s") for writer in ("ann", "bob")]
     store.at("5s").partition(one, other).at("10s").heal().run(until="25s")
     return [load.within("300ms", "5s", "9.5s") for load in loads]
 
 
-def test_what_is_always_writeable_is_not_linearizable() -> None:
+def test_an_always_writeable_store_is_not_linearizable() -> None:
     always, strict, raft = dl.Dynamo(5, seed=1), dl.Dynamo(5, seed=1, sloppy=False), dl.Raft(5, seed=1)
     assert min(outage(always)) > 0.97
     assert outage(strict) == pytest.approx([0.3, 0.7], abs=0.1)
@@ -83,8 +89,8 @@ def test_what_is_always_writeable_is_not_linearizable() -> None:
     assert raft.history.check("linearizable").ok
 
 
-def test_staleness_of_runs_is_that_of_quorums() -> None:
-    """Each write is read once, both at any owner."""
+def test_measured_staleness_matches_the_quorum_model() -> None:
+    """Each write is read once, and both go to a random owner."""
     slow = dl.Network(latency=dl.Exponential("2ms"))
     missed, runs = 0, 2000
     shop = dl.Dynamo(3, r=1, w=1, network=slow, coordinator="any", repair="off", probe=None, timeout="1s", seed=1,
@@ -97,7 +103,7 @@ def test_staleness_of_runs_is_that_of_quorums() -> None:
     expected = dl.Quorum(3, r=1, w=1).simulate(
         write=dl.Exponential("2ms"), other=dl.Exponential("2ms"), local=(0, 0), trials=200_000
     )
-    # The answer to the write and the request to read are under way for a while.
+    # The write's response and the read's request add two message delays between the two.
     between = np.random.default_rng(1).exponential(0.002, (300, 2)).sum(axis=1)
     fresh = np.mean([expected.fresh(float(after)) for after in between])
     assert 1 - missed / runs == pytest.approx(fresh, abs=0.03)
@@ -111,7 +117,7 @@ def test_reads_stay_fresh_while_members_change() -> None:
     assert shop.staleness() == [] == shop.lost()
 
 
-def test_saved_and_forked_stores_go_on_alike(tmp_path: Any) -> None:
+def test_saved_and_forked_stores_continue_identically(tmp_path: Any) -> None:
     shop = dl.Dynamo(5, seed=2)
     shop.workload(3, rate=100, keys=30, until="4s")
     shop.at("1s").crash("n1").run(until="2s").save(tmp_path / "shop.dlab")
@@ -158,7 +164,7 @@ def test_bad_input_is_named(call: Any, error: type[Exception], named: str) -> No
 
 
 def test_a_join_spreads_by_gossip() -> None:
-    """Both ways it is known to 100 nodes after about 6.5 rounds."""
+    """With push-pull gossip, a join reaches 100 nodes in about 6.5 rounds."""
     rounds = []
     for seed in range(5):
         shop = dl.Dynamo(100, seed=seed, network=DELAY, anti_entropy=None, partitions=16, tokens=1).join("new")
@@ -173,10 +179,10 @@ def test_a_join_spreads_by_gossip() -> None:
 
 @pytest.mark.parametrize(("versions", "ok"), [("dotted", True), ("vector", False)])
 def test_all_orders_of_two_writers(versions: str, ok: bool) -> None:
-    """On three nodes, both through the same one, with a crash anywhere."""
+    """Two clients write through the same one of three nodes, with a crash at any point."""
     shop = dl.Dynamo(3, versions=versions, gossip=None, anti_entropy=None, probe=None)
-    for who in ("ann", "bob"):
-        shop.client(who).put("x", who, node="n0")
+    for writer in ("ann", "bob"):
+        shop.client(writer).put("x", writer, node="n0")
     found = shop.explore(faults=dl.Budget(crashes=1, timeouts=0), crashable=shop.nodes, time_limit="60s")
     if ok:
         assert found.violation is None and found.complete, found
@@ -186,29 +192,29 @@ def test_all_orders_of_two_writers(versions: str, ok: bool) -> None:
 
 @pytest.mark.parametrize(("versions", "ok"), [("dotted", True), ("vector", False)])
 def test_all_orders_of_two_writers_with_two_writes_each(versions: str, ok: bool) -> None:
-    """On two nodes, with a crash anywhere; each writes again when its first write is answered, or any time later."""
+    """Two nodes, with a crash at any point. Each client writes again at any time after its first write completes."""
     shop = dl.Dynamo(2, versions=versions, gossip=None, anti_entropy=None, probe=None)
-    asked = {
-        who: [{"dynamo": {"put": {"key": "x", "value": f"{who} {number}"}}} for number in range(2)]
-        for who in (shop.client("ann").name, shop.client("bob").name)
+    calls = {
+        writer: [{"dynamo": {"put": {"key": "x", "value": f"{writer} {number}"}}} for number in range(2)]
+        for writer in (shop.client("ann").name, shop.client("bob").name)
     }
-    found = shop.explore(faults=dl.Budget(crashes=1, timeouts=0), crashable=shop.nodes, calls=asked)
+    found = shop.explore(faults=dl.Budget(crashes=1, timeouts=0), crashable=shop.nodes, calls=calls)
     if ok:
         assert found.violation is None and found.complete, found
     else:
         assert found.violation is not None and found.violation.property == "OnlyCoveredGo", found
 
 
-def test_explored_writers_keep_their_own_versions_though_their_answers_are_alike():
-    """Whoever comes first is told "your first write is n0's first", and an exploration keeps that message once."""
+def test_explored_writers_keep_their_own_versions_despite_equal_responses():
+    """Either client's first write can get the same dot, and the model checker stores that response only once."""
     shop = dl.Dynamo(2, gossip=None, anti_entropy=None, probe=None)
-    writers = [shop.client(who).name for who in ("ann", "bob")]
-    asked = {who: [{"dynamo": {"put": {"key": "x", "value": f"{who}'s"}}}] * 2 for who in writers}
+    writers = [shop.client(writer).name for writer in ("ann", "bob")]
+    calls = {writer: [{"dynamo": {"put": {"key": "x", "value": f"{writer}'s"}}}] * 2 for writer in writers}
 
     def keep_their_own(view):
         return "bob's" not in str(view.state("ann")) and "ann's" not in str(view.state("bob"))
 
-    found = shop.explore(faults=dl.Budget(timeouts=0), calls=asked, always=keep_their_own)
+    found = shop.explore(faults=dl.Budget(timeouts=0), calls=calls, always=keep_their_own)
     assert found.violation is None and found.complete, found
 
 
@@ -221,7 +227,7 @@ def test_many_siblings_are_noted():
     assert set(noted) == {100, 101}
 
 
-def test_pictures_of_nodes_show_clocks():
+def test_portraits_show_clocks():
     shop = dl.Dynamo(["A", "B", "C"], placement="even", seed=1)
     ann = shop.client("ann")
     assert shop.run_until(ann.put("x", "milk")) and shop.run_until(ann.put("x", "tea", context=None))

@@ -1,4 +1,4 @@
-"""Spanner: the paper's tables and figures beside ours, and ranges of keys that move."""
+"""Spanner compared with the paper's tables and figures, and moves of key ranges."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import distlab as dl
 
 
 def commit_over(count: int, vote: str, sync: str = "0ms", epsilon: str = "4ms") -> float:
-    """How many milliseconds a commit takes that writes a key in each of some groups; ``vote``: what each costs."""
+    """Return the latency in ms of a commit that writes one key in each of ``count`` groups, at ``vote`` per vote."""
     bank = dl.Spanner(
         groups=count,
         placement={f"k{i:04}": f"g{i}" for i in range(count)},
@@ -28,8 +28,8 @@ def commit_over(count: int, vote: str, sync: str = "0ms", epsilon: str = "4ms") 
     return float(pay.latency * 1e3)
 
 
-def test_what_a_participant_costs() -> None:
-    """Row 24: published are 71.4 and 150.5 ms for 100 and 200 participants; 0.75 ms each give 75 and 150 and the way."""
+def test_commit_latency_grows_with_participants_as_published() -> None:
+    """The paper has 71.4 and 150.5 ms for 100 and 200 participants. At 0.75 ms each, that is 75 and 150 plus delays."""
     for count, published in ((100, 71.4), (200, 150.5)):
         found = commit_over(count, "0.75ms")
         assert found == pytest.approx(0.75 * count, abs=5)
@@ -41,18 +41,18 @@ def test_what_a_participant_costs() -> None:
     [(1, 17.0), (2, 24.5), (5, 31.5), (10, 30.0), (25, 35.5), (50, 42.7), (100, 71.4), (200, 150.5)],
 )
 def test_table_4_of_the_paper(count: int, published: float) -> None:
-    """Row 24 whole: with a disk of 11 ms, an epsilon of 8 ms and 0.5 ms for each vote, all are within a fifth."""
+    """With a disk sync of 11 ms, an epsilon of 8 ms and 0.5 ms per vote, all latencies match to within 20 %."""
     assert commit_over(count, "0.5ms", "11ms", "8ms") == pytest.approx(published, rel=0.2)
 
 
 @pytest.mark.parametrize("leaves", [False, True])
-def test_a_zone_that_goes_without_leaders_is_not_missed(leaves: bool) -> None:
-    """Row 25: published are no dip if other zones lead, and one of 3 to 4 per cent if leaders hand over before."""
+def test_losing_a_zone_without_leaders_causes_no_outage(leaves: bool) -> None:
+    """In the paper, losing a zone costs no throughput if it has no leaders, and 3 to 4 % if they are moved first."""
     options: dict[str, Any] = {"groups": 60, "zones": 5, "replicas": 5, "servers": 4, "home": "z0", "trace": "off"}
     bank = dl.Spanner(heartbeat="9.9s", promise=None, network=dl.Network(latency="1ms"), seed=1, **options)
     load = bank.workload(5, rate=500, reads=1.0, keys=600, width=1, start="12s", until="18s")
     if leaves:
-        bank.at("14s").do(lambda it: [it.hand_over(group, it.replicas(group)[1]) for group in it.groups])
+        bank.at("14s").do(lambda it: [it.transfer_leadership(group, it.replicas(group)[1]) for group in it.groups])
     for node in bank.zones["z0" if leaves else "z1"]:
         bank.at("15s").crash(node)
     bank.run(until="19s")
@@ -60,8 +60,8 @@ def test_a_zone_that_goes_without_leaders_is_not_missed(leaves: bool) -> None:
     assert max(load.latency) < (0.02 if leaves else 0.0021)
 
 
-def test_reads_of_the_past_grow_with_the_replicas() -> None:
-    """Row 23: published are 13.5, 38.5 and 50.0 thousand a second with 1, 3 and 5 replicas."""
+def test_snapshot_read_throughput_grows_with_the_replicas() -> None:
+    """The paper has 13.5, 38.5 and 50.0 thousand snapshot reads per second with 1, 3 and 5 replicas."""
     served = []
     for replicas in (1, 3, 5):
         bank = dl.Spanner(1, replicas=replicas, network=dl.Network(latency="0.5ms"), trace="off", seed=1)
@@ -73,7 +73,7 @@ def test_reads_of_the_past_grow_with_the_replicas() -> None:
     assert served == [100, 300, 500]
 
 
-def test_the_past_is_read_where_it_is_near() -> None:
+def test_snapshot_reads_use_the_nearest_replica() -> None:
     bank = dl.Spanner(groups=1, zones=["us", "eu", "asia"], between="50ms", seed=1)
     clients = [bank.client(f"c{number}") for number in range(3)]  # one in each zone
     bank.run_for("30s")
@@ -84,7 +84,7 @@ def test_the_past_is_read_where_it_is_near() -> None:
 
 
 def test_half_the_wait_is_not_enough() -> None:
-    """L11: clocks are off by up to 10 ms. Whoever waits as if it were 5 ms breaks the order of real time."""
+    """Clocks are off by up to 10 ms. A commit wait that assumes 5 ms violates external consistency."""
 
     def holds(seed: int, epsilon: str) -> bool:
         bank = dl.Spanner(epsilon=epsilon, skewed="none", network=dl.Network(latency="0.2ms"), seed=seed)
@@ -98,8 +98,8 @@ def test_half_the_wait_is_not_enough() -> None:
     assert not all(holds(seed, "5ms") for seed in range(5))
 
 
-def test_epsilon_goes_up_and_down_as_published() -> None:
-    """Row 26: from 1 to 7 ms, 4 on average, as daemons ask every 30 s and drift by 200 us a second; commits wait twice as long."""
+def test_epsilon_is_the_published_sawtooth() -> None:
+    """With a poll every 30 s and 200 us/s of drift, epsilon is 1 to 7 ms and averages 4. Commits wait twice that."""
     clocks = {"epsilon": "1ms", "gps": 1, "atomic": 0}
     options: dict[str, Any] = {"groups": 1, "zones": ["us"], "replicas": 1, "promise": None, "seed": 1}
     bank = dl.Spanner(truetime=clocks, network=dl.Network(latency=0), **options).run_for("31s")
@@ -116,7 +116,7 @@ def test_epsilon_goes_up_and_down_as_published() -> None:
 
 
 def test_reads_commits_and_commits_over_several_groups() -> None:
-    """Row 27: F1 published 8.7, 72.3 and 103.0 ms, with replicas all over a continent and leaders in one part of it."""
+    """F1 reports 8.7, 72.3 and 103.0 ms, with replicas across a continent and leaders in one region."""
     placement = {"A": "g0", "B": "g1"}
     zones = ["east", "center", "west"]
     bank = dl.Spanner(zones=zones, home="east", between="15ms", placement=placement, disk=dl.Disk(sync="5ms"), seed=1)
@@ -132,7 +132,7 @@ def test_reads_commits_and_commits_over_several_groups() -> None:
 
 
 def test_a_bank_with_a_backup_is_serializable() -> None:
-    """Balances repeat, and nobody can tell from them who wrote what: the timestamps can."""
+    """Balances repeat, so values do not identify their writers. The checker uses the commit timestamps instead."""
     bank = dl.Spanner(placement={"k0": "g0", "k2": "g1"}, seed=4)
     bank.workload(4, mix="bank", keys=4, think="1ms", until="3s")
     keys = [f"k{i}" for i in range(4)]
@@ -158,8 +158,8 @@ def test_an_order_of_timestamps_is_a_proof_only_if_reads_agree() -> None:
         assert verdict.ok and (verdict.algorithm == "order of timestamps") is algorithm
 
 
-def test_leaders_that_go_back_and_forth_with_masters() -> None:
-    """Storms in which clocks are set by time masters."""
+def test_spanner_survives_faults_with_time_masters() -> None:
+    """Fault injection with clocks that are synchronized by time masters."""
 
     def make(seed: int) -> dl.Spanner:
         return dl.Spanner(truetime={"poll": "1s"}, lease="1s", seed=seed)
@@ -168,7 +168,7 @@ def test_leaders_that_go_back_and_forth_with_masters() -> None:
     assert found.failures == []
 
 
-def test_a_coordinator_that_goes_by_its_last_record_is_found() -> None:
+def test_a_coordinator_that_uses_its_last_outcome_record_is_caught() -> None:
     card = dl.scorecard(dl.Spanner, mutants=["last_outcome_counts"], runs=12, until="6s")
     assert card.scores[0].found == "DecidedOnce"
 
@@ -176,7 +176,7 @@ def test_a_coordinator_that_goes_by_its_last_record_is_found() -> None:
 # -- the directory ----------------------------------------------------------------------------------------------
 
 
-def test_a_range_moves_with_its_past() -> None:
+def test_a_range_moves_with_all_its_versions() -> None:
     bank = dl.Spanner(placement={"A": "g0", "M": "g1"}, skewed="none", check_invariants=True, seed=1).run_for("1s")
     ann, bob = bank.client("ann"), bank.client("bob")
     stamps = []
@@ -190,7 +190,7 @@ def test_a_range_moves_with_its_past() -> None:
     assert bank.directory == {"A": "g0", "G": "g1", "M": "g1"}
     assert (bank.group_of("H"), bank.group_of("A")) == ("g1", "g0")
     assert [it.value for it in bank.versions("G")] == [0, 1, 2]
-    for value, at in enumerate(stamps):  # clients still think that it is where it was
+    for value, at in enumerate(stamps):  # clients still have the range's old location
         assert bank.run_until(seen := bob.read(["A", "G", "Z"], at=at)) and seen.result == [value] * 3
     pay = ann.transaction([("add", "G", 5), ("put", "M", 1)])
     assert bank.run_until(pay)
@@ -221,7 +221,7 @@ def test_ranges_move_under_load() -> None:
         assert bank.directory != {"k0": "g0", "k3": "g1", "k6": "g2"}
 
 
-def test_a_transaction_in_a_range_that_moves_is_repeated() -> None:
+def test_a_transaction_in_a_moving_range_is_retried() -> None:
     bank = dl.Spanner(placement={"A": "g0", "M": "g1"}, skewed="none", seed=1).run_for("1s")
     ann, bob = bank.client("ann"), bank.client("bob")
     txn = ann.begin()
@@ -232,12 +232,12 @@ def test_a_transaction_in_a_range_that_moves_is_repeated() -> None:
     assert bank.run_until(pay := bob.transaction([("add", "A", 1)])) and pay.result == [None]
 
 
-def test_what_cannot_move() -> None:
+def test_invalid_moves_are_rejected() -> None:
     bank = dl.Spanner(placement={"B": "g0", "M": "g1"}, seed=1).run_for("1s")
     for ask, problem in [
         (lambda: bank.move("A", to="g1"), "key: expected a key that belongs to a group: from 'B' on"),
         (lambda: bank.move("B", to="g7"), "to: expected one of g0, g1"),
-        (lambda: bank.move("B", to="g0"), "to: expected another group than that of the key"),
+        (lambda: bank.move("B", to="g0"), "to: expected a group other than the key's current group"),
         (lambda: bank.split(5), "at"),  # type: ignore[arg-type]
         (lambda: dl.Spanner().move("x", to="g0"), "placement: expected ranges of keys"),
     ]:

@@ -1,4 +1,4 @@
-"""Spanner: every case of the specification, the figures to the millisecond, and what the facade refuses."""
+"""Spanner's known-answer cases, exact timings, documented behavior and invalid input."""
 
 import json
 import math
@@ -53,7 +53,7 @@ def ms(value: float) -> str:
 
 
 def latency(given: Any) -> Any:
-    """A commit that writes a key in each of the groups, when everybody knows who leads."""
+    """Measure a commit that writes one key in each group, once the client knows all leaders."""
     count = given["groups"]
     bank = dl.Spanner(
         groups=count,
@@ -72,7 +72,7 @@ def latency(given: Any) -> Any:
 
 
 def clock(given: Any, wait: bool) -> Any:
-    """Somebody writes at one group, and somebody else reads two, so long after the commit message came."""
+    """Write to one group, and read two groups from another client a given time after the commit request arrived."""
     epsilon, after = given["epsilon_ms"], given["read_after_ms"]
     bank = dl.Spanner(
         groups=2,
@@ -90,7 +90,7 @@ def clock(given: Any, wait: bool) -> Any:
     seen = bank.run_for(ms(after)).client("bob").read(["A", "B"])
     assert bank.run_until(seen) and bank.run_until(pay) and bob.name == "bob"
     missed = seen.result == [None, None]
-    # The checker says the same, where the write had been answered.
+    # If the write was acknowledged before the read began, the checker must agree.
     if pay.completed < seen.invoked:
         assert bank.history.check("strict-serializable").ok is not missed
     return {"read_misses_the_write": missed}
@@ -111,7 +111,7 @@ def test_spanner_cases() -> None:
     wrong = []
     for case in json.loads(FILE.read_text())["cases"]:
         expected, given = dict(case["expect"]), case["given"]
-        # Whether anybody waits is told by the time of the read: before two epsilon have passed there can be no answer.
+        # A read earlier than two epsilon can follow the acknowledgement only if there is no commit wait.
         if case["kind"] == "clock":
             found = clock(given, wait=given["read_after_ms"] > 2 * given["epsilon_ms"])
         else:
@@ -134,7 +134,7 @@ def bank_of_two(**options: Any) -> dl.Spanner:
 
 
 def test_the_figure_of_a_commit_over_two_groups() -> None:
-    """Figure 2.68: reads until 4 ms, B unlocked at 10, the answer at 11, A unlocked at 13."""
+    """Lecture notes, Figure 2.68: reads end at 4 ms, B unlocks at 10, the response is at 11, A unlocks at 13."""
     bank = bank_of_two().run_for("1s")
     ann = bank.client("ann")
     assert bank.run_until(ann.transaction([("put", "A", 2), ("put", "B", 5)]))
@@ -161,7 +161,7 @@ def test_the_figure_of_a_commit_over_two_groups() -> None:
 
 
 def test_table_3_of_the_paper() -> None:
-    """Row 23: 14.4 ms with the commit wait, 9.4 without it, for 1, 3 and 5 replicas; reads take 1 ms and what a server does."""
+    """Writes take 14.4 ms with commit wait and 9.4 without, for 1, 3 and 5 replicas. Reads take 1 ms plus service."""
     for replicas, published in ((1, 14.4), (3, 13.9), (5, 14.4)):
         bank = dl.Spanner(
             groups=1,
@@ -178,8 +178,8 @@ def test_table_3_of_the_paper() -> None:
 
 
 @pytest.mark.slow
-def test_leaders_that_go_come_back_as_their_leases_end() -> None:
-    """Row 25, figure 5 of the paper: what was answered s seconds after a zone with all leaders has gone, in thousands."""
+def test_new_leaders_are_elected_as_the_old_leases_expire() -> None:
+    """Figure 5 of the paper: thousands of reads completed in the seconds after the zone with all leaders fails."""
     published = [5, 15, 37, 69, 113, 169, 234, 309, 396, 489]  # of 50,000 reads a second
     rate = 2_000
     bank = dl.Spanner(
@@ -202,8 +202,8 @@ def test_leaders_that_go_come_back_as_their_leases_end() -> None:
     assert answered == pytest.approx(published, abs=0.04 * 500)
 
 
-def test_why_anybody_waits() -> None:
-    """Without the commit wait, and with clocks within their bounds, some reader misses an answered write."""
+def test_reads_are_stale_without_commit_wait() -> None:
+    """Without commit wait, some read misses an acknowledged write, even with clocks within their bounds."""
     found = []
     for seed in range(10):
         bank = dl.Spanner(commit_wait=False, epsilon="10ms", network=dl.Network(latency="0.2ms"), seed=seed)
@@ -215,7 +215,7 @@ def test_why_anybody_waits() -> None:
 
 
 def test_a_clock_beyond_its_bound_is_found() -> None:
-    """The page: a leader 20 ms ahead, a write there, and a read of two groups soon after the answer."""
+    """A leader's clock is 20 ms ahead. A read of two groups soon after a write there misses the write."""
     bank = bank_of_two(epsilon="4ms", skewed="clients").run_for("1s")
     ann, bob = bank.client("ann"), bank.client("bob")
     bank.skew(bank.leader("g0"), offset="20ms")
@@ -229,11 +229,11 @@ def test_a_clock_beyond_its_bound_is_found() -> None:
         slow.run_until(slow.client("ann").transaction([("put", "B", 1)]))
 
 
-# -- what else the page promises --------------------------------------------------------------------------------
+# -- documented behavior ----------------------------------------------------------------------------------------
 
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
-def test_the_past_is_read_anywhere_and_judged_apart() -> None:
+def test_snapshot_reads_use_any_replica_and_are_checked_separately() -> None:
     bank = bank_of_two(keep="20s").run_for("1s")
     ann, bob = bank.client("ann"), bank.client("bob")
     stamps = []
@@ -252,12 +252,12 @@ def test_the_past_is_read_anywhere_and_judged_apart() -> None:
     assert history.check("serializable").ok and history.check("strict-serializable").ok
     assert history.classify().strongest == ("strict-serializable",)
     bank.run_for("40s")
-    assert [it.value for it in bank.versions("A")] == [2], "older ones are kept no longer"
+    assert [it.value for it in bank.versions("A")] == [2], "older versions must be garbage collected"
     with pytest.raises(dl.ParameterError, match="at: expected a time within the last 20 s"):
         bob.read("A", at=stamps[0])
 
 
-def test_a_coordinator_that_dies_holds_up_whom_it_has_prepared() -> None:
+def test_a_coordinator_crash_blocks_prepared_participants() -> None:
     bank = bank_of_two(lease="1s").run_for("5s")
     pay = bank.client("ann").transaction([("put", "A", 2), ("put", "B", 5)])
     bank.run_for("3.5ms").crash(bank.leader("g1"))
@@ -288,7 +288,7 @@ def test_masters_find_a_wrong_clock() -> None:
     assert bank.run_until(done := ann.transaction([("add", "A", 1)])) and done.status == "ok"
 
 
-def test_a_saved_bank_goes_on() -> None:
+def test_a_saved_cluster_continues() -> None:
     bank = bank_of_two().run_for("1s")
     assert bank.run_until(bank.client("ann").transaction([("put", "A", 1)]))
     again = dl.load(bank.save())
@@ -297,7 +297,7 @@ def test_a_saved_bank_goes_on() -> None:
     assert bank.again().fingerprint == bank.fingerprint
 
 
-def test_steps_that_end_are_over() -> None:
+def test_an_ended_interactive_transaction_rejects_further_calls() -> None:
     bank = bank_of_two().run_for("1s")
     txn = bank.client("ann").begin()
     txn.put("A", 1)
@@ -312,7 +312,7 @@ def test_steps_that_end_are_over() -> None:
 
 
 def test_a_commit_without_an_answer_may_still_take_effect() -> None:
-    """Nobody is told that it was aborted: he would pay twice."""
+    """The client must not report an abort, or the user would retry and pay twice."""
     bank = bank_of_two(lease="1s").run_for("2s")
     ann = bank.client("ann")
     for node in bank.replicas("g1"):
@@ -325,7 +325,7 @@ def test_a_commit_without_an_answer_may_still_take_effect() -> None:
     assert bank.run_for("30s").run_until(seen := ann.read(["A", "B"])) and seen.result == [1, 1]
 
 
-def test_what_fails_keeps_no_locks() -> None:
+def test_a_failed_transaction_keeps_no_locks() -> None:
     bank = bank_of_two(lease="1s").run_for("2s")
     ann, bob = bank.client("ann"), bank.client("bob")
     txn = ann.begin()
@@ -346,7 +346,7 @@ def test_what_fails_keeps_no_locks() -> None:
     assert bank.run_until(write := bob.transaction([("put", "B", 7), ("put", "A", 7)])) and write.status == "ok"
 
 
-def test_a_list_is_written_as_it_was() -> None:
+def test_put_copies_a_list_value() -> None:
     txn = bank_of_two().run_for("1s").client("ann").begin()
     given = [1]
     txn.put("A", given)
@@ -355,7 +355,7 @@ def test_a_list_is_written_as_it_was() -> None:
     assert txn.commit().accesses == [("w", "A", [1]), ("r", "A", [1])]
 
 
-def test_a_broken_bank_can_be_looked_at() -> None:
+def test_a_cluster_can_be_inspected_after_a_violation() -> None:
     bank = bank_of_two(epsilon="4ms", check_invariants=True).run_for("1s")
     ann = bank.client("ann")
     assert bank.run_until(ann.transaction([("put", "A", 1)]))
@@ -367,7 +367,7 @@ def test_a_broken_bank_can_be_looked_at() -> None:
     assert bank.prepared() == [] and bank.safe_time("g1") > 0
 
 
-def test_steps_by_hand_wait_for_nobody() -> None:
+def test_interactive_transactions_do_not_block_in_manual_mode() -> None:
     bank = bank_of_two(manual=True)
     txn = bank.client("ann").begin()
     with pytest.raises(dl.ManualModeError, match="get"):
@@ -376,7 +376,7 @@ def test_steps_by_hand_wait_for_nobody() -> None:
     assert txn.get("A") == 1 and txn.commit().status == "pending"
 
 
-def test_reads_leave_who_leads_no_longer() -> None:
+def test_reads_fail_over_from_a_former_leader() -> None:
     bank = bank_of_two(lease="1s").run_for("3s")
     ann, old = bank.client("ann"), bank.leader("g0")
     assert old is not None
@@ -386,7 +386,7 @@ def test_reads_leave_who_leads_no_longer() -> None:
     assert seen.status == "ok" and bank.status(old)["reads"] == 0
 
 
-def test_a_client_whose_clock_is_wrong_is_told() -> None:
+def test_reads_of_a_client_with_a_faulty_clock_fail() -> None:
     bank = dl.Spanner(groups=1, truetime={"poll": "5s"}, lease="2s", seed=3).run_for("10s")
     ann = bank.client("ann")
     bank.run_for("1s").skew("ann", offset="30s").run_for("10s")
@@ -394,7 +394,7 @@ def test_a_client_whose_clock_is_wrong_is_told() -> None:
     assert bank.run_until(seen) and (seen.status, seen.reason) == ("fail", "the client's clock is wrong")
 
 
-def test_a_reader_whose_clock_is_far_ahead_waits_himself() -> None:
+def test_a_read_far_in_the_future_delays_only_the_reader() -> None:
     bank = bank_of_two().run_for("1s")
     ann, bob = bank.client("ann"), bank.client("bob")
     bank.skew("bob", offset="5s")
@@ -404,7 +404,7 @@ def test_a_reader_whose_clock_is_far_ahead_waits_himself() -> None:
     assert bank.run_until(seen) and seen.result == [1, None]
 
 
-def test_locks_that_give_way_are_not_called_lost() -> None:
+def test_a_wounded_transaction_is_not_reported_as_lost() -> None:
     bank = bank_of_two().run_for("1s")
     clients = [bank.client(f"c{i}") for i in range(4)]
     ops = [clients[i % 4].transaction([("add", "A", 1)]) for i in range(50)]
@@ -412,15 +412,15 @@ def test_locks_that_give_way_are_not_called_lost() -> None:
     assert bank.aborts().keys() == {"wounded"}
 
 
-def test_masters_are_asked_where_they_are_near() -> None:
-    """Row 26: 1 to 7 ms, though other zones are 50 ms away."""
+def test_nodes_rely_on_nearby_time_masters() -> None:
+    """Epsilon stays between 1 and 7 ms, although the other zones are 50 ms away."""
     bank = dl.Spanner(groups=1, zones=["us", "eu", "asia"], between="50ms", truetime={}, seed=1).run_for("70s")
     within = dict(zip(bank._world.names, bank._world.clocks()["within_ns"].tolist(), strict=True))
     assert all(0 < within[node] < 7_000_000 for node in bank.nodes), within
 
 
 @pytest.mark.parametrize("mutant", ["show_early", "forget_prepared", "wound_prepared"])
-def test_what_provokes_mutants_piles_nothing_up(mutant: str) -> None:
+def test_mutant_scenarios_build_no_backlog(mutant: str) -> None:
     provoked = dl.Spanner._provoked[mutant]
     bank = dl.Spanner(seed=0, **provoked.options)
     provoked.prepare(bank)
@@ -428,14 +428,14 @@ def test_what_provokes_mutants_piles_nothing_up(mutant: str) -> None:
     assert counts["ok"] > 300 and counts["info"] <= 6
 
 
-def test_rules_know_transactions_by_their_whole_names() -> None:
+def test_rules_identify_transactions_by_their_full_names() -> None:
     names = [("T1", "T2"), ("ann.transfer", "bob.transfer"), ("", "\x00")]
     for first, second in names:
         log = [("prepare", first, 18, ["x"]), ("commit", second, 20, ["y"]), ("promise", 30)]
         assert dl.spanner.safe_time(log, 25, "x") == (17, False, False)
 
 
-def test_the_first_of_those_that_write_a_key_holds_it_up() -> None:
+def test_the_earliest_prepared_writer_bounds_the_safe_time_of_a_key() -> None:
     log = [("prepare", "T1", 10, ["x", "y"]), ("prepare", "T2", 20, ["y"])]
     assert dl.spanner.safe_time(log, 15, "y") == (9, False, False)
     assert dl.spanner.safe_time([*log, ("abort", "T1")], 15, "y") == (19, True, True)
@@ -456,7 +456,7 @@ def test_misordered_finds_all_pairs_among_many() -> None:
 
 
 @pytest.mark.parametrize("times", [("x", 1, 2), (0, 1, None), (0, 1), (2, 1, 0), (0, 1, math.nan), (0, True, 1), 5])
-def test_misordered_refuses_what_is_no_time(times: Any) -> None:
+def test_misordered_rejects_invalid_times(times: Any) -> None:
     with pytest.raises(
         (dl.ParameterError, dl.ParameterTypeError), match=r"commits\['a'\]: expected \(begin, end, stamp"
     ):
@@ -470,7 +470,7 @@ def test_misordered_refuses_what_is_no_time(times: Any) -> None:
         ({"replicas": 0}, "replicas"),
         ({"zones": []}, "zones"),
         ({"replicas": 5, "zones": 2, "servers": 2}, "servers: expected at least 3"),
-        ({"epsilon": "1ms", "truetime": {}}, "epsilon: expected None beside truetime"),
+        ({"epsilon": "1ms", "truetime": {}}, "epsilon: expected None when truetime is given"),
         ({"epsilon": "-1ms"}, "epsilon"),
         ({"truetime": {"gsp": 1}}, r"truetime\['gsp'\]: expected only gps"),
         ({"truetime": {"gps": 0, "atomic": 0}}, "at least one master"),
@@ -480,17 +480,17 @@ def test_misordered_refuses_what_is_no_time(times: Any) -> None:
         ({"lease": "1s", "heartbeat": "1s"}, "heartbeat: expected less than the lease"),
         ({"commit_wait": "no"}, "commit_wait"),
         ({"skewed": "some"}, "skewed"),
-        ({"skewed": "all", "truetime": {}}, "skewed: expected None beside truetime"),
+        ({"skewed": "all", "truetime": {}}, "skewed: expected None when truetime is given"),
         ({"lease": "1ns"}, "lease: expected 2 ns or more"),
         ({"mutant": "lazy"}, "mutant"),
     ],
 )
-def test_nonsense_is_refused(options: dict[str, Any], problem: str) -> None:
+def test_invalid_options_are_rejected(options: dict[str, Any], problem: str) -> None:
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=problem):
         dl.Spanner(**options)
 
 
-def test_a_transaction_that_its_client_forgot_says_so() -> None:
+def test_a_transaction_lost_in_a_client_crash_reports_it() -> None:
     bank = dl.Spanner(groups=1, seed=1).run_for("1s")
     txn = bank.client("ann").begin()
     txn.put("x", 1)
@@ -499,7 +499,7 @@ def test_a_transaction_that_its_client_forgot_says_so() -> None:
     assert (done.status, done.reason) == ("fail", "lost")
 
 
-def test_nonsense_is_refused_by_clients() -> None:
+def test_invalid_calls_are_rejected() -> None:
     bank = dl.Spanner(groups=2, placement={"B": "g1"}).run_for("1s")
     ann = bank.client("ann")
     assert bank.run_until(ann.transaction([("put", "B", 1)]))
@@ -511,11 +511,12 @@ def test_nonsense_is_refused_by_clients() -> None:
         (lambda: ann.read("A"), "keys: expected a key that belongs to a group"),
         (lambda: ann.read([]), "keys"),
         (lambda: ann.read("B", at=bank.now + 1), "at: expected no time in the future"),
-        (lambda: ann.read("B", at=0.1, staleness=1), "staleness: expected None beside at"),
+        (lambda: ann.read("B", at=0.1, staleness=1), "staleness: expected None when at is given"),
         (lambda: ann.read("B", staleness="2h"), "staleness: expected a time within the last 3600 s"),
         (lambda: bank.client(bank.nodes[0]), "name"),
         (lambda: bank.leader("g9"), "group: expected one of g0, g1"),
         (lambda: bank.versions("A"), "key"),
+        (lambda: bank.transfer_leadership("g0", "ann"), "to: expected one of"),
         (lambda: bank.hand_over("g0", "ann"), "to: expected one of"),
         (lambda: bank.fork().crash("z0.0").safe_time("g0", node="z0.0"), "node: expected a server that is up"),
         (lambda: bank.history.check("linearizable"), "linearizable"),
@@ -532,7 +533,7 @@ def test_a_group_that_is_down_has_no_locks() -> None:
     assert bank.locks("g0") == []
 
 
-def test_a_leader_that_is_paused_has_not_heard_what_waits_for_it() -> None:
+def test_a_paused_leader_has_not_processed_its_queued_messages() -> None:
     bank = dl.Spanner(groups=1, seed=1).run_for("1s")
     txn, leader = bank.client("ann").begin(), bank.leader("g0")
     txn.get("x")
@@ -543,7 +544,7 @@ def test_a_leader_that_is_paused_has_not_heard_what_waits_for_it() -> None:
 
 
 @pytest.mark.parametrize("service", [None, "2ms"])
-def test_locks_are_those_of_now(service: str | None) -> None:
+def test_locks_reports_the_current_state(service: str | None) -> None:
     bank = dl.Spanner(groups=1, seed=1, service=service).run_for("1s")
     bank.workload(clients=3, rate=300, keys=2, mix={"read_modify_write": 1}, limit=10)
     seen = 0

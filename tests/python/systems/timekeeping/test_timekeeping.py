@@ -1,4 +1,4 @@
-"""Clocks from Python: how right they are kept, what is refused, and how they are drawn."""
+"""Clock synchronization and mutual exclusion: accuracy, invalid input, plots and committed fingerprints."""
 
 import pickle
 
@@ -10,7 +10,7 @@ import distlab as dl
 MS = 1e-3
 
 
-def calm(latency="5ms", **options):
+def constant_network(latency="5ms", **options):
     return dl.Network(latency=latency, **options)
 
 
@@ -46,17 +46,17 @@ def test_a_falseticker_is_found():
 
 
 def test_a_clock_is_slewed_or_stepped():
-    slewed = dl.Ntp((1, 1), network=calm(), offsets={"s1n0": "-100ms"})
+    slewed = dl.Ntp((1, 1), network=constant_network(), offsets={"s1n0": "-100ms"})
     errors = dl.clock_errors(slewed, "5min", "1s", ["s1n0"])
     rates = np.diff(errors.error[1:, 0])
     assert rates.max() == pytest.approx(500e-6, rel=1e-4) and rates.min() >= 0
     assert slewed.status("s1n0")["steps"] == 0 and abs(errors.error[-1, 0]) < 1e-9
-    stepped = dl.Ntp((1, 1), network=calm(), offsets={"s1n0": "-129ms"}).run_for("1s")
+    stepped = dl.Ntp((1, 1), network=constant_network(), offsets={"s1n0": "-129ms"}).run_for("1s")
     assert stepped.status("s1n0")["steps"] == 1 and abs(stepped.clock("s1n0").error) < 1e-9
 
 
 def test_a_large_offset_is_a_spike_until_it_has_lasted():
-    """RFC 5905, section 12: ignored above 128 ms, stepped after 900 s; a clock that was never set is stepped at once."""
+    """RFC 5905, section 12: an offset above 128 ms is stepped only after 900 s, unless the clock was never set."""
     ntp = dl.Ntp((1, 1), seed=1, network=dl.Network(latency="5ms")).run_for("5min")
     ntp.skew("s1n0", offset="300ms").run_for("10s")
     assert ntp.status("s1n0")["steps"] == 0
@@ -75,8 +75,8 @@ def test_a_large_offset_is_a_spike_until_it_has_lasted():
         assert other.status("s1n0")["steps"] == expected
 
 
-def test_offset_and_delay_of_four_time_stamps():
-    """The exercise of Coulouris et al. about the messages of two NTP servers: 10.013 s, and 0.038 s at most off."""
+def test_offset_and_delay_of_four_timestamps():
+    """An exercise of Coulouris et al. on two NTP servers: the offset is 10.013 s, with an error of at most 0.038 s."""
     stamps = 34 * 60 + np.array([13.430, 23.480, 25.700, 15.725])
     offset, delay = dl.clock_offset(*stamps)
     assert (offset, delay) == (pytest.approx(10.0125), pytest.approx(0.075))
@@ -104,7 +104,7 @@ def test_offset_and_delay_of_four_time_stamps():
         ((-(2**62), 2**62, 2**62, 1), "2\\^62 apart"),
     ],
 )
-def test_what_are_no_time_stamps_is_refused(stamps, named):
+def test_invalid_timestamps_are_rejected(stamps, named):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=named):
         dl.clock_offset(*stamps)
 
@@ -121,26 +121,37 @@ def test_mutants_break_invariants():
 
 
 def test_hardware_beyond_the_tolerance_breaks_the_bound():
-    ntp = dl.Ntp((1, 1), network=calm("10us"), drift_ppm={"s1n0": 80}, check_invariants=["ErrorBound"])
+    ntp = dl.Ntp((1, 1), network=constant_network("10us"), drift_ppm={"s1n0": 80}, check_invariants=["ErrorBound"])
     with pytest.raises(dl.InvariantViolation, match="ErrorBound"):
         ntp.run_for("10min")
-    tolerant = dl.Ntp((1, 1), network=calm("10us"), drift_ppm={"s1n0": 80}, tolerance_ppm=80, check_invariants=True)
+    tolerant = dl.Ntp(
+        (1, 1), network=constant_network("10us"), drift_ppm={"s1n0": 80}, tolerance_ppm=80, check_invariants=True
+    )
     assert tolerant.run_for("10min").stratum("s1n0") == 1
 
 
-# -- the others -------------------------------------------------------------------------------------------
+# -- Cristian and Berkeley --------------------------------------------------------------------------------
 
 
 def test_cristian_and_berkeley_by_worked_numbers():
     ways = dl.Network(latency=0.0, places=[0, 1], between=[[0, "10ms"], ["40ms", 0]])
-    cristian = dl.Cristian(1, network=ways, least_way="10ms", step=0, offsets={"c0": "-7s"}).run_for("1s")
+    cristian = dl.Cristian(1, network=ways, min_delay="10ms", step=0, offsets={"c0": "-7s"}).run_for("1s")
     assert cristian.status("c0")["delay"] == pytest.approx(0.05)
     assert cristian.clock("c0").error == pytest.approx(0.015)
     assert 0.015 <= cristian.clock("c0").bound < 0.01502
     minutes = {"m0": "25min", "m1": "-10min", "m2": "24h"}
-    berkeley = dl.Berkeley(3, gamma="1h", network=calm(), offsets=minutes).run_for("1s")
+    berkeley = dl.Berkeley(3, gamma="1h", network=constant_network(), offsets=minutes).run_for("1s")
     assert [berkeley.clock(name).error for name in berkeley.nodes] == pytest.approx([300.0] * 4)
     assert berkeley.status("m0") == {"role": "member", "adjusted": -1200.0}
+
+
+def test_old_names_of_delay_and_timeout_bounds_still_work():
+    new = dl.Cristian(1, max_delay="1s", min_delay="1us", seed=1).run_for("1min")
+    old = dl.Cristian(1, most_delay="1s", least_way="1us", seed=1).run_for("1min")
+    assert old.clock("c0") == new.clock("c0")
+    trips = dl.clocks.RoundTrips(["1s"])
+    assert trips.timeout(least="5s", most="9s") == trips.timeout(minimum="5s", maximum="9s") == 5.0
+    assert trips.timeout(most="2s") == trips.timeout(maximum="2s") == 2.0
 
 
 def test_resync_period_is_delta_by_two_rho():
@@ -152,7 +163,7 @@ def test_resync_period_is_delta_by_two_rho():
 
     def apart(poll):
         cluster = dl.Cristian(
-            2, poll=poll, step=0, tolerance_ppm=rho, network=calm(0.0), drift_ppm={"c0": rho, "c1": -rho}
+            2, poll=poll, step=0, tolerance_ppm=rho, network=constant_network(0.0), drift_ppm={"c0": rho, "c1": -rho}
         )
         return dl.clock_errors(cluster, "10min", "0.1s")
 
@@ -163,8 +174,8 @@ def test_resync_period_is_delta_by_two_rho():
 # -- TrueTime ---------------------------------------------------------------------------------------------
 
 
-def test_the_sawtooth_is_the_papers():
-    tt = dl.TrueTime(1, gps=1, atomic=0, epsilon="1ms", network=calm(0.0))
+def test_the_sawtooth_matches_the_paper():
+    tt = dl.TrueTime(1, gps=1, atomic=0, epsilon="1ms", network=constant_network(0.0))
     assert tt.run_for("29.999999999s").clock("dc0.d0").bound == 7 * MS
     bound = dl.clock_errors(tt.run_for(1e-9), "29.99s", "10ms", ["dc0.d0"]).bound[:, 0]
     assert bound[0] == 1 * MS and (np.diff(bound) * 1e9).round().tolist() == [2_000] * 2_999
@@ -204,7 +215,7 @@ def test_a_clock_fault_is_caught():
         tt.crash("dc0.d0").interval("dc0.d0")
 
 
-def test_liars_are_found_and_far_masters_do_not_widen_the_interval():
+def test_faulty_masters_are_detected_and_remote_ones_do_not_widen_the_interval():
     tt = dl.TrueTime(1, gps=3, datacenters=3, offsets={"dc0.gps1": "1s"}).run_for("10s")
     assert tt.liars("dc0.d0") == ["dc0.gps1"]
     assert len(tt.masters) == 12 and tt.daemons == ["dc0.d0", "dc1.d0", "dc2.d0"]
@@ -232,8 +243,8 @@ def test_messages_of_an_entry(algorithm, each):
 
 
 @pytest.mark.parametrize("mutant", [None, "forget_restart"])
-def test_a_crash_ends_a_stay(mutant):
-    cluster = dl.MutualExclusion(2, network=calm(fifo=True), algorithm="ricart_agrawala", mutant=mutant)
+def test_a_crash_ends_an_entry(mutant):
+    cluster = dl.MutualExclusion(2, network=constant_network(fifo=True), algorithm="ricart_agrawala", mutant=mutant)
     cluster.acquire("n0")
     assert cluster.run(until="1s").crash("n1").entries()["end"].tolist() == [pytest.approx(np.nan, nan_ok=True)]
     cluster.run(until="2s").crash("n0").recover("n0").run(until="3s").crash("n0")
@@ -269,7 +280,7 @@ def test_every_order_of_two_entries_is_safe_and_without_acks_it_is_not():
     assert explored(mutant="enter_without_acks").violations
 
 
-def test_a_node_that_was_down_takes_part_no_more():
+def test_a_restarted_node_no_longer_takes_part():
     cluster = dl.MutualExclusion(3, check_invariants=True).crash("n2").run_for("1s").recover("n2").run_for("1s")
     assert cluster.phases()["n2"] == "forgotten"
     assert cluster.acquire("n2").stamp is None
@@ -280,7 +291,7 @@ def test_a_node_that_was_down_takes_part_no_more():
 # -- samples, wander, saving ------------------------------------------------------------------------------
 
 
-def test_clocks_wander_within_their_range_and_the_same_way_again():
+def test_clock_wander_is_bounded_and_reproducible():
     def run(seed, **options):
         cluster = dl.Ntp((1, 1), seed=seed).wander("s1n0", **options)
         return dl.clock_errors(cluster, "30min", "10s", ["s1n0"])
@@ -293,12 +304,12 @@ def test_clocks_wander_within_their_range_and_the_same_way_again():
     assert not run(1, step_ppm=0, most_ppm=10).hardware.any()
 
 
-def test_samples_are_what_clocks_show():
+def test_samples_match_the_clock_readings():
     cluster = dl.Ntp((1, 2), seed=1, drift_ppm={"s1n0": 10}).run_for("1s")
     errors = dl.clock_errors(cluster, "25s", "10s")
     assert errors.time.tolist() == [1.0, 11.0, 21.0] and cluster.now == 26.0
     assert errors.of("s1n0")["hardware"] == pytest.approx([1e-5, 11e-5, 21e-5], abs=1e-9)
-    assert errors.bound[:, 0].tolist() == [1e-6] * 3, "a reference is right to within its precision"
+    assert errors.bound[:, 0].tolist() == [1e-6] * 3, "a reference's bound is its precision"
     down = dl.clock_errors(cluster.crash("s1n1"), "10s", "10s")
     assert down.up[:, 2].tolist() == [False, False] and down.spread()[0] == np.abs(down.error[0, :2]).max()
     assert dl.delta_synchronized(errors, "12s", "1s") and pickle.loads(pickle.dumps(errors)).nodes == errors.nodes
@@ -314,7 +325,7 @@ def test_samples_are_what_clocks_show():
         lambda: dl.MutualExclusion(2),
     ],
 )
-def test_clusters_are_saved_and_read_again(made):
+def test_clusters_can_be_saved_and_loaded(made):
     cluster = made().run_for("3s")
     again = dl.load(cluster.save())
     assert type(again) is type(cluster)
@@ -325,7 +336,7 @@ def test_clusters_are_saved_and_read_again(made):
         type(cluster).load_from(dl.Raft(3).save())
 
 
-def test_what_makes_no_sense_is_refused():
+def test_invalid_arguments_are_rejected():
     ntp = dl.Ntp((1, 1))
     wrong = dl.ParameterError, dl.ParameterTypeError, dl.UnknownNode
     for call, match in [
@@ -357,6 +368,7 @@ def test_what_makes_no_sense_is_refused():
         (lambda: dl.TrueTime().workload([]), r"clients: .*none twice, got \[\]"),
         (lambda: dl.MutualExclusion().workload(["n1", "n1"]), r"clients: .*none twice, got \['n1', 'n1'\]"),
         (lambda: dl.Cristian(["server"]), "nodes"),
+        (lambda: dl.Cristian(max_delay=0), "max_delay"),
         (lambda: dl.Cristian(most_delay=0), "most_delay"),
         (lambda: dl.Berkeley(["master"]), "nodes"),
         (lambda: dl.TrueTime(gps=0, atomic=0), "gps"),
@@ -386,7 +398,7 @@ def test_exploring_a_clock_that_wanders_is_refused():
         dl.MutualExclusion(2).wander("n0").explore()
 
 
-# -- pictures ---------------------------------------------------------------------------------------------
+# -- plots ------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture
@@ -409,11 +421,11 @@ def test_clock_errors_are_drawn(figure):
     assert ax.get_yscale() == "log"
 
 
-def test_the_sawtooth_is_drawn_with_what_is_wrong(figure):
+def test_the_sawtooth_plot_marks_bound_violations(figure):
     tt = dl.TrueTime(1, seed=1)
     tt.run_for("1s").at("45s").skew("dc0.d0", offset="20ms")
     ax = dl.plot.truetime(dl.clock_errors(tt, "55s", "0.1s"), node="dc0.d0")
-    assert any("wrong" in text.get_text() for text in ax.texts)
+    assert any("exceeds the bound" in text.get_text() for text in ax.texts)
     with pytest.raises(dl.UnknownNode):
         dl.plot.truetime(dl.clock_errors(tt, "1s", "1s"), node="nobody")
     with pytest.raises(dl.ParameterError, match="node"):
@@ -429,6 +441,6 @@ COMMITTED = {
 
 @pytest.mark.parametrize("name", COMMITTED)
 def test_committed_fingerprints(name):
-    """The same on every platform and in every build; a change of what a protocol does changes them, and is reviewed."""
+    """Fingerprints are equal on every platform and build. They change only if a protocol's behavior does."""
     make, fingerprint = COMMITTED[name]
     assert hex(make().run_for("60s").fingerprint) == hex(fingerprint)

@@ -1,4 +1,4 @@
-"""Transactions: worked examples, what each control promises, and what contention costs."""
+"""Transactions: worked examples, the guarantees of each concurrency control, and the cost of contention."""
 
 import numpy as np
 import pytest
@@ -44,7 +44,7 @@ def test_example_6_2_is_not_serializable_though_each_server_finds_an_order():
     assert dl.validate(both).cycle == ["T2", "T1", "T3"]
 
 
-def test_a_transaction_is_told_what_it_read_and_wrote(control):
+def test_a_transaction_reports_its_reads_and_writes(control):
     cluster = dl.Transactions(2, seed=1, check_invariants=True, **control)
     alice = cluster.client("alice")
     assert cluster.run_until(alice.put(x=100, y=5))
@@ -58,7 +58,7 @@ def test_a_transaction_is_told_what_it_read_and_wrote(control):
     assert (cluster.value("x"), cluster.value("nothing")) == (100, None)
 
 
-def test_what_takes_more_than_there_is_is_rolled_back(control):
+def test_an_overdraft_is_rolled_back(control):
     bank = dl.Transactions(2, seed=2, **control)
     alice = bank.client("alice")
     assert bank.run_until(alice.put(a=10, b=0))
@@ -71,7 +71,7 @@ def test_what_takes_more_than_there_is_is_rolled_back(control):
 
 
 @pytest.mark.parametrize(("amount", "left"), [(-7, {"a": 17, "b": 3}), (-11, {"a": 10, "b": 10})])
-def test_a_negative_transfer_takes_no_more_than_there_is_either(control, amount, left):
+def test_a_negative_transfer_cannot_overdraw_either(control, amount, left):
     bank = dl.Transactions(2, seed=2, **control)
     alice = bank.client("alice")
     assert bank.run_until(alice.put(a=10, b=10))
@@ -88,7 +88,7 @@ def test_aborts_are_counted_by_the_reasons_of_transactions(facade):
     assert bank.aborts() == {op.reason: 1 for op in ops} == {"wrong_type": 1, "rollback": 1}
 
 
-def test_histories_say_what_transactions_did():
+def test_histories_record_the_accesses_of_transactions():
     cluster = dl.Transactions(1, seed=1)
     cluster.run_until(cluster.client("alice").transaction([("put", "x", 1), ("get", "x")]))
     cluster.client("bob").put(x=2)
@@ -149,7 +149,7 @@ CAUGHT = {
 
 
 @pytest.mark.parametrize("mutant", CAUGHT)
-def test_broken_rules_are_seen_by_clients(mutant):
+def test_mutants_produce_inconsistent_histories(mutant):
     for seed in range(20):
         cluster = dl.Transactions(3, seed=seed, mutant=mutant, **CAUGHT[mutant])
         cluster.workload(clients=8, keys=dl.Zipf(6), mix="stock", limit=400)
@@ -158,7 +158,7 @@ def test_broken_rules_are_seen_by_clients(mutant):
     pytest.fail(f"{mutant} was not caught")
 
 
-def test_a_vote_for_the_dead_is_seen_by_the_invariants():
+def test_a_vote_for_a_wounded_transaction_violates_an_invariant():
     cluster = dl.Transactions(
         2, seed=1, control="2pl", deadlock="wound_wait", mutant="ignore_wound", check_invariants=True
     )
@@ -167,7 +167,7 @@ def test_a_vote_for_the_dead_is_seen_by_the_invariants():
         cluster.run_for("5s")
 
 
-def test_money_is_neither_made_nor_lost(control):
+def test_transfers_preserve_the_total_balance(control):
     bank = dl.Transactions(3, seed=4, check_invariants=True, **{**control, "attempts": None})
     load = bank.workload(clients=6, mix="bank", keys=dl.Zipf(8), limit=300)
     bank.run_for("60s")
@@ -185,7 +185,7 @@ def test_a_deadlock_costs_one_transaction():
     assert cluster.aborts() == {"deadlock": 1}
 
 
-def test_transactions_that_are_tried_again_commit_at_last():
+def test_retried_transactions_eventually_commit():
     cluster = dl.Transactions(1, control="occ", attempts=None, seed=3)
     ops = [cluster.client(f"c{i}").transaction([("add", "x", 1)]) for i in range(10)]
     assert all(cluster.run_until(op) for op in ops)
@@ -195,7 +195,7 @@ def test_transactions_that_are_tried_again_commit_at_last():
 
 
 @pytest.mark.slow
-def test_contention_turns_the_tables():
+def test_contention_changes_which_control_is_best():
     table = dl.contention(skews=(0.0, 1.0), duration="1s")
     rows = {(name, skew): i for i, (name, skew) in enumerate(zip(table["control"], table["skew"], strict=True))}
     throughput = {key: table["throughput"][row] for key, row in rows.items()}
@@ -236,7 +236,7 @@ def test_a_cluster_is_saved_loaded_and_forked(tmp_path):
         ({"batch": "-1ms"}, "batch"),
     ],
 )
-def test_nonsense_is_refused_by_name(options, text):
+def test_errors_name_the_invalid_option(options, text):
     with pytest.raises(dl.ParameterError, match=text):
         dl.Transactions(**options)
 
@@ -244,30 +244,30 @@ def test_nonsense_is_refused_by_name(options, text):
 @pytest.mark.parametrize(
     "ops", [[("get",)], [("put", "x")], ["get x"], [("fly", "x")], [("add", "x", 1.5)], [("get", 3)]]
 )
-def test_operations_that_are_none_are_refused(ops):
+def test_invalid_operations_are_rejected(ops):
     alice = dl.Transactions(1).client("alice")
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match="ops"):
         alice.transaction(ops)
 
 
-def test_validation_refuses_what_is_no_access():
+def test_validate_rejects_malformed_accesses():
     for accesses in ("Rx", f"Rx{2**64}"):
         with pytest.raises(dl.ParameterError, match="^transactions\\['T1'\\]"):
             dl.validate({"T1": accesses})
 
 
-def test_comparisons_take_time():
+def test_contention_rejects_a_zero_duration():
     with pytest.raises(dl.ParameterError, match="duration"):
         dl.contention(duration=0)
 
 
 @pytest.mark.parametrize("facade", [dl.Transactions, dl.Spanner])
-def test_unknown_mixes_are_told_all_that_there_are(facade):
+def test_an_unknown_mix_lists_all_valid_mixes(facade):
     with pytest.raises(dl.ParameterError, match="mix: .*'bank'.*'F'"):
         facade(1).workload(mix="zz")
 
 
-def test_only_clients_that_know_transactions_take_wide_workloads():
+def test_only_transactional_clients_accept_multi_key_workloads():
     raft = dl.Raft(3, seed=1)
     raft.client("c0")
     with pytest.raises(dl.ParameterError, match="clients"):
@@ -277,7 +277,7 @@ def test_only_clients_that_know_transactions_take_wide_workloads():
 
 
 @pytest.mark.parametrize("facade", [dl.Transactions, dl.Spanner])
-def test_an_append_to_a_register_that_was_refused_leaves_the_history_to_be_judged(facade):
+def test_a_rejected_append_leaves_the_history_checkable(facade):
     bank = facade(1, seed=1, attempts=1)
     alice = bank.client("alice")
     ops = []

@@ -39,7 +39,7 @@ def test_a_read_of_an_unanswered_add_is_consistent(system, work):
 
 
 def is_consistent(*transactions):
-    """Checks transactions that follow each other, given as pairs of accesses and status."""
+    """Check a sequence of transactions, given as pairs of accesses and status, for strict serializability."""
     ops = [(f"p{at}", "txn", None, accesses, None, status) for at, (accesses, status) in enumerate(transactions)]
     return dl.History.from_ops(ops).check("strict-serializable").ok
 
