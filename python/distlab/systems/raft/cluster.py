@@ -648,7 +648,7 @@ class Raft(StoreCluster):
         'candidate'
         """
         if not self.manual:
-            raise ParameterError("node", node, "a server of a cluster with manual=True; otherwise use run_for()")
+            raise ParameterError("node", node, "a server of a cluster in manual mode (manual=True)")
         if not self.up(self._server(node)):
             raise ParameterError("node", node, "a server that is up")
         live, _ = self._world.state(node)

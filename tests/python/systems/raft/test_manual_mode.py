@@ -211,6 +211,7 @@ def test_a_leader_appends_a_repeated_command_once():
 
 @pytest.mark.parametrize("method", ["send_heartbeats", "beat"])
 def test_heartbeats_are_sent_under_the_new_and_the_old_name(method):
-    raft = dl.Raft(3, manual=True).campaign("n0").settle()
+    raft = dl.Raft(3, manual=True).campaign("n0")
+    raft.settle()
     getattr(raft, method)("n0")
     assert len(raft.pending(kind="message", label="append_entries")) == 2
