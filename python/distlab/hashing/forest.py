@@ -237,7 +237,7 @@ class MerkleForest(Savable):
             index = int(self._range_indices(column([key], "key"))[0])
         if index not in self._by_index:
             replicas = ", ".join(self._holders[index])
-            raise ParameterError("key", key, f"a key that {self.node!r} stores; this one is on {replicas}")
+            raise ParameterError("key", key, f"a key that {self.node!r} stores (this key is stored on {replicas})")
         return self._by_index[index]
 
     def put(self, key: Key, value: Value) -> bool:

@@ -164,5 +164,6 @@ def processes(values: ArrayLike | None, length: int, parameter: str = "processes
 def same_length(column: NDArray[Any], length: int, parameter: str, of: str = "addresses") -> NDArray[Any]:
     """Check that ``column`` has ``length`` elements, one for each of the items named by ``of``."""
     if len(column) != length:
-        raise ParameterError(parameter, f"{len(column)} values", f"one for each of the {length} {of}")
+        found = "1 value" if len(column) == 1 else f"{len(column)} values"
+        raise ParameterError(parameter, found, f"one for each of the {length} {of}")
     return column

@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 _MAX_LABELLED_CELLS = 200
 
 
-@aliases(words="formatter")
 @literal_text
+@aliases(words="formatter")
 def heatmap(
     x: Sequence[Any],
     y: Sequence[Any],

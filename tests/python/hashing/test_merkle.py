@@ -463,7 +463,7 @@ def test_range_trees_match_although_whole_stores_differ(options):
     assert found.bytes < found.scan_bytes and "2 keys" in repr(found)
     foreign = next(key for key in keys if "A" not in holders[key])
     assert foreign not in a and shared[0] in a
-    with pytest.raises(dl.ParameterError, match="'A' has"):
+    with pytest.raises(dl.ParameterError, match="'A' stores"):
         a.put(foreign, 1)
 
 
@@ -635,7 +635,7 @@ def test_metadata_of_dynamo():
 
 
 def test_dynamo_figure_accepts_only_possible_sizes():
-    with pytest.raises(dl.ParameterError, match=r"sizes\[1\]: expected multiples of 30"):
+    with pytest.raises(dl.ParameterError, match=r"sizes\[1\]: expected a multiple of the 30 nodes"):
         dl.hashing.dynamo_figure([60, 100], [1], rings=2)
     assert dl.hashing.dynamo_figure([60, 100], [3], rings=2).metadata.tolist() == [60, 100]
     assert dl.hashing.dynamo_figure(strategies=[1], nodes=4, copies=1, rings=2).metadata.tolist() == [

@@ -106,8 +106,8 @@ def test_balance_follows_the_beta_distribution():
     vnodes = (1, 4, 16, 64)
     shares = {v: [list(HashRing(10, v, seed=s).shares().values()) for s in range(40)] for v in vnodes}
     ax = dl.plot.vnode_balance(shares, seed=0)
-    law = next(it for it in ax.get_lines() if it.get_label().startswith("law"))
-    x, y = law.get_data()
+    theory = next(it for it in ax.get_lines() if it.get_label().startswith("theory"))
+    x, y = theory.get_data()
     np.testing.assert_allclose(y, np.sqrt(9 / (10 * x + 1)))
     means = {it.get_xdata()[0]: it.get_ydata()[0] for it in ax.get_lines() if it.get_marker() == "o"}
     assert list(means) == list(vnodes)

@@ -113,9 +113,9 @@ def test_cost_without_a_term_in_the_formula_is_reported(mmu, text):
 
 def test_overflowing_times_are_rejected():
     for call in (memory.emat, memory.emat.parts):
-        with pytest.raises(dl.ParameterError, match="S: expected so small"):
+        with pytest.raises(dl.ParameterError, match="S: expected a value small enough"):
             call(h=0.5, t=1, m=1, n=1, p=0.5, S=1e308, dirty_fraction=1, write_back=1e10)
-    with pytest.raises(dl.ParameterError, match="no finite number"):
+    with pytest.raises(dl.ParameterError, match="the access time is not finite"):
         memory.emat.solve_for("h", target=5, t=1, m=1, n=1, p=0.5, S=1e308, dirty_fraction=1, write_back=1e10)
 
 

@@ -60,7 +60,7 @@ def test_explicit_policy():
             assert data["policy"] == policy
             found = dl.memory.paging.simulate(data["refs"], data["frames"], policy, kinds=data.get("writes"))
             assert it.answer == found.faults
-            assert ("w: it writes" in it.question) == ("writes" in data)
+            assert ("w marks a write" in it.question) == ("writes" in data)
     assert dl.memory.exercise("replacement", 4, policy="second-chance").data["policy"] == "clock"
     for call, parameter in [
         (lambda: dl.memory.exercise("replacement", policy="random"), "policy"),

@@ -470,7 +470,7 @@ REFUSED = [
     ({"frames": [3, 4], "outcomes": True}, dl.ParameterError, "outcomes", True),
     ({"policy": "LRU"}, dl.ParameterError, "policy", "LRU"),
     ({"policy": None}, dl.ParameterTypeError, "policy", None),
-    ({"kinds": [True]}, dl.ParameterError, "kinds", "1 of them"),
+    ({"kinds": [True]}, dl.ParameterError, "kinds", "1 value"),
     ({"kinds": [3] * 12}, dl.ParameterError, "kinds[0]", 3),
     ({"kinds": [0.5] * 12}, dl.ParameterTypeError, "kinds", None),
     ({"page_bits": 64}, dl.ParameterError, "page_bits", 64),
@@ -537,7 +537,7 @@ def test_compare_rejects_invalid_arguments():
         with pytest.raises(error) as caught:
             compare(BELADY, [3], policies)
         assert caught.value.parameter == "policies"
-    with pytest.raises(dl.ParameterError, match="left out"):
+    with pytest.raises(dl.ParameterError, match="expected an option of lru, 2q"):
         compare(BELADY, [3], ["lru", "2q"], policy_options={"insert_referenced": True})
     assert compare(BELADY, [3], ["lru", "clock"], policy_options={"insert_referenced": True}).faults.tolist() == [
         [10],
