@@ -94,6 +94,7 @@ ALSO: dict[str, dict[str, Any]] = {
     "MerkleTree.node": {"level": 0, "index": 0},
     "Placement.moved": {"after": dl.hashing.Jump(["a", "b"]), "keys": ["k"]},
     "Rpc": {"latency": None},
+    "Spanner.hand_over": {"group": "g0"},
     "Spec.follow": {"actions": []},
     "Sweep.plot": {"x": "nodes"},
     "Tcp": {"latency": None},
