@@ -2,10 +2,10 @@
 //!
 //! A content is serialized as a list of runs, and a piece that several contents share is stored once. If the
 //! value is only being converted, for example to Python, each content is replaced by an index into a side
-//! table (`distlab_data::aside`).
+//! table (`distlab_data::side_table`).
 use std::sync::Arc;
 
-use distlab_data::aside;
+use distlab_data::side_table;
 use distlab_data::{Deserialize, Serialize};
 use serde::de::{Error, Visitor};
 use serde::{Deserializer, Serializer};
@@ -37,7 +37,7 @@ enum Saved {
 
 impl Serialize for Content {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if let Some(number) = aside::put(|| Arc::new(self.clone())) {
+        if let Some(number) = side_table::put(|| Arc::new(self.clone())) {
             return serializer.serialize_newtype_struct(NAME, &number);
         }
         serializer.collect_seq(self.runs().into_iter().map(|run| match &run.source {
@@ -50,7 +50,7 @@ impl Serialize for Content {
 
 impl<'de> Deserialize<'de> for Content {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        if aside::is_open() {
+        if side_table::is_open() {
             return deserializer.deserialize_newtype_struct(NAME, SideTableVisitor);
         }
         let mut content = Self::default();
@@ -91,7 +91,7 @@ impl<'de> Visitor<'de> for SideTableVisitor {
         f.write_str("bytes")
     }
     fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<Content, D::Error> {
-        let known = aside::get(u64::deserialize(deserializer)?).and_then(|it| it.downcast::<Content>().ok());
+        let known = side_table::get(u64::deserialize(deserializer)?).and_then(|it| it.downcast::<Content>().ok());
         known
             .map(|it| (*it).clone())
             .ok_or_else(|| D::Error::custom("the side table has no content with this index"))

@@ -146,7 +146,7 @@ fn invalid_runs_fail_to_deserialize() {
 #[test]
 fn side_table_replaces_a_content_by_an_index() {
     let content = Content::zeros(1 << 40);
-    distlab_data::aside::with(|| {
+    distlab_data::side_table::with(|| {
         let json = serde_json::to_string(&[&content, &content]).unwrap();
         assert_eq!(json, "[0,1]");
         assert_eq!(serde_json::from_str::<[Content; 2]>(&json).unwrap()[1], content);

@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::sorted::Position;
-use distlab_sim::{SortedMap, Value, own};
+use distlab_sim::{SortedMap, Value, make_mut};
 
 use super::key::{Key, SearchKey};
 use super::{Answer, Op, Refusal};
@@ -25,7 +25,7 @@ impl Kv {
 
     /// Sets the value of `key`, and returns the previous one. Null removes the key.
     fn set(&mut self, key: &Arc<str>, value: Value) -> Value {
-        let (position, map) = (self.position(key), own(&mut self.0));
+        let (position, map) = (self.position(key), make_mut(&mut self.0));
         match (position, value) {
             (_, Value::Null) => map.remove(&Key::from(key.clone())).unwrap_or_default(),
             (Some(at), value) => std::mem::replace(map.value_at_mut(at), value),

@@ -6,7 +6,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Value, own};
+use distlab_sim::{Value, make_mut};
 use serde::{Deserializer, Serializer};
 use smallvec::SmallVec;
 
@@ -230,7 +230,7 @@ impl Siblings {
         match &mut self.0 {
             Repr::None => None,
             Repr::One(old) => new.can_swap_with(old).then(|| std::mem::replace(old, new.clone())),
-            Repr::Any(list) => own(list).replace_one(new),
+            Repr::Any(list) => make_mut(list).replace_one(new),
         }
     }
 
@@ -269,7 +269,7 @@ impl Siblings {
             self.0 = Repr::Any(triomphe::Arc::new(List::of(self.versions().iter().cloned())));
         }
         if let Repr::Any(list) = &mut self.0 {
-            let gone = own(list).exchange(&change.goes, &change.comes);
+            let gone = make_mut(list).exchange(&change.goes, &change.comes);
             *change = Change { goes: change.comes.iter().map(|it| it.dot).collect(), comes: gone };
         }
     }

@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
-use distlab_sim::{Data, SortedMap, own};
+use distlab_sim::{Data, SortedMap, make_mut};
 use serde::de::Deserializer;
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
@@ -73,13 +73,13 @@ impl<V: Data> ShardedMap<V> {
     #[inline]
     pub fn get_mut(&mut self, place: &Place) -> Option<&mut V> {
         let at = self.shard(place.hash);
-        own(self.0.get_mut(at)?).get_mut(place)
+        make_mut(self.0.get_mut(at)?).get_mut(place)
     }
 
     /// Sets the value of a key, or removes the key if `value` is `None`. Returns the previous value.
     pub fn put(&mut self, place: Place, value: Option<V>) -> Option<V> {
         let at = self.shard(place.hash);
-        let entry = self.0.get_mut(at).and_then(|it| own(it).entry(&place));
+        let entry = self.0.get_mut(at).and_then(|it| make_mut(it).entry(&place));
         match (entry, value) {
             (Some(entry), Some(value)) => Some(std::mem::replace(&mut entry.into_mut().1, value)),
             (Some(entry), None) => Some(entry.remove().0.1),
@@ -106,7 +106,7 @@ impl<V: Data> ShardedMap<V> {
             _ => {}
         }
         let at = self.shard(place.hash);
-        own(&mut self.0[at]).add(place, value)
+        make_mut(&mut self.0[at]).add(place, value)
     }
 }
 

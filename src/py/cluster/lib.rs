@@ -27,10 +27,10 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(plans::smallest_plan, m)?)?;
     m.add_class::<explore::view::PyView>()?;
     m.add_class::<program::Request>()?;
-    distlab_components::foreign::come_from(program::ORIGIN);
+    distlab_components::foreign::register(program::ORIGIN);
     m.add_function(wrap_pyfunction!(machine::machine_class, m)?)?;
     m.add_function(wrap_pyfunction!(machine::state_machine, m)?)?;
-    distlab_components::store::custom::come_from(machine::ORIGIN);
+    distlab_components::store::custom::set_factory(machine::ORIGIN);
     m.add_function(wrap_pyfunction!(explore::explore_named, m)?)?;
     m.add_function(wrap_pyfunction!(explore::explore_spec, m)?)
 }

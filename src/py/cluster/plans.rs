@@ -1,5 +1,5 @@
 //! Bindings for fault plans: running a world through a plan, and shrinking a failing plan.
-use distlab_check::plans::{Broken, Effort, Ordeal, Plan, Strike, smallest, strikes};
+use distlab_check::plans::{RecoveryFailure, Effort, Ordeal, Plan, Episode, episodes, shrink};
 use distlab_py_convert::bridge::{Names, from_python, to_python};
 use distlab_sim::{Fault, Time};
 use parking_lot::Mutex;
@@ -39,9 +39,9 @@ impl PyOrdeal {
     fn broken(&self) -> Option<(&'static str, String)> {
         self.0.lock().broken().map(|it| {
             let name = match it {
-                Broken::Unanswered { .. } => "serves again",
-                Broken::Apart { .. } => "converges",
-                Broken::Busy { .. } => "comes to rest",
+                RecoveryFailure::Unanswered { .. } => "serves again",
+                RecoveryFailure::Apart { .. } => "converges",
+                RecoveryFailure::Busy { .. } => "comes to rest",
             };
             (name, it.to_string())
         })
@@ -63,7 +63,7 @@ pub fn paired_faults(
     nodes: Vec<String>,
 ) -> PyResult<Vec<(usize, Option<usize>)>> {
     let plan = read(&plan, &named(py, &nodes))?;
-    Ok(strikes(&plan).iter().map(Strike::places).collect())
+    Ok(episodes(&plan).iter().map(Episode::places).collect())
 }
 
 fn named(py: Python<'_>, nodes: &[String]) -> Names {
@@ -88,6 +88,6 @@ pub fn smallest_plan<'py>(
         py.check_signals()?;
         fails.call1((show(py, &names, plan)?,))?.is_truthy()
     };
-    let found = smallest(&read(&plan, &names)?, effort, still_fails)?;
+    let found = shrink(&read(&plan, &names)?, effort, still_fails)?;
     found.map(|it| Ok((show(py, &names, &it.plan)?, it.runs))).transpose()
 }

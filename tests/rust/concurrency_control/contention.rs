@@ -57,7 +57,7 @@ fn trades_of_two_stocks_are_strictly_serializable() {
     let mix = Mix { read_modify_write: 0.7, read: 0.3, ..Mix::default() };
     for control in CONTROLS {
         let (cluster, committed, _) = load(control, mix, Keys::Zipf { n: 20, exponent: 0.9 }, 400, 2);
-        let verdict = cluster.judge(Model::StrictSerializable);
+        let verdict = cluster.check_history(Model::StrictSerializable);
         assert_eq!(verdict.ok, Some(true), "{control:?}: {:?}", verdict.flaw);
         assert!(committed > 50);
     }

@@ -97,7 +97,7 @@ fn an_upgrade_can_deadlock_and_is_resolved() {
                 committed >= 1 || deadlock == TIMEOUT,
                 "{deadlock:?}, seed {seed}: both transactions aborted"
             );
-            assert_eq!(cluster.judge(Model::StrictSerializable).ok, Some(true));
+            assert_eq!(cluster.check_history(Model::StrictSerializable).ok, Some(true));
         }
     }
 }

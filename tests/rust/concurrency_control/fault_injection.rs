@@ -49,7 +49,7 @@ impl FaultRun {
         self.settle(&mut cluster)?;
         let everything = (0..self.keys).map(|it| get(&key(it))).collect();
         cluster.run_one(0, everything);
-        let verdict = cluster.judge(Model::StrictSerializable);
+        let verdict = cluster.check_history(Model::StrictSerializable);
         match verdict.flaw {
             Some(flaw) => Err(format!("{}: {}", flaw.anomaly, flaw.reason)),
             None => Ok(cluster),

@@ -45,7 +45,7 @@ fn without_control_the_checker_names_the_anomaly() {
         let mut seen: BTreeMap<String, u32> = BTreeMap::new();
         for seed in 0..100 {
             let cluster = run_pair(Control::Nothing, pair.clone(), seed);
-            if let Some(flaw) = cluster.judge(Model::StrictSerializable).flaw {
+            if let Some(flaw) = cluster.check_history(Model::StrictSerializable).flaw {
                 let words = format!("{} {}", flaw.anomaly, flaw.reason.split(':').next().unwrap_or_default());
                 *seen.entry(words).or_default() += 1;
             }
@@ -59,7 +59,7 @@ fn with_control_there_is_no_anomaly() {
     for control in CONTROLS {
         for (pair, _) in pairs() {
             for seed in 0..50 {
-                let verdict = run_pair(control, pair.clone(), seed).judge(Model::StrictSerializable);
+                let verdict = run_pair(control, pair.clone(), seed).check_history(Model::StrictSerializable);
                 assert_eq!(verdict.ok, Some(true), "{control:?} seed {seed}: {:?}", verdict.flaw);
             }
         }

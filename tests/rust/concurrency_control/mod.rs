@@ -9,7 +9,7 @@ mod script;
 
 use std::sync::Arc;
 
-use distlab::check::consistency::judge::{Objects, judge_and_shrink};
+use distlab::check::consistency::checker::{Objects, check_and_shrink};
 use distlab::check::consistency::{Budget, History, Model, Spec, Verdict};
 use distlab::components::locks::Victim;
 use distlab::components::serial::Policy;
@@ -146,9 +146,9 @@ impl Cluster {
             && self.clients.iter().all(quiet)
     }
 
-    pub fn judge(&self, model: Model) -> Verdict {
+    pub fn check_history(&self, model: Model) -> Verdict {
         let history = History::of(self.world.history()).unwrap();
-        judge_and_shrink(&history, model, &mut Objects::Spec(Spec::Kv), &Budget::default()).unwrap().verdict
+        check_and_shrink(&history, model, &mut Objects::Spec(Spec::Kv), &Budget::default()).unwrap().verdict
     }
 }
 

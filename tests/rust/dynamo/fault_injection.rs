@@ -2,7 +2,7 @@
 //! of all writes.
 use super::*;
 use crate::shared::{each_seed, random_fault, repair_all, test_rng};
-use distlab::check::consistency::judge::{Objects, judge_and_shrink};
+use distlab::check::consistency::checker::{Objects, check_and_shrink};
 use distlab::check::consistency::{Budget, History, Model};
 use distlab::protocols::dynamo::Mutant;
 use distlab::sim::{DiskModel, Distribution, Network, Rng};
@@ -206,7 +206,7 @@ fn check_convergence(cluster: &Cluster, since: Time) -> Result<(), String> {
     });
     let history = History::of(&asked.cloned().collect::<sim::History<Node>>()).unwrap();
     let judged =
-        judge_and_shrink(&history, Model::Eventual, &mut Objects::Siblings, &Budget::default()).unwrap();
+        check_and_shrink(&history, Model::Eventual, &mut Objects::Siblings, &Budget::default()).unwrap();
     judged.verdict.flaw.map_or(Ok(()), |flaw| Err(format!("eventual: {}", flaw.reason)))
 }
 

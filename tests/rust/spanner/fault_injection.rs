@@ -83,8 +83,8 @@ impl FaultRun {
         self.settle(&mut cluster)?;
         let keys: Vec<String> = (0..self.keys).map(key).collect();
         cluster.ask(0, read(&keys.iter().map(|it| it.as_str()).collect::<Vec<_>>()));
-        cluster.judge(Model::StrictSerializable, false)?;
-        cluster.judge(Model::Serializable, true)?;
+        cluster.check_history(Model::StrictSerializable, false)?;
+        cluster.check_history(Model::Serializable, true)?;
         Ok(cluster)
     }
 

@@ -6,7 +6,7 @@ mod timing;
 
 use std::sync::Arc;
 
-use distlab::check::consistency::judge::{Objects, judge_and_shrink};
+use distlab::check::consistency::checker::{Objects, check_and_shrink};
 use distlab::check::consistency::{Budget, History, Model, Spec};
 use distlab::components::program::Op;
 use distlab::components::store::Tablet;
@@ -146,7 +146,7 @@ impl Cluster {
     }
 
     /// Checks the history against a consistency model. Snapshot reads are included only if `past` is set.
-    pub fn judge(&self, model: Model, past: bool) -> Result<(), String> {
+    pub fn check_history(&self, model: Model, past: bool) -> Result<(), String> {
         let present = |op: &sim::Op<Node>| match &op.call {
             Call::Run { .. } | Call::Read { .. } | Call::Commit { .. } => Some(op.clone()),
             Call::Snapshot { keys, .. } if past => {
@@ -157,7 +157,7 @@ impl Cluster {
         let ops: sim::History<Node> = self.world.history().ops().iter().filter_map(present).collect();
         let history = History::of(&ops).unwrap();
         let judged =
-            judge_and_shrink(&history, model, &mut Objects::Spec(Spec::Kv), &Budget::default()).unwrap();
+            check_and_shrink(&history, model, &mut Objects::Spec(Spec::Kv), &Budget::default()).unwrap();
         match judged.verdict.flaw {
             Some(flaw) => {
                 if std::env::var_os("VERBOSE").is_some() {

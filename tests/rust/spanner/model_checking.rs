@@ -1,7 +1,7 @@
 //! Model checking of two transactions over two groups. Clocks are frozen and commit wait is off, so this
 //! covers the rules for locking and two-phase commit, which do not depend on time.
 use super::*;
-use distlab::check::consistency::judge::judge;
+use distlab::check::consistency::checker::check;
 use distlab::check::explore::world::{Budget as Faults, Clocks, Judge, Setup, View, Worlds};
 use distlab::check::explore::{Limits, Model as _, Options, Property, explore};
 use distlab::protocols::spanner::Mutant;
@@ -17,8 +17,8 @@ impl Judge<Node> for Serializable {
     }
     fn holds(&self, _: usize, view: &View<'_, Node>) -> Result<bool, Infallible> {
         let history = History::of(&view.history().unwrap()).unwrap();
-        let judged = judge(&history, Model::Serializable, &mut Objects::Spec(Spec::Kv), &Budget::default());
-        Ok(judged.unwrap().flaw.is_none())
+        let checked = check(&history, Model::Serializable, &mut Objects::Spec(Spec::Kv), &Budget::default());
+        Ok(checked.unwrap().flaw.is_none())
     }
 }
 
@@ -55,8 +55,8 @@ fn explored(
     };
     let crashable = Some(vec![cluster.servers[0]]);
     let setup = Setup { budget, calls, crashable, clock: Clocks::Frozen, history: true, ..Setup::default() };
-    let judge = Serializable([Property::always("serializable")]);
-    let worlds = Worlds::new(&cluster.world, setup, judge).unwrap();
+    let checker = Serializable([Property::always("serializable")]);
+    let worlds = Worlds::new(&cluster.world, setup, checker).unwrap();
     let limits = Limits { states: Some(max_states), ..Limits::default() };
     let report = explore(&worlds, &Options { limits, ..Options::default() }, &mut |_| true)
         .unwrap_or_else(|failed| panic!("{}", failed.error));

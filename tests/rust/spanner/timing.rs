@@ -173,7 +173,7 @@ fn an_interactive_transaction_holds_its_locks_until_it_ends() {
     assert!(matches!(cluster.reply(other), Some(Reply::Committed { .. })));
     assert_eq!(values(&cluster.ask(1, read(&["A", "B"]))), [9.into(), 15.into()]);
     assert!(matches!(cluster.ask(0, Call::Get { txn, key: "A".into() }), Reply::Refused { .. }));
-    cluster.judge(Model::StrictSerializable, true).unwrap();
+    cluster.check_history(Model::StrictSerializable, true).unwrap();
 }
 
 /// With clock errors beyond their bound, a read misses a write if and only if e - f > x. Here e and f are the
@@ -194,7 +194,7 @@ fn a_wrong_clock_makes_reads_stale_as_long_as_it_is_ahead() {
         let look = cluster.call(1, read(&["A", "B"]));
         cluster.run(200.0);
         let seen = values(cluster.reply(look).unwrap());
-        assert_eq!(cluster.judge(Model::StrictSerializable, true).is_err(), seen[0] == Value::Null);
+        assert_eq!(cluster.check_history(Model::StrictSerializable, true).is_err(), seen[0] == Value::Null);
         seen[0] == Value::Null
     };
     assert!(!misses(4, -4, 8.001, true));

@@ -9,7 +9,7 @@
 use std::cell::Cell;
 
 use distlab_data::source::Body;
-use distlab_data::{Desk, aside, take};
+use distlab_data::{Scratch, read_from, side_table};
 use distlab_sim::{Data, NodeId, OpId};
 
 /// A permutation of node and operation ids.
@@ -24,7 +24,7 @@ pub(super) struct Renaming {
 /// The names of the id types that are permuted.
 const ID_TYPES: &[&str] = &["NodeId", "OpId"];
 
-thread_local! { static DESK: Cell<Option<Desk>> = const { Cell::new(None) } }
+thread_local! { static DESK: Cell<Option<Scratch>> = const { Cell::new(None) } }
 
 impl Renaming {
     pub fn node(&self, id: NodeId) -> NodeId {
@@ -46,9 +46,9 @@ impl Renaming {
     /// serialization.
     pub fn apply<T: Data>(&self, value: &T) -> Option<T> {
         let mut desk = DESK.take().unwrap_or_default();
-        let renamed = aside::with(|| {
+        let renamed = side_table::with(|| {
             let tokens = desk.mark(value, ID_TYPES)?;
-            take(&mut Body::new(tokens).renamed(&|mark, id| self.name(mark, id)))
+            read_from(&mut Body::new(tokens).renamed(&|mark, id| self.name(mark, id)))
         });
         DESK.set(Some(desk));
         renamed.ok()
