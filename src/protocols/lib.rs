@@ -9,7 +9,7 @@ use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Believed, Broken, Cx, Effect, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Protocol, Reading,
+    TimeEstimate, Broken, Cx, Effect, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Protocol, Reading,
     Request, Status, Step, Storage, View,
 };
 

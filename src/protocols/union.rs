@@ -191,7 +191,7 @@ macro_rules! protocols {
             fn watches(&self) -> bool {
                 match self { $(Self::$Variant(node) => node.watches(),)* }
             }
-            fn time(&self, reading: Reading) -> Believed {
+            fn time(&self, reading: Reading) -> TimeEstimate {
                 match self { $(Self::$Variant(node) => node.time(reading),)* }
             }
             fn compose(&self, request: &Request) -> Option<AnyCall> {

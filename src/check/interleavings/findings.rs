@@ -1,6 +1,6 @@
 //! The outcomes, races, deadlocks and leaks that a search has found, each with the shortest schedule for it.
 
-use distlab_go::runtime::{Deadlock, End, Found, Leak, Manner, Program, Race, State, Step};
+use distlab_go::runtime::{Deadlock, End, Found, Leak, AccessKind, Program, Race, State, Step};
 use distlab_sim::SortedMap;
 
 use super::schedule::Schedule;
@@ -28,7 +28,7 @@ impl Outcome {
 
 /// Identifies a data race independently of the schedule: the variable, and the kind, function and line of
 /// both accesses.
-type RaceKey = (String, [(Manner, String, u32); 2]);
+type RaceKey = (String, [(AccessKind, String, u32); 2]);
 
 /// Identifies a blocked goroutine: the object that it waits for, its function and its line.
 type WaitKey = (String, String, u32);

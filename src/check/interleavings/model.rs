@@ -1,7 +1,7 @@
 //! A Go program as a [`Model`].
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use distlab_go::runtime::{Error, Found, Host, Nobody, Program, State, Step};
+use distlab_go::runtime::{Error, Found, Host, NoHost, Program, State, Step};
 
 use super::findings::{Findings, Outcome, Shown};
 use super::schedule::Schedule;
@@ -91,8 +91,8 @@ impl Goroutines<'_> {
 
     fn go(&self, state: &mut State, step: Step) -> Result<Found, Error> {
         match &self.host {
-            None => state.go(self.program, &mut Nobody, step),
-            Some(host) => state.go(self.program, *host.lock().unwrap_or_else(PoisonError::into_inner), step),
+            None => state.apply(self.program, &mut NoHost, step),
+            Some(host) => state.apply(self.program, *host.lock().unwrap_or_else(PoisonError::into_inner), step),
         }
     }
 }

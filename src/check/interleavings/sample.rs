@@ -128,7 +128,7 @@ impl Walk {
                 Scheduler::Plain => steps[self.rng.below(steps.len())],
                 Scheduler::Priorities(_) => self.highest(&steps, changes.contains(&index)),
             };
-            let found = self.state.go(program, host, step)?;
+            let found = self.state.apply(program, host, step)?;
             self.schedule = self.schedule.and(step);
             findings.note(found, &self.schedule);
         }

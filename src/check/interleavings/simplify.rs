@@ -30,7 +30,7 @@ pub fn simplify(
 ) -> Result<Vec<Step>, Error> {
     let mut state = start.clone();
     for step in steps {
-        state.go(program, host, *step)?;
+        state.apply(program, host, *step)?;
     }
     let Some(wanted) = outcome_of(program, &state)? else { return Ok(steps.to_vec()) };
     if steps.len() > MAX_STEPS {
@@ -90,7 +90,7 @@ fn deviations(
         if default_step(&state.steps(program)?, counts.1) != *step {
             found.insert(counts.key(), *step);
         }
-        state.go(program, host, *step)?;
+        state.apply(program, host, *step)?;
         counts.add(*step);
     }
     Ok(found)
@@ -115,7 +115,7 @@ fn follow(
         }
         let deviation = deviations.get(&counts.key()).filter(|it| steps.contains(it));
         let step = deviation.copied().unwrap_or_else(|| default_step(&steps, counts.1));
-        state.go(program, host, step)?;
+        state.apply(program, host, step)?;
         counts.add(step);
         schedule.push(step);
     }

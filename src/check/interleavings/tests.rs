@@ -2,7 +2,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use distlab_go::runtime::{Nobody, Program, Run, Settings, State};
+use distlab_go::runtime::{NoHost, Program, Run, Settings, State};
 use serde_json::Value;
 
 use super::{Explored, Outcome, Scheduler, explore, sample, simplify};
@@ -16,7 +16,7 @@ fn run_of(text: &str, settings: Settings) -> Run {
 
 fn explored(text: &str, synchronous: bool, races: bool) -> (Run, State, Explored) {
     let run = run_of(text, Settings { races, ..Settings::default() });
-    let start = State::of(&run, &mut Nobody, synchronous).unwrap();
+    let start = State::of(&run, &mut NoHost, synchronous).unwrap();
     let options = Options { threads: 1, ..Options::default() };
     let found = explore(run.program(), start.clone(), None, &options, None, &mut |_| true);
     let found = found.unwrap_or_else(|it| panic!("{}\n{text}", it.error));
@@ -68,7 +68,7 @@ fn follow(program: &Program, start: &State, steps: &[distlab_go::runtime::Step])
     let mut state = start.clone();
     for step in steps {
         assert!(state.steps(program).unwrap().contains(step));
-        state.go(program, &mut Nobody, *step).unwrap();
+        state.apply(program, &mut NoHost, *step).unwrap();
     }
     Outcome::of(&state)
 }
@@ -79,7 +79,7 @@ fn schedules_reproduce_their_outcome_also_when_simplified() {
         let (run, start, found) = explored(case["go"].as_str().unwrap(), false, true);
         for (outcome, steps) in found.shown.outcomes.iter().take(10) {
             assert_eq!(follow(run.program(), &start, steps), *outcome);
-            let simple = simplify(run.program(), &start, &mut Nobody, steps).unwrap();
+            let simple = simplify(run.program(), &start, &mut NoHost, steps).unwrap();
             assert_eq!(follow(run.program(), &start, &simple), *outcome);
         }
     }
@@ -92,7 +92,7 @@ fn exploration_covers_all_single_runs_and_samples() {
         let known: BTreeSet<&Outcome> = found.shown.outcomes.iter().map(|it| &it.0).collect();
         for scheduler in [Scheduler::Plain, Scheduler::Priorities(3)] {
             let some =
-                sample(run.program(), &start, &mut Nobody, scheduler, 7, 50, 1_000, &mut |_| true).unwrap();
+                sample(run.program(), &start, &mut NoHost, scheduler, 7, 50, 1_000, &mut |_| true).unwrap();
             assert!(some.shown.outcomes.iter().all(|it| known.contains(&it.0)), "{}", case["name"]);
         }
         for seed in 0..20 {
@@ -100,7 +100,7 @@ fn exploration_covers_all_single_runs_and_samples() {
             let mut run =
                 run_of(case["go"].as_str().unwrap(), Settings { processors, seed, ..Settings::default() });
             // Skip a run that busy-waits on one processor without advancing time.
-            if run.go_on(&mut Nobody, None, None, &mut || true).is_err() {
+            if run.run(&mut NoHost, None, None, &mut || true).is_err() {
                 continue;
             }
             let ended = run.end().unwrap();

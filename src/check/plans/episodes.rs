@@ -1,7 +1,7 @@
 //! Pairs each fault of a plan with its repair.
 use std::collections::{BTreeMap, BTreeSet};
 
-use distlab_sim::{Fault, How, Probability, Time};
+use distlab_sim::{Fault, LieKind, Probability, Time};
 
 use crate::plans::Plan;
 
@@ -36,8 +36,8 @@ pub(crate) fn repair_key(repair: &Fault) -> String {
         Fault::Mend { from, to, oneway: false } => {
             Fault::Mend { from: from.min(to), to: from.max(to), oneway: false }
         }
-        Fault::Lie { node, how: How::Truth, peer, kind, .. } => {
-            Fault::Lie { node, how: How::Truth, peer, kind, rate: Probability::ALWAYS }
+        Fault::Lie { node, how: LieKind::Truth, peer, kind, .. } => {
+            Fault::Lie { node, how: LieKind::Truth, peer, kind, rate: Probability::ALWAYS }
         }
         Fault::ClockWander { node, step_ppb: 0, .. } => {
             Fault::ClockWander { node, every: 0, step_ppb: 0, most_ppb: 0 }
@@ -107,7 +107,7 @@ pub(crate) fn plan<'a>(episodes: impl IntoIterator<Item = &'a Episode>) -> Plan 
 
 #[cfg(test)]
 mod tests {
-    use distlab_sim::{Distribution, Hazard, Nemesis, NodeId, Probability, Scope, Strike as Kind, Weather};
+    use distlab_sim::{Distribution, Hazard, Nemesis, NodeId, Probability, Scope, FaultKind as Kind, Weather};
 
     use super::*;
 

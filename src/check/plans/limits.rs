@@ -5,7 +5,7 @@
 //! original is within those limits too, whatever they were.
 use std::collections::{BTreeMap, BTreeSet};
 
-use distlab_sim::{Fault, How, NodeId, Time};
+use distlab_sim::{Fault, LieKind, NodeId, Time};
 
 use crate::plans::episodes::{episodes, repair_key};
 
@@ -118,7 +118,7 @@ impl Peaks {
                 Fault::Recover { node } => _ = crashed.remove(&(role, *node)),
                 Fault::Pause { node } => _ = paused.insert((role, *node)),
                 Fault::Resume { node } => _ = paused.remove(&(role, *node)),
-                Fault::Lie { node, how: How::Truth, peer, kind, .. } => {
+                Fault::Lie { node, how: LieKind::Truth, peer, kind, .. } => {
                     lies.entry((role, *node)).or_default().remove(&(peer, kind));
                     lies.retain(|_, active| !active.is_empty());
                 }

@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::Aside;
+use distlab_sim::Ghost;
 
 /// Up to this many waiters, the wait-for graph has all pairs of a queue.
 const SHORT_QUEUE: usize = 8;
@@ -58,15 +58,15 @@ pub struct LockTable<T> {
     /// The owners that can no longer be aborted. They wait for no lock in this table.
     pinned: BTreeSet<T>,
     #[serde(skip)]
-    index: Aside<Index<T>>,
+    index: Ghost<Index<T>>,
     /// The changes since the last call of [`track`](Self::track); `None` before the first.
     #[serde(skip)]
-    recent: Aside<Option<Recent<T>>>,
+    recent: Ghost<Option<Recent<T>>>,
 }
 
 impl<T> Default for LockTable<T> {
     fn default() -> Self {
-        let (index, recent) = (Aside::default(), Aside::default());
+        let (index, recent) = (Ghost::default(), Ghost::default());
         Self { locks: BTreeMap::new(), pinned: BTreeSet::new(), index, recent }
     }
 }
@@ -105,7 +105,7 @@ impl<T: Ord + Copy> From<Saved<T>> for LockTable<T> {
                 index.contended.insert(key.clone());
             }
         }
-        Self { locks, pinned, index: Aside(index), recent: Aside(None) }
+        Self { locks, pinned, index: Ghost(index), recent: Ghost(None) }
     }
 }
 

@@ -14,7 +14,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Reading, SortedMap, SortedSet, Value};
+use distlab_sim::{Ghost, Reading, SortedMap, SortedSet, Value};
 
 use super::{Answer, Op, Refusal};
 use crate::commitment::Txn;
@@ -176,7 +176,7 @@ pub struct Tablet {
     leaving: SortedMap<Stamp, Arc<Move>>,
     /// Whether it is known that no two prepared transactions write the same key.
     #[serde(skip)]
-    disjoint: Aside<bool>,
+    disjoint: Ghost<bool>,
 }
 
 impl Default for Tablet {
@@ -193,7 +193,7 @@ impl Default for Tablet {
             horizon: no_horizon(),
             moves: Vec::new(),
             leaving: SortedMap::new(),
-            disjoint: Aside(false),
+            disjoint: Ghost(false),
         }
     }
 }

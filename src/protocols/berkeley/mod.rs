@@ -22,7 +22,7 @@ use std::sync::Arc;
 use distlab_components::clocks::{Discipline, Exchange, Progress, Software};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Believed, Broken, Cx, NodeId, OpId, Protocol, Reading, SortedMap, Span, Status, Step, Time, View,
+    TimeEstimate, Broken, Cx, NodeId, OpId, Protocol, Reading, SortedMap, Span, Status, Step, Time, View,
 };
 
 const MILLISECOND: Time = 1_000_000;
@@ -144,8 +144,8 @@ impl Protocol for Node {
         vec![("role", role.into()), ("adjusted_ns", self.adjusted.into())]
     }
 
-    fn time(&self, reading: Reading) -> Believed {
-        Believed { time: self.clock.time(reading), within: None }
+    fn time(&self, reading: Reading) -> TimeEstimate {
+        TimeEstimate { time: self.clock.time(reading), within: None }
     }
 }
 

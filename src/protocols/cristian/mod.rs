@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use distlab_components::clocks::{Discipline, Exchange, Progress, Software, within_bound};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Believed, Broken, Cx, NodeId, OpId, Protocol, Reading, Span, Status, Step, Time, View};
+use distlab_sim::{TimeEstimate, Broken, Cx, NodeId, OpId, Protocol, Reading, Span, Status, Step, Time, View};
 
 const SECOND: Time = 1_000_000_000;
 
@@ -167,7 +167,7 @@ impl Protocol for Node {
         facts
     }
 
-    fn time(&self, reading: Reading) -> Believed {
+    fn time(&self, reading: Reading) -> TimeEstimate {
         let within = match (self.config.server, self.last) {
             (None, _) => Some(0),
             (Some(_), None) => None,
@@ -177,7 +177,7 @@ impl Protocol for Node {
                     .saturating_add(self.clock.remaining(reading).unsigned_abs()),
             ),
         };
-        Believed { time: self.clock.time(reading), within }
+        TimeEstimate { time: self.clock.time(reading), within }
     }
 }
 

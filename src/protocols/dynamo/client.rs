@@ -11,7 +11,7 @@ use std::sync::Arc;
 use distlab_components::answered::Session;
 use distlab_components::versions::{Context, Dot, Siblings, distinct};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Cx, NodeId, OpId, Span, Status, Value};
+use distlab_sim::{Ghost, Cx, NodeId, OpId, Span, Status, Value};
 use smallvec::{SmallVec, smallvec};
 
 use super::Node;
@@ -285,7 +285,7 @@ impl Client {
                 return self.on_read_result(cx, from, asking, &siblings, fastest);
             }
             Answer::Put { .. } if !ask.what.writes() => return,
-            Answer::Put { dot, stamp, made: Aside(made) } => {
+            Answer::Put { dot, stamp, made: Ghost(made) } => {
                 let new = ask.version(dot, stamp, made);
                 let context = (!manner.brief).then(|| Arc::new(new.context()));
                 with_key_state(&mut self.known, &ask.place, |known| {

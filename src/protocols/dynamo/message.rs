@@ -6,7 +6,7 @@ use std::sync::Arc;
 use distlab_components::answered::Session;
 use distlab_components::versions::{Actor, Context, Dot, Seen, Siblings, Stamp, Version};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Hashed, Label, NodeId, Value};
+use distlab_sim::{Ghost, Hashed, Label, NodeId, Value};
 use smallvec::SmallVec;
 
 use super::config::Quorum;
@@ -188,7 +188,7 @@ pub enum Answer {
         /// The new version, cached so that the client need not rebuild it. Behavior must not depend on it,
         /// because the model checker merges messages that differ only in this field.
         #[serde(skip)]
-        made: Aside<Option<Arc<Version>>>,
+        made: Ghost<Option<Arc<Version>>>,
     },
     /// The quorum was not reached.
     Unavailable {

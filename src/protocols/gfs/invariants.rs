@@ -18,7 +18,7 @@
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Broken, NodeId, NodeView, SortedMap, Step, StepKind, View};
+use distlab_sim::{Ghost, Broken, NodeId, NodeView, SortedMap, Step, StepKind, View};
 use smallvec::SmallVec;
 
 use super::client::AckedMutation;
@@ -43,7 +43,7 @@ pub struct Monitor {
     /// The highest log index that a response to a client depended on.
     logged: u64,
     #[serde(skip)]
-    index: Aside<Index>,
+    index: Ghost<Index>,
 }
 
 /// An index of masters and replica holders, so that checking a step does not scan all nodes.

@@ -61,7 +61,7 @@ use distlab_sim::{Operation, Outcome, Protocol, Request, Status, Value, by_role}
 pub use invariants::Monitor;
 pub use master::{Lease, Master};
 pub use message::*;
-pub use names::{Change, File, Handle, Known, Name, Names, Reason, Record, Trashed, Verb};
+pub use names::{Change, File, Handle, ChunkMeta, Name, Names, Reason, Record, Trashed, Verb};
 pub use server::{PrimaryState, Role, Server};
 
 // Former names, which keep working.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
+use distlab_sim::{Ghost, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
 
 use super::hashed::Kept;
 use super::job::Made;
@@ -33,7 +33,7 @@ pub struct Monitor {
     named: SortedMap<u32, SortedMap<u32, AttemptId>>,
     /// A cache of the checked map outputs, by job. Without it, all map tasks are checked again.
     #[serde(skip)]
-    checked: Aside<SortedMap<u32, Checked>>,
+    checked: Ghost<SortedMap<u32, Checked>>,
 }
 
 /// The map outputs of a job that have been checked, so that a step does not cost as much as there are map tasks.

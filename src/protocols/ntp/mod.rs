@@ -63,7 +63,7 @@ use std::sync::Arc;
 pub use config::{Config, Mutant};
 use distlab_components::clocks::{Interval, Software, truechimers};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Believed, Cx, NodeId, Protocol, Reading, SortedMap, Status, Time};
+use distlab_sim::{TimeEstimate, Cx, NodeId, Protocol, Reading, SortedMap, Status, Time};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Msg, Timer};
 pub use stage::Stage;
@@ -171,10 +171,10 @@ impl Protocol for Node {
         facts
     }
 
-    fn time(&self, reading: Reading) -> Believed {
+    fn time(&self, reading: Reading) -> TimeEstimate {
         let is_synchronized = self.stratum() < UNSYNCHRONIZED;
         let within = self.root_delay().div_ceil(2).saturating_add(self.root_dispersion(reading));
-        Believed { time: self.clock.time(reading), within: is_synchronized.then_some(within) }
+        TimeEstimate { time: self.clock.time(reading), within: is_synchronized.then_some(within) }
     }
 }
 

@@ -16,7 +16,7 @@
 use distlab_components::answered::Session;
 use distlab_components::configuration::Member;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Broken, NodeId, SortedMap, SortedSet, Step, StepKind, View};
+use distlab_sim::{Ghost, Broken, NodeId, SortedMap, SortedSet, Step, StepKind, View};
 
 use super::disk::NEVER;
 use super::{Client, Disk, Log, Node, PersistentState, Server, Write};
@@ -34,7 +34,7 @@ pub struct Monitor {
     /// A summary of each server's replica.
     copies: SortedMap<NodeId, Seen>,
     #[serde(skip)]
-    index: Aside<Index>,
+    index: Ghost<Index>,
 }
 
 /// Caches that keep the cost of a check independent of the number of clients and the length of logs.

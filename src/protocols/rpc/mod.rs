@@ -62,7 +62,7 @@ pub use disk::{Disk, Write};
 use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, Aside, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
+    Access, Ghost, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
 };
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Kind, Msg, Packet, Reply, Timer};
@@ -90,11 +90,11 @@ pub struct Node {
     host: tcp::Host,
     /// Decodes the requests that it serves.
     #[serde(skip)]
-    decoder: Aside<codec::Decoder>,
+    decoder: Ghost<codec::Decoder>,
     /// Cache of the first command of a workload. A workload repeats one command, and parsing it for each call costs
     /// `dl.Rpc.workload` 37 % more instructions.
     #[serde(skip)]
-    command: Aside<OnceLock<Arc<ParsedCommand>>>,
+    command: Ghost<OnceLock<Arc<ParsedCommand>>>,
 }
 
 impl Node {

@@ -1,7 +1,7 @@
 //! Tests under loss, duplication, reordering, crashes and slow disks. A counter shows how often calls
 //! execute. A till, whose method raises an error if the balance is too low, shows that only calls without an
 //! effect are reported as failed.
-use distlab_components::store::custom::{Behavior, Made, Origin, set_factory};
+use distlab_components::store::custom::{Behavior, Made, Factory, set_factory};
 use distlab_sim::{
     Config as Setup, DiskModel, Distribution, Error, Fault, Invariants, Network, Probability, Span, Time,
     World,
@@ -203,7 +203,7 @@ fn calls_execute_as_often_as_their_semantics_allow() {
 
 #[test]
 fn a_call_that_fails_has_no_effect_and_never_will() {
-    set_factory(Origin { make: till });
+    set_factory(Factory { make: till });
     let pay = |nth: u64| {
         let (method, params) = ("Till.Pay".into(), [Json::Int([-7, 5, 3][nth as usize % 3])].into());
         Call::Call { method, params, deadline: None, attempt: None, wants: None }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Cx, NodeId, OpId, SortedMap, SortedSet, Span, Status, Time, Value};
+use distlab_sim::{Ghost, Cx, NodeId, OpId, SortedMap, SortedSet, Span, Status, Time, Value};
 
 use super::HEADER;
 use super::barrier::BarrierArrivals;
@@ -102,7 +102,7 @@ pub struct Machine {
     pub counts: Counts,
     /// Rebuilt from `config` when it is first needed.
     #[serde(skip)]
-    index: Aside<Arc<Index>>,
+    index: Ghost<Arc<Index>>,
 }
 
 /// The addresses of variables and the numbers of locks, by name.
@@ -232,7 +232,7 @@ impl Machine {
             arriving,
             lost: None,
             counts: Counts::default(),
-            index: Aside::default(),
+            index: Ghost::default(),
         }
     }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, NodeId};
+use distlab_sim::{Ghost, NodeId};
 
 use super::config::{Config, Kind, Start};
 use super::diff::Diff;
@@ -212,10 +212,10 @@ pub struct Memory {
     /// The current interval.
     pub open: Open,
     /// The access log.
-    pub log: Aside<Log>,
+    pub log: Ghost<Log>,
     /// The history of programs' operations on variables, locks and the barrier.
     #[serde(default)]
-    pub deeds: Aside<ProgramHistory>,
+    pub deeds: Ghost<ProgramHistory>,
     /// The remote changes since the external program last ran, or `None` if changes are not being recorded.
     #[serde(default)]
     recorded: Option<Vec<(u32, RemoteChange)>>,

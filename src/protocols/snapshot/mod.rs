@@ -41,7 +41,7 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Believed, Cx, Effect, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request, Span, Status,
+    TimeEstimate, Cx, Effect, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request, Span, Status,
 };
 pub use global::{Flaw, Global};
 pub use message::{Algorithm, Id, Msg, Recorded};
@@ -314,7 +314,7 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     fn status(&self, disk: &P::Disk) -> Status {
         self.inner.status(disk)
     }
-    fn time(&self, reading: Reading) -> Believed {
+    fn time(&self, reading: Reading) -> TimeEstimate {
         self.inner.time(reading)
     }
     fn compose(&self, request: &Request) -> Option<P::Call> {

@@ -63,7 +63,7 @@ pub use disk::{Disk, Write};
 use distlab_components::program::Op;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, Believed, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, Status, Value,
+    Access, TimeEstimate, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, Status, Value,
 };
 pub use invariants::Monitor;
 pub use message::{Call, Held, InDoubt, Keys, Look, Msg, Query, Reply, Seen, Share, Ticket, Timer, When};
@@ -142,18 +142,18 @@ impl Protocol for Node {
             Self::Master(master) => master.status(&()),
         }
     }
-    fn time(&self, reading: Reading) -> Believed {
+    fn time(&self, reading: Reading) -> TimeEstimate {
         let now = match self {
             Self::Server(server) => server.clock.now(reading),
             Self::Client(client) => client.clock.now(reading),
             Self::Master(master) => master.now(reading),
         };
         match now {
-            Some(now) => Believed {
+            Some(now) => TimeEstimate {
                 time: now.earliest().saturating_add_unsigned(now.commit_wait() / 2),
                 within: Some(now.epsilon()),
             },
-            None => Believed { time: reading, within: None },
+            None => TimeEstimate { time: reading, within: None },
         }
     }
     fn compose(&self, request: &Request) -> Option<Call> {

@@ -48,7 +48,7 @@ use std::sync::Arc;
 
 pub use config::{Config, Mutant, Targets};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
+use distlab_sim::{Ghost, Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Incarnation, Msg, Rumour, Standing, Timer};
 use smallvec::SmallVec;
@@ -86,7 +86,7 @@ pub struct Node {
     left_alone: u32,
     /// Ghost state for the invariants: the entries of `members` that the last handler changed; `None` if that is not known.
     #[serde(skip)]
-    changed: Aside<Option<SmallVec<[NodeId; 4]>>>,
+    changed: Ghost<Option<SmallVec<[NodeId; 4]>>>,
 }
 
 /// An entry of the member list.
@@ -206,7 +206,7 @@ impl Node {
             probe: Probe::default(),
             misses: 0,
             left_alone: 0,
-            changed: Aside(None),
+            changed: Ghost(None),
         }
     }
 

@@ -47,7 +47,7 @@ pub use config::{Config, Kind, Mutant};
 use distlab_components::clocks::{Interval, marzullo};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Aside, Believed, Cx, NodeId, OpId, Outcome, Protocol, Reading, Request, Span, Status, Time,
+    Ghost, TimeEstimate, Cx, NodeId, OpId, Outcome, Protocol, Reading, Request, Span, Status, Time,
 };
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Msg, Reply, Timer};
@@ -72,7 +72,7 @@ pub struct Node {
     pub waits: BTreeMap<OpId, Wait>,
     /// Ghost state for the invariants: the only entry of `waits` that the last handler may have changed; `None`: any.
     #[serde(skip)]
-    changed: Aside<Option<OpId>>,
+    changed: Ghost<Option<OpId>>,
 }
 
 /// Bounds on the offset of the true time from the hardware clock.
@@ -179,10 +179,10 @@ impl Protocol for Node {
         facts
     }
 
-    fn time(&self, reading: Reading) -> Believed {
+    fn time(&self, reading: Reading) -> TimeEstimate {
         match self.now(reading) {
-            Some(now) => Believed { time: middle(now), within: Some(now.epsilon()) },
-            None => Believed { time: reading, within: None },
+            Some(now) => TimeEstimate { time: middle(now), within: Some(now.epsilon()) },
+            None => TimeEstimate { time: reading, within: None },
         }
     }
 

@@ -9,7 +9,7 @@
 //! instead of those four methods. Its state is always its attributes.
 use std::sync::{Arc, OnceLock};
 
-use distlab_components::store::custom::{Behavior, Made, Origin};
+use distlab_components::store::custom::{Behavior, Made, Factory};
 use distlab_py_convert::bridge::from_python;
 use distlab_py_convert::errors::class::{MachineError, ParameterTypeError, SerializationError};
 use distlab_py_convert::fault;
@@ -196,7 +196,7 @@ fn kind_of(class: &Arc<Class>) -> String {
 
 /// The constructor of Python state machines, which `distlab_components::store::custom` calls when it
 /// deserializes one.
-pub const ORIGIN: Origin = Origin { make };
+pub const ORIGIN: Factory = Factory { make };
 
 /// Returns the class of the state machine kind `kind`, if it is registered in this process.
 #[pyfunction]

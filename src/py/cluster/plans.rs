@@ -1,5 +1,5 @@
 //! Bindings for fault plans: running a world through a plan, and shrinking a failing plan.
-use distlab_check::plans::{RecoveryFailure, Effort, Ordeal, Plan, Episode, episodes, shrink};
+use distlab_check::plans::{RecoveryFailure, Effort, FaultRun, Plan, Episode, episodes, shrink};
 use distlab_py_convert::bridge::{Names, from_python, to_python};
 use distlab_sim::{Fault, Time};
 use parking_lot::Mutex;
@@ -26,7 +26,7 @@ pub fn show<'py>(py: Python<'py>, names: &Names, plan: &[(Time, Fault)]) -> PyRe
 
 /// The state of a fault run: a world's progress through a fault plan.
 #[pyclass(frozen, module = "distlab._core", name = "Ordeal")]
-pub struct PyOrdeal(pub Mutex<Ordeal>);
+pub struct PyOrdeal(pub Mutex<FaultRun>);
 
 #[pymethods]
 impl PyOrdeal {
@@ -63,7 +63,7 @@ pub fn paired_faults(
     nodes: Vec<String>,
 ) -> PyResult<Vec<(usize, Option<usize>)>> {
     let plan = read(&plan, &named(py, &nodes))?;
-    Ok(episodes(&plan).iter().map(Episode::places).collect())
+    Ok(episodes(&plan).iter().map(Episode::indices).collect())
 }
 
 fn named(py: Python<'_>, nodes: &[String]) -> Names {

@@ -2,7 +2,7 @@
 //! back to the same object.
 use std::sync::Arc;
 
-use distlab_components::content::{Content, MOST};
+use distlab_components::content::{Content, MAX_LEN};
 use distlab_data::side_table;
 use pyo3::basic::CompareOp;
 use pyo3::prelude::*;
@@ -100,7 +100,7 @@ pub fn bytes<'py>(py: Python<'py>, content: &Content) -> PyResult<Bound<'py, PyB
 
 fn size(value: u64) -> PyResult<u64> {
     match value {
-        ..=MOST => Ok(value),
+        ..=MAX_LEN => Ok(value),
         _ => Err(ParameterError::new_err(("size", value, "at most 2^62 bytes"))),
     }
 }

@@ -1,5 +1,5 @@
 //! Converts the values of histories to and from Python.
-use distlab_check::consistency::history::formats::edn::DEEPEST;
+use distlab_check::consistency::history::formats::edn::MAX_DEPTH;
 use distlab_check::consistency::history::number;
 use distlab_py_convert::errors::class::HistoryError;
 use distlab_sim::Value;
@@ -30,7 +30,7 @@ fn numeral<'py>(py: Python<'py>, digits: &str) -> PyResult<Bound<'py, PyAny>> {
 
 /// Returns the error for a value that is nested too deeply.
 pub(crate) fn too_deep() -> PyErr {
-    HistoryError::new_err(("value", None::<()>, format!("values nested at most {DEEPEST} levels deep")))
+    HistoryError::new_err(("value", None::<()>, format!("values nested at most {MAX_DEPTH} levels deep")))
 }
 
 /// Converts a Python object to a history value. `None`, Booleans, numbers, strings and lists convert
@@ -41,7 +41,7 @@ pub fn value_of(object: &Bound<'_, PyAny>) -> PyResult<Value> {
 }
 
 fn nested(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Value> {
-    if depth > DEEPEST {
+    if depth > MAX_DEPTH {
         return Err(too_deep());
     }
     let inner = |it: &Bound<'_, PyAny>| nested(it, depth + 1);

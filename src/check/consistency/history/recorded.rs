@@ -26,7 +26,7 @@ impl History {
     /// ```
     pub fn of<P: Protocol>(recorded: &distlab_sim::History<P>) -> Result<Self, Malformed> {
         let mut builder = Builder::default();
-        let places = recorded.places();
+        let places = recorded.positions();
         let processes = recorded.processes(&places);
         for ((op, (node, lane)), place) in recorded.ops().iter().zip(processes).zip(places) {
             let name = if lane == 0 { format!("n{}", node.0) } else { format!("n{}/{lane}", node.0) };

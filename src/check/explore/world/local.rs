@@ -2,7 +2,7 @@
 //! timers. It contains no timestamps or event ids, so that equivalent nodes compare equal.
 use std::collections::BTreeSet;
 
-use distlab_sim::{Held, NodeId, NodeMoment, Protocol, Span, Storage, Time};
+use distlab_sim::{Held, NodeId, NodeSnapshot, Protocol, Span, Storage, Time};
 
 /// Maximum number of armed timers per node, so that a set of timers fits in a `u64`.
 pub(super) const MAX_TIMERS: usize = 64;
@@ -56,7 +56,7 @@ pub(super) struct Armed<T> {
 
 impl<P: Protocol> Local<P> {
     /// Converts a snapshot of a simulated node.
-    pub fn of(node: NodeId, moment: &NodeMoment<P>) -> Self {
+    pub fn of(node: NodeId, moment: &NodeSnapshot<P>) -> Self {
         let phase = match (moment.unstarted, &moment.state) {
             (_, Some(_)) => Phase::Up,
             (true, None) => Phase::Waiting,

@@ -1,5 +1,5 @@
 //! Builds the model and its initial states from a snapshot of a world.
-use distlab_sim::{Error, Moment, NodeId, OpId, Protocol, StepKind, World, label};
+use distlab_sim::{Error, WorldSnapshot, NodeId, OpId, Protocol, StepKind, World, label};
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
@@ -27,7 +27,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     /// # Errors
     /// Fails like [`World::moment`] and [`Setup::check`].
     pub fn new(world: &World<P>, setup: Setup<P>, checker: J) -> Result<Self, Error> {
-        let moment = world.moment()?;
+        let moment = world.snapshot()?;
         let count = moment.nodes.len();
         setup.check(count)?;
         if let Some(node) = moment.nodes.iter().find(|it| it.timers.len() > MAX_TIMERS) {
@@ -48,7 +48,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         let all = |nodes: &Option<Vec<NodeId>>, node: u32| {
             nodes.as_ref().is_none_or(|some| some.contains(&NodeId(node)))
         };
-        let machine = |it: &distlab_sim::NodeMoment<P>| Machine {
+        let machine = |it: &distlab_sim::NodeSnapshot<P>| Machine {
             now: it.now,
             instant_disk: it.instant_disk,
             fsync: moment.fsync,
@@ -91,7 +91,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         Ok(model)
     }
 
-    fn first_state(&self, moment: Moment<P>) -> Draft {
+    fn first_state(&self, moment: WorldSnapshot<P>) -> Draft {
         let mut words = Draft::new();
         words.extend(budget(self.setup.budget.counts()));
         words.push(u32::from(!moment.cuts.is_empty()));
@@ -170,7 +170,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
 /// Returns the operations that are in progress, pending or still to be invoked, and the sequences in which
 /// the nodes invoke them.
 fn operations<P: Protocol>(
-    moment: &Moment<P>,
+    moment: &WorldSnapshot<P>,
     setup: &Setup<P>,
     tables: &Tables<P>,
 ) -> (Vec<Invocation<P>>, Vec<Script>) {

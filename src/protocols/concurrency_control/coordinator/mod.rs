@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use distlab_components::serial::validate;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Cx, NodeId, OpId, Status};
+use distlab_sim::{Ghost, Cx, NodeId, OpId, Status};
 pub use rounds::Round;
 
 use super::Node;
@@ -56,7 +56,7 @@ pub struct Coordinator {
     resending: bool,
     /// An index of the transactions in `batch` and `rounds`; `None` until it is needed.
     #[serde(skip)]
-    open: Aside<Option<BTreeSet<TxnId>>>,
+    open: Ghost<Option<BTreeSet<TxnId>>>,
 }
 
 impl Coordinator {
@@ -71,7 +71,7 @@ impl Coordinator {
             reports: BTreeMap::new(),
             doomed: BTreeMap::new(),
             resending: false,
-            open: Aside(None),
+            open: Ghost(None),
         }
     }
 

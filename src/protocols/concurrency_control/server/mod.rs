@@ -16,7 +16,7 @@ use std::sync::Arc;
 use distlab_components::locks::LockTable;
 use distlab_components::program::Need;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Cx, NodeId, Status};
+use distlab_sim::{Ghost, Cx, NodeId, Status};
 use timestamps::ByKey;
 
 use super::Node;
@@ -54,7 +54,7 @@ pub struct Server {
     sweeping: bool,
     /// With timestamp ordering, an index of the prepared transactions. It exists only while there are many.
     #[serde(skip)]
-    by_key: Aside<Option<ByKey>>,
+    by_key: Ghost<Option<ByKey>>,
 }
 
 impl Server {
@@ -69,7 +69,7 @@ impl Server {
             over: BTreeMap::new(),
             reported: Arc::default(),
             sweeping: false,
-            by_key: Aside(None),
+            by_key: Ghost(None),
         }
     }
 

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 
 use distlab_components::versions::{Rule, Stamp, Version};
-use distlab_sim::{Aside, Hashed};
+use distlab_sim::{Ghost, Hashed};
 use smallvec::SmallVec;
 
 use super::fast_writes::acknowledged;
@@ -114,7 +114,7 @@ impl Server {
                 (version.dot, version.stamp.clone(), version.into(), made)
             }
         };
-        (Packet::to_store(ask.place.clone(), siblings), Answer::Put { dot, stamp, made: Aside(made) })
+        (Packet::to_store(ask.place.clone(), siblings), Answer::Put { dot, stamp, made: Ghost(made) })
     }
 
     /// Returns the existing dot, stamp and versions for a duplicate or late write. It must not get a second

@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use distlab_components::locks::LockTable;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Chunked, Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
+use distlab_sim::{Ghost, Chunked, Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
 pub use leases::Lease;
 use leases::{GrantRound, PendingWrite};
 pub use log::MAX_LOG_RECORDS;
@@ -120,7 +120,7 @@ pub struct Master {
     pub told: Option<(Handle, u32, Vec<NodeId>)>,
     /// Ghost state for invariants: the paths that the last message or timer has created, deleted or renamed.
     #[serde(skip)]
-    pub changed: Aside<Vec<Arc<str>>>,
+    pub changed: Ghost<Vec<Arc<str>>>,
 }
 
 impl Master {
@@ -152,7 +152,7 @@ impl Master {
             progress: None,
             elected: None,
             told: None,
-            changed: Aside::default(),
+            changed: Ghost::default(),
         }
     }
 

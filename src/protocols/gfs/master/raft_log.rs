@@ -75,7 +75,7 @@ impl RaftLog {
             term: disk.term,
             prev_log_index: server.commit,
             prev_log_term: disk.log.term_at(server.commit)?,
-            entries: disk.log.run(server.commit + 1, usize::MAX),
+            entries: disk.log.slice(server.commit + 1, usize::MAX),
             leader_commit: server.commit,
             round: leader.round,
         })))

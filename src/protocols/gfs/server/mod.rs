@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Aside, Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Work};
+use distlab_sim::{Ghost, Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Work};
 use heartbeat::IncomingClone;
 pub use mutations::PrimaryState;
 
@@ -69,7 +69,7 @@ pub struct Server {
     works: u64,
     /// Ghost state: the chunks whose role the last message may have changed. The invariants check only these.
     #[serde(skip)]
-    pub(super) touched: Aside<Vec<Handle>>,
+    pub(super) touched: Ghost<Vec<Handle>>,
 }
 
 /// A server's role for one version of a chunk: primary, secondary, or not yet determined.
@@ -113,7 +113,7 @@ impl Server {
             reported: 0,
             working,
             works: 0,
-            touched: Aside::default(),
+            touched: Ghost::default(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Replays the steps of a counterexample in the simulator.
 use std::mem::replace;
 
-use distlab_check::explore::world::{Replay, Stuck};
+use distlab_check::explore::world::{Replay, ReplayError};
 use distlab_py_convert::errors::class::StepImpossible;
 use distlab_py_convert::errors::from_engine;
 use distlab_py_convert::fault;
@@ -42,17 +42,17 @@ pub fn step(py: Python<'_>, inner: &mut Inner, step: &Object<'_>, index: usize) 
 fn impossible(
     py: Python<'_>,
     inner: &Inner,
-    stuck: &Stuck,
+    stuck: &ReplayError,
     index: usize,
     step: Option<&Object<'_>>,
 ) -> PyErr {
     match stuck {
-        Stuck::Impossible { why, .. } => StepImpossible::new_err((
+        ReplayError::Impossible { why, .. } => StepImpossible::new_err((
             index,
             step.map(|it| it.clone().unbind()),
             Vec::<u8>::new(),
             why.clone(),
         )),
-        Stuck::Refused { error, .. } => from_engine(py, error, &inner.env.names),
+        ReplayError::Refused { error, .. } => from_engine(py, error, &inner.env.names),
     }
 }

@@ -1,7 +1,7 @@
 //! Model checking of clusters from Python.
 use std::collections::BTreeSet;
 
-use distlab_check::explore::world::{Budget, Clocks, Failure, Judge, Messages, Setup, Timing, View, Worlds};
+use distlab_check::explore::world::{Budget, Clocks, Failure, Checker, Messages, Setup, Timing, View, WorldModel};
 use distlab_check::explore::{self, Claim, Counterexample, Failed, Model, Property, Stopped, Strategy};
 use distlab_data::Deserialize;
 use distlab_py_convert::bridge::from_python;
@@ -72,7 +72,7 @@ impl PyProperties {
     }
 }
 
-impl Judge<Actor> for PyProperties {
+impl Checker<Actor> for PyProperties {
     type Error = PyErr;
 
     fn properties(&self) -> &[Property] {
@@ -107,15 +107,15 @@ impl Judge<Actor> for PyProperties {
 
 /// Converts the states and steps of an explored world to Python.
 struct Shown<'a> {
-    worlds: &'a Worlds<Actor, PyProperties>,
+    worlds: &'a WorldModel<Actor, PyProperties>,
     inner: &'a Inner,
 }
 
-impl Show<Worlds<Actor, PyProperties>> for Shown<'_> {
+impl Show<WorldModel<Actor, PyProperties>> for Shown<'_> {
     fn state<'py>(
         &self,
         py: Python<'py>,
-        state: &<Worlds<Actor, PyProperties> as Model>::State,
+        state: &<WorldModel<Actor, PyProperties> as Model>::State,
     ) -> PyResult<Object<'py>> {
         summary(py, &self.worlds.view(state), &self.inner.env)
     }
@@ -123,8 +123,8 @@ impl Show<Worlds<Actor, PyProperties>> for Shown<'_> {
     fn action<'py>(
         &self,
         py: Python<'py>,
-        state: &<Worlds<Actor, PyProperties> as Model>::State,
-        action: &<Worlds<Actor, PyProperties> as Model>::Action,
+        state: &<WorldModel<Actor, PyProperties> as Model>::State,
+        action: &<WorldModel<Actor, PyProperties> as Model>::Action,
     ) -> PyResult<Object<'py>> {
         self.inner.show_step(py, &self.worlds.describe(state, action))
     }
@@ -132,7 +132,7 @@ impl Show<Worlds<Actor, PyProperties>> for Shown<'_> {
     fn before<'py>(
         &self,
         py: Python<'py>,
-        found: &Counterexample<Worlds<Actor, PyProperties>>,
+        found: &Counterexample<WorldModel<Actor, PyProperties>>,
     ) -> PyResult<Vec<Object<'py>>> {
         let steps = self.worlds.steps(&found.states, &[]).map_err(|it| failure(&it))?;
         steps.iter().map(|it| self.inner.show_step(py, it)).collect()
@@ -141,7 +141,7 @@ impl Show<Worlds<Actor, PyProperties>> for Shown<'_> {
     fn replies<'py>(
         &self,
         py: Python<'py>,
-        found: &Counterexample<Worlds<Actor, PyProperties>>,
+        found: &Counterexample<WorldModel<Actor, PyProperties>>,
     ) -> PyResult<Vec<Bound<'py, PyTuple>>> {
         let env = &self.inner.env;
         let (mut answered, mut replies) = (BTreeSet::new(), Vec::new());
@@ -180,10 +180,10 @@ pub fn explore<'py>(
         settings.threads = 1; // Python must be called from this thread, which holds the GIL
     }
     let checker = PyProperties::new(claims, inner.env.copy(py)?, py);
-    let worlds = in_env(&inner.env, || Worlds::new(&inner.world, setup, checker))
+    let worlds = in_env(&inner.env, || WorldModel::new(&inner.world, setup, checker))
         .map_err(|error| refused(py, &error, &inner))?;
     let tables = || {
-        let (node_states, messages) = worlds.remembered();
+        let (node_states, messages) = worlds.interned_counts();
         u64::from(node_states) * NODE_STATE_BYTES + u64::from(messages) * MESSAGE_BYTES
     };
     // The model checker's tables count towards the memory limit too.

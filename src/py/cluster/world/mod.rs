@@ -9,7 +9,7 @@ mod snapshot;
 use std::collections::BTreeSet;
 
 pub use columns::history;
-use distlab_check::plans::Ordeal;
+use distlab_check::plans::FaultRun;
 use distlab_protocols::invariants_of;
 use distlab_py_convert::bridge::{self, Selection, from_python, to_python};
 use distlab_py_convert::duration;
@@ -351,7 +351,7 @@ impl PyWorld {
     fn begin_ordeal(&self, plan: Planned<'_>, terms: &Object<'_>) -> PyResult<PyOrdeal> {
         let (py, plan) = (terms.py(), plans::read(&plan, &self.0.open()?.env.names)?);
         let terms = from_python(terms, None, "terms")?;
-        let ordeal = self.0.enter(py, |world| Ordeal::begin(world, plan, terms))?;
+        let ordeal = self.0.enter(py, |world| FaultRun::begin(world, plan, terms))?;
         Ok(PyOrdeal(Mutex::new(ordeal)))
     }
 
@@ -359,7 +359,7 @@ impl PyWorld {
     fn endure(&self, ordeal: &Bound<'_, PyOrdeal>, until_ns: Option<Time>) -> PyResult<()> {
         let (py, ordeal, until) = (ordeal.py(), &ordeal.get().0, until_ns.unwrap_or(Time::MAX));
         let mut slice = |world: &mut World<Actor>, max_events: u64| {
-            ordeal.lock().go_on(world, until, max_events, |_| !fault::waits())
+            ordeal.lock().advance(world, until, max_events, |_| !fault::waits())
         };
         self.0.run(py, &mut slice, &mut || Ok(()))
     }

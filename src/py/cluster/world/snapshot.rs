@@ -51,14 +51,14 @@ fn wrap_in_recorders(world: &mut World<Actor>, number: u64) {
         let node = match node {
             Actor::Snapshot(recorder) if is_current => *recorder,
             // After a restart, the recorder may have forgotten this snapshot and all earlier ones.
-            node if !is_current => Snapshot::new(node.into_core(), peers.clone()).forgetful(number + 1),
+            node if !is_current => Snapshot::new(node.into_core(), peers.clone()).with_lost_state(number + 1),
             node => {
                 let timers = std::mem::take(&mut timers[id.index()]);
-                Snapshot::new(node, peers.clone()).forgetful(0).armed(timers)
+                Snapshot::new(node, peers.clone()).with_lost_state(0).with_timers(timers)
             }
         };
         let mut recorder = Box::new(node);
-        recorder.meet(peers.clone());
+        recorder.set_peers(peers.clone());
         Actor::Snapshot(recorder)
     });
     let counts = Counts::of(world);

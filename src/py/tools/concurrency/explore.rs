@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use distlab_check::explore::{Limits, Options, Progress, Stopped, Strategy};
-use distlab_check::interleavings::{Lots, Outcome, Shown, explore, sample, simplify};
+use distlab_check::interleavings::{Scheduler, Outcome, Shown, explore, sample, simplify};
 use distlab_data::{Deserialize, Serialize};
 use distlab_go::runtime::{Error, Host, NoHost, State, Step};
 use distlab_py_convert::bridge::to_python;
@@ -166,7 +166,7 @@ impl Inner {
         py: Python<'py>,
         request: &SampleOptions,
     ) -> PyResult<Bound<'py, PyDict>> {
-        let lots = request.depth.map_or(Lots::Plain, Lots::Priorities);
+        let lots = request.depth.map_or(Scheduler::Plain, Scheduler::Priorities);
         let mut watchdog = Watchdog::new(None, None);
         let mut should_continue = |_| watchdog.should_continue(None);
         let mut python = self.explorer(py)?;

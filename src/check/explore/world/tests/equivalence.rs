@@ -1,6 +1,6 @@
 //! The main test of the model: random walks are replayed step by step in the simulator, and both sides must
 //! agree on their common state after every step.
-use distlab_sim::{Invariants, Moment};
+use distlab_sim::{Invariants, WorldSnapshot};
 
 use super::chaos::{Chaos, Watcher};
 use super::*;
@@ -113,7 +113,7 @@ fn explored(model: &WorldModel<Chaos, ()>, state: &State) -> Snapshot {
 fn simulated(
     model: &WorldModel<Chaos, ()>,
     world: &World<Chaos>,
-    moment: &Moment<Chaos>,
+    moment: &WorldSnapshot<Chaos>,
     no_recoveries: bool,
 ) -> Snapshot {
     let watches = |node: usize| {
@@ -153,7 +153,7 @@ fn monitor_hash(monitor: &Watcher) -> u8 {
 fn walk(seed: u64) -> usize {
     let rng = &mut Rng(seed);
     let world = world(rng);
-    if world.moment().unwrap().messages.len() > 1_000 {
+    if world.snapshot().unwrap().messages.len() > 1_000 {
         return 0; // skip worlds whose nodes flood themselves with messages
     }
     let setup = setup(rng, world.nodes().len());
@@ -171,7 +171,7 @@ fn walk(seed: u64) -> usize {
     let (mut actions, mut steps, mut last) = (Vec::new(), 0, None);
     loop {
         let world = replay.world();
-        let moment = world.moment().unwrap();
+        let moment = world.snapshot().unwrap();
         let no_recoveries = state::left(&state.0, state::Spent::Recovery) == 0;
         let both = (explored(&model, &state), simulated(&model, world, &moment, no_recoveries));
         assert_eq!(both.0, both.1, "seed {seed}, after {steps} steps, the last one {last:?}");
