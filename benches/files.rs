@@ -44,7 +44,7 @@ fn world(network: Network, speed: Option<u64>) -> World<AnyNode> {
 }
 
 fn master(config: &Arc<gfs::Config>, count: u32) -> gfs::Node {
-    let places = (1..=count).map(|it| gfs::Place { node: NodeId(it), rack: u32::MAX }).collect();
+    let places = (1..=count).map(|it| gfs::NodeLocation { node: NodeId(it), rack: u32::MAX }).collect();
     gfs::Node::Master(gfs::Master::new(config.clone(), places))
 }
 

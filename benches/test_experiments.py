@@ -44,8 +44,8 @@ def test_built_in_experiment(benchmark, how):
 def test_shrink_a_plan_of_many_faults(benchmark):
     """Shrink a failing plan of at least 60 faults for a five-node Raft mutant."""
     found = dl.swarm(lambda seed: dl.Raft(5, seed=seed, trace="off", mutant="no_log_check"), runs=20)
-    failure = next(it for it in found.failures if len(it.plan.strikes) >= 60)
-    benchmark.extra_info["faults"] = len(failure.plan.strikes)
+    failure = next(it for it in found.failures if len(it.plan.episodes) >= 60)
+    benchmark.extra_info["faults"] = len(failure.plan.episodes)
     benchmark.pedantic(failure.shrink, rounds=5)
 
 

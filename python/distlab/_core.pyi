@@ -194,7 +194,7 @@ class History:
         """Whether the history contains transactions."""
 
 @final
-class Ordeal:
+class FaultRun:
     """The state of a run through a fault plan, including the recovery checks after it."""
 
     @property
@@ -210,7 +210,7 @@ class Ordeal:
 def paired_faults(plan: Sequence[tuple[int, Any]], nodes: Sequence[str]) -> list[tuple[int, int | None]]:
     """Return, for every fault of a plan, its index and the index of its repair (None if it has none)."""
 
-def smallest_plan(
+def shrink_plan(
     plan: Sequence[tuple[int, Any]],
     nodes: Sequence[str],
     fails: Callable[[list[tuple[int, Any]]], object],
@@ -334,7 +334,7 @@ class World:
     def post(self, src: _Node, dst: _Node, message: Any) -> None:
         """Send a message from ``src`` over the network, with its usual latency and losses."""
 
-    def foretell(self, src: _Node, dst: _Node, fates: Sequence[Any]) -> None:
+    def script_fates(self, src: _Node, dst: _Node, fates: Sequence[Any]) -> None:
         """Script the outcomes of the next messages on a link: ``"ok", "lost", "twice"`` or ``{"late": ns}``."""
 
     def add_lie(self, function: Callable[[str, Any], Any]) -> int:
@@ -385,10 +385,10 @@ class World:
     def schedule_all(self, plan: Sequence[tuple[int, Any]]) -> None:
         """Schedule several faults. If one is invalid, none is scheduled."""
 
-    def begin_ordeal(self, plan: Sequence[tuple[int, Any]], terms: Mapping[str, Any]) -> Ordeal:
+    def begin_fault_run(self, plan: Sequence[tuple[int, Any]], terms: Mapping[str, Any]) -> FaultRun:
         """Schedule a fault plan, followed by recovery checks. ``terms`` holds the settings of those checks."""
 
-    def endure(self, ordeal: Ordeal, until_ns: int | None = None) -> None:
+    def endure(self, run: FaultRun, until_ns: int | None = None) -> None:
         """Continue the run through a fault plan until ``until_ns`` or, if it is None, to its end."""
 
     def plan(self, nemesis: Mapping[str, Any], seed: int, nodes: Sequence[_Node]) -> list[tuple[int, Any]]:

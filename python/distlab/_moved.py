@@ -29,6 +29,7 @@ MOVED = {
     "by_hand": "cluster.by_hand",
     "causal": "checkers.causality",
     "commitment": "systems.commitment",
+    "cluster.provocation": "cluster.scenarios",
     "compaction": "systems.raft.compaction",
     "counterexample": "exploring.counterexample",
     "data": "samples",

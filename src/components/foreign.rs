@@ -10,7 +10,7 @@ use distlab_sim::{NodeId, Time, Value};
 
 /// The machine on which a program runs, and the size of its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Here {
+pub struct MachineInfo {
     /// The ID of this machine.
     pub machine: NodeId,
     /// Number of machines that run the program.
@@ -19,7 +19,7 @@ pub struct Here {
     pub is_blind: bool,
 }
 
-impl Here {
+impl MachineInfo {
     /// Divides `count` items evenly among the machines, and returns this machine's range as `(start, end)`,
     /// with `end` exclusive.
     pub fn share(self, count: u64) -> (u64, u64) {
@@ -78,7 +78,7 @@ pub trait Behavior: Send + Sync {
 pub struct Origin {
     /// Creates a new instance of the program `kind` with the arguments `given`. Returns `None` if the kind is
     /// unknown.
-    pub make: fn(kind: &str, given: &str, here: Here) -> Option<Box<dyn Behavior>>,
+    pub make: fn(kind: &str, given: &str, here: MachineInfo) -> Option<Box<dyn Behavior>>,
     /// Reports that a running program cannot be copied, because its recorded inputs exceeded `limit` bytes.
     pub refuse: fn(kind: &str, limit: u64),
 }
@@ -90,6 +90,8 @@ pub fn register(origin: Origin) -> bool {
     ORIGIN.set(origin).is_ok()
 }
 
+#[doc(hidden)]
+pub use self::MachineInfo as Here;
 #[doc(hidden)]
 pub use register as come_from;
 

@@ -5,6 +5,8 @@
 //! operations until one needs a key that is not in its private copy, and then returns a request for that key.
 use std::sync::Arc;
 
+#[doc(hidden)]
+pub use self::KeyAccess as Need;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Access as Kind, Request, SortedMap, Value};
 
@@ -154,7 +156,8 @@ pub enum Style {
 /// The access to a key that a transaction requests.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Need {
+#[serde(rename = "Need")]
+pub enum KeyAccess {
     /// A read without a lock.
     Look,
     /// A read under a shared lock.
@@ -169,7 +172,7 @@ pub enum Need {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
     /// The transaction needs this access to this key before it can continue.
-    Fetch(Arc<str>, Need),
+    Fetch(Arc<str>, KeyAccess),
     /// All operations have been executed.
     Done,
     /// The transaction must abort.
@@ -208,7 +211,7 @@ impl Run {
             let need = match style {
                 Style::Direct => self.need_directly(op),
                 Style::Copied if self.copy.contains_key(op.key()) || matches!(op, Op::Put { .. }) => None,
-                Style::Copied => Some(Need::Look),
+                Style::Copied => Some(KeyAccess::Look),
                 Style::Locked => self.need_locked(op, skip_upgrade),
             };
             if let Some(need) = need {
@@ -221,20 +224,20 @@ impl Run {
         Next::Done
     }
 
-    fn need_locked(&self, op: &Op, skip_upgrade: bool) -> Option<Need> {
+    fn need_locked(&self, op: &Op, skip_upgrade: bool) -> Option<KeyAccess> {
         match (op, self.copy.get(op.key())) {
-            (Op::Get { .. }, None) => Some(Need::Share),
+            (Op::Get { .. }, None) => Some(KeyAccess::Share),
             (_, Some(cell)) if cell.alone || skip_upgrade => None,
             (Op::Get { .. }, Some(_)) => None,
-            _ => Some(Need::Own),
+            _ => Some(KeyAccess::Own),
         }
     }
 
-    fn need_directly(&mut self, op: &Op) -> Option<Need> {
+    fn need_directly(&mut self, op: &Op) -> Option<KeyAccess> {
         if let Op::Put { value, .. } = op {
             self.half = Some(value.clone());
         }
-        Some(self.half.clone().map_or(Need::Look, |value| Need::Write(value.into())))
+        Some(self.half.clone().map_or(KeyAccess::Look, |value| KeyAccess::Write(value.into())))
     }
 
     /// Supplies the value and version that [`advance`](Self::advance) requested, and executes the waiting

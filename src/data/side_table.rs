@@ -13,14 +13,16 @@
 //! });
 //! assert_eq!(kept.as_deref(), Some(&7));
 //! ```
+#[doc(hidden)]
+pub use self::ErasedValue as Kept;
 use std::any::Any;
 use std::cell::RefCell;
 use std::sync::Arc;
 
 /// A type-erased value in the side table.
-pub type Kept = Arc<dyn Any + Send + Sync>;
+pub type ErasedValue = Arc<dyn Any + Send + Sync>;
 
-thread_local! { static TABLE: RefCell<Option<Vec<Kept>>> = const { RefCell::new(None) } }
+thread_local! { static TABLE: RefCell<Option<Vec<ErasedValue>>> = const { RefCell::new(None) } }
 
 /// Runs `body` with a new, empty side table, and then restores the previous one.
 pub fn with<R>(body: impl FnOnce() -> R) -> R {
@@ -32,8 +34,8 @@ pub fn without<R>(body: impl FnOnce() -> R) -> R {
     with_table(None, body)
 }
 
-fn with_table<R>(table: Option<Vec<Kept>>, body: impl FnOnce() -> R) -> R {
-    struct Restore(Option<Vec<Kept>>);
+fn with_table<R>(table: Option<Vec<ErasedValue>>, body: impl FnOnce() -> R) -> R {
+    struct Restore(Option<Vec<ErasedValue>>);
     impl Drop for Restore {
         fn drop(&mut self) {
             TABLE.set(self.0.take());
@@ -59,6 +61,6 @@ pub fn put<T: Any + Send + Sync>(value: impl FnOnce() -> Arc<T>) -> Option<u64> 
 }
 
 /// Returns the value at index `number` of the active side table.
-pub fn get(number: u64) -> Option<Kept> {
+pub fn get(number: u64) -> Option<ErasedValue> {
     TABLE.with_borrow(|table| table.as_ref()?.get(usize::try_from(number).ok()?).cloned())
 }

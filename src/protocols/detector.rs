@@ -33,6 +33,8 @@
 //! ```
 use std::collections::VecDeque;
 
+#[doc(hidden)]
+pub use self::PeerStatus as Standing;
 use distlab_components::arrivals::Arrivals;
 use distlab_components::configuration::Member;
 use distlab_data::{Deserialize, Serialize};
@@ -113,7 +115,7 @@ impl Default for Detector {
 
 /// The status of another node according to the failure detector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum PeerStatus {
     /// The node is not suspected.
     Up,
     /// The node is suspected to be down.
@@ -267,14 +269,14 @@ impl Node {
     }
 
     /// Returns the status of one incarnation of a node.
-    pub fn standing(&self, member: Member) -> Standing {
+    pub fn standing(&self, member: Member) -> PeerStatus {
         let Member { node, incarnation } = member;
         match () {
-            () if self.over.get(&node).is_some_and(|over| *over >= incarnation) => Standing::Over,
+            () if self.over.get(&node).is_some_and(|over| *over >= incarnation) => PeerStatus::Over,
             () if self.silent.contains(&node) || self.accused.contains(&node) => {
-                Standing::Suspected { bound: self.bound.contains(&node) }
+                PeerStatus::Suspected { bound: self.bound.contains(&node) }
             }
-            () => Standing::Up,
+            () => PeerStatus::Up,
         }
     }
 

@@ -51,7 +51,8 @@ impl DiskModel {
 /// An outgoing message or reply that is held back until a sync completes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
-pub enum Held<P: Protocol> {
+#[serde(rename = "Held")]
+pub enum HeldOutput<P: Protocol> {
     /// A message to a node.
     Send(NodeId, P::Msg),
     /// A response to a client operation.
@@ -75,7 +76,7 @@ pub(super) struct Disk<P: Protocol> {
     /// The sync in progress, if any, covers the writes up to here.
     syncing: Option<WriteCount>,
     full: bool,
-    outbox: VecDeque<(WriteCount, Held<P>)>,
+    outbox: VecDeque<(WriteCount, HeldOutput<P>)>,
     /// The undo log: the inverses of the writes that are not durable, oldest first.
     undo: VecDeque<(WriteCount, <P::Disk as Storage>::Write)>,
     /// The number of power losses. Each one aborts the sync in progress.
@@ -143,7 +144,7 @@ impl<P: Protocol> Disk<P> {
     }
 
     /// Holds back `held` until all writes so far are durable.
-    pub(super) fn hold(&mut self, held: Held<P>) {
+    pub(super) fn hold(&mut self, held: HeldOutput<P>) {
         self.outbox.push_back((self.written, held));
     }
 
@@ -184,7 +185,7 @@ impl<P: Protocol> Disk<P> {
     }
 
     /// Removes and returns the next held message or reply, if its writes have been acknowledged.
-    pub(super) fn release(&mut self) -> Option<Held<P>> {
+    pub(super) fn release(&mut self) -> Option<HeldOutput<P>> {
         let (count, _) = self.outbox.front()?;
         if *count > self.acknowledged {
             return None;
@@ -223,7 +224,7 @@ impl<P: Protocol> Disk<P> {
     }
 
     /// Iterates over the held messages and replies, oldest first.
-    pub(super) fn held(&self) -> impl Iterator<Item = &Held<P>> {
+    pub(super) fn held(&self) -> impl Iterator<Item = &HeldOutput<P>> {
         self.outbox.iter().map(|(_, held)| held)
     }
 
@@ -273,7 +274,9 @@ impl<P: Protocol> Disk<P> {
     /// sync covers, and each held effect with the number of these writes that it waits for. Returns `None` if
     /// the disk has falsely reported some of them as durable.
     #[allow(clippy::type_complexity)] // the only caller destructures the tuple
-    pub(super) fn unsynced(&self) -> Option<(Vec<<P::Disk as Storage>::Write>, u32, Vec<(u32, Held<P>)>)> {
+    pub(super) fn unsynced(
+        &self,
+    ) -> Option<(Vec<<P::Disk as Storage>::Write>, u32, Vec<(u32, HeldOutput<P>)>)> {
         let durable = self.written - self.undo.len() as WriteCount;
         if self.synced != durable {
             return None;

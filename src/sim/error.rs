@@ -37,7 +37,7 @@ pub enum Error {
     Invariant(Box<Violation>),
     /// Simulated time does not advance, because nodes keep producing events at the same instant.
     #[error(
-        "time stands still at {time} ns: {events} events in one instant; the last was a {event} at node {name}"
+        "time does not advance at {time} ns: {events} events in one instant; the last was a {event} at node {name}"
     )]
     Livelock {
         /// The time at which the run is stuck.

@@ -38,7 +38,7 @@ mod world;
 pub use bytes::Bytes;
 pub use chunked::{Chunked, make_mut};
 pub use clock::Clock;
-pub use disk::{DiskModel, Held};
+pub use disk::{DiskModel, HeldOutput};
 pub use distribution::Distribution;
 pub use error::{Error, Violation};
 pub use fault::{Fault, Weather};
@@ -72,6 +72,8 @@ pub use world::{
 };
 
 // Former names, kept for compatibility.
+#[doc(hidden)]
+pub use self::HeldOutput as Held;
 #[doc(hidden)]
 pub use {
     EventPositions as Moments, FaultKind as Strike, Ghost as Aside, LieKind as How, NO_NODE as NOBODY,

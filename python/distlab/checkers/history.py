@@ -124,8 +124,10 @@ class History(Savable):
     True
     """
 
-    _diary: Any = None  # the Diary (call journal) of the cluster that recorded this history, if known
-    _lacks: str | None = None  # describes operations that are missing, if any; the history cannot be checked then
+    _run_record: Any = None  # the RunRecord (call journal) of the cluster that recorded this history, if known
+    _missing_data: str | None = (
+        None  # describes operations that are missing, if any; the history cannot be checked then
+    )
     _past: NDArray[np.bool_] | None = None  # marks the rows that read a past snapshot
     _stamps: NDArray[np.int64] | None = None  # the timestamp of each row, if any were recorded
 
@@ -603,7 +605,7 @@ class History(Savable):
         if self._past is None:
             return self
         history = self._part(np.flatnonzero(~self._past).tolist())
-        history._diary = self._diary
+        history._run_record = self._run_record
         return history
 
     @property
@@ -654,7 +656,7 @@ class History(Savable):
         if self._columns is not None and not core.is_transactional:  # shrinking may have dropped accesses
             own = {name: it for name, it in self._columns.items() if name in (*COLUMNS, *ORDER, *EXACT, "word")}
             part._columns = {name: tables.take_rows(column, rows) for name, column in own.items()}
-        part._lacks = self._lacks
+        part._missing_data = self._missing_data
         part._past = None if self._past is None else tables.flags(self._past[rows])
         part._stamps = None if self._stamps is None else self._stamps[rows]
         return part

@@ -168,7 +168,7 @@ class Verdict(Savable):
         if self.ok is None:
             raise BudgetExceeded("check", f"{self!r}: raise the limit with time_limit=, states= or memory=")
         if not self.ok:
-            if (run := self.history._diary) is None:
+            if (run := self.history._run_record) is None:
                 raise ConsistencyViolation(self)
             replay = run.replay_of_check(self.model, self._options)
             raise ConsistencyViolation(self, run.seed, run.time, run.plan, replay)
@@ -349,8 +349,8 @@ def check(
     expect(INTEGER, TEXT, memory=memory)
     expect(FLAG, shrink=shrink)
     limit, states, bytes_ = _budget(time_limit, states, memory)
-    if history._lacks:
-        raise ParameterError("history", history, "a history of all operations", f"it lacks {history._lacks}")
+    if history._missing_data:
+        raise ParameterError("history", history, "a history of all operations", f"it lacks {history._missing_data}")
     if _name(model).lower().replace("_", "-").replace(" ", "-") in _STRICT:
         history = history._without_past_reads()
     began = time.perf_counter()

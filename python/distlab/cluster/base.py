@@ -34,8 +34,8 @@ from .own_nodes import OwnNodes
 from .pickling import Picklable
 from .plan import Plan, from_core, to_core
 from .portrait import FAULT_VERBS, Verb
-from .provocation import Limit, MutantScenario
 from .running import LATER, PROGRAMS, Repeatable, opened
+from .scenarios import Limit, MutantScenario
 from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels, check_size
 from .timing import Timed
 from .tolerance import Tolerance
@@ -102,8 +102,10 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     _verbs: ClassVar[Mapping[str, Verb]] = FAULT_VERBS  # the actions that the player offers for a node
     tolerance: Tolerance = Tolerance()
     """The protocol's fault model: the faults that it tolerates, and what it guarantees under them."""
-    _provoked: ClassVar[Mapping[str, MutantScenario]] = {}  # the scenario that exposes each mutant, if it needs one
-    _limit: ClassVar[Limit | None] = None  # the faults just beyond the fault model
+    _mutant_scenarios: ClassVar[
+        Mapping[str, MutantScenario]
+    ] = {}  # the scenario that exposes each mutant, if it needs one
+    _breaking_point: ClassVar[Limit | None] = None  # the faults just beyond the fault model
     _loaded: int = 0  # number of workloads started
     _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded")  # attributes to save, besides those of base classes
     _asked_before: int = 0  # number of operations before the snapshot that this cluster was restored from
@@ -134,7 +136,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             self._serve(service)
         if check_invariants is not False:
             self.watch(check_invariants)
-        self._deeds.clear()  # the calls so far are part of the constructor
+        self._recorded_calls.clear()  # the calls so far are part of the constructor
         if type(self) is Cluster and self._made is not None:  # the caller may change its node objects later
             options = {name: it for name, it in self._made[1].items() if name != "nodes"}
             self._made = ({**nodes, **self._world.python_nodes()},), options
@@ -143,9 +145,9 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         """Create the simulated world from its settings, and start the nodes."""
         fits(NODE_BYTES * len(nodes), "nodes", len(nodes))
         self._world = World(settings)
-        self._agenda: list[tuple[int, int, Callable[[Any], object]]] = []
+        self._scheduled: list[tuple[int, int, Callable[[Any], object]]] = []
         self._planned = 0
-        self._kin = object()  # identifies a cluster and its forks
+        self._lineage = object()  # identifies a cluster and its forks
         self._steps: list[int] = []  # in a replay: the trace length before the first step, and after each step
         self._join(nodes)
 
@@ -154,7 +156,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         super().__init_subclass__(**rest)
         expand_options(cls)
         if protocol := vars(cls).get("_protocol"):
-            _facades.setdefault(protocol, cls)
+            _classes.setdefault(protocol, cls)
 
     @classmethod
     def of(cls, nodes: Mapping[str, Any] | Sequence[Any], **options: Unpack[ClusterOptions]) -> Cluster:
@@ -278,7 +280,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             raise ParameterTypeError("fault", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
         fault = in_nanoseconds(fault, "fault")
         resolved = to_core(fault, self._world.names, self._roles) if self._roles else fault
-        with self._explained():
+        with self._annotating_violations():
             self._world.apply(resolved)
         return self
 
@@ -295,7 +297,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         """Send a request to a node's ``on_call`` handler from outside the cluster, and return the operation."""
         op = Op(self, self._world.call(node, call))
         if self.manual:  # in manual mode, calls are still delivered at once
-            with self._explained():
+            with self._annotating_violations():
                 for row in self._world.pending(False):
                     if row["kind"] == "call":
                         self._world.deliver(row["id"])
@@ -309,7 +311,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
                 self._world.is_up(name)
         number = self._world.inject(src, dst, message)
         if self.manual:
-            with self._explained():
+            with self._annotating_violations():
                 self._world.deliver(number)
         return self
 
@@ -334,7 +336,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         copy = object.__new__(type(self))
         copy.__dict__.update(self.__dict__)
         copy._world = self._world.fork(None if seed is None else units.seed(seed))
-        copy._agenda = list(self._agenda)
+        copy._scheduled = list(self._scheduled)
         copy._detach_journal()
         copy._connect()
         if seed is not None:
@@ -410,7 +412,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         ParameterError
             If Python code is scheduled with ``at(...).do(...)``, because code cannot be saved.
         """
-        if code := [it for _, _, it in self._agenda if not isinstance(it, Call)]:
+        if code := [it for _, _, it in self._scheduled if not isinstance(it, Call)]:
             raise ParameterError("at(...).do(...)", len(code), "no scheduled Python code in a saved cluster")
         saved = self._world.save(self._notes())
         if path is not None:
@@ -440,8 +442,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         own: dict[str, Any] = {"tolerance": self.tolerance} if "tolerance" in vars(self) else {}
         if self._checked:
             own[_PREDICATES] = list(self._checked)
-        if self._agenda:
-            own[_AGENDA] = [(at, it.verb, it.arguments) for at, _, it in self._agenda if isinstance(it, Call)]
+        if self._scheduled:
+            own[_AGENDA] = [(at, it.verb, it.arguments) for at, _, it in self._scheduled if isinstance(it, Call)]
         return {_SYSTEM: self._protocol, **own} | {name: getattr(self, name) for name in self._saved_attributes()}
 
     @classmethod
@@ -449,8 +451,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         """Build a cluster from a loaded world and the data that was saved with it."""
         cluster = object.__new__(cls)
         cluster._world = world
-        cluster._agenda, cluster._planned, cluster._steps, cluster._kin = [], 0, [], object()
-        cluster._deeds = []
+        cluster._scheduled, cluster._planned, cluster._steps, cluster._lineage = [], 0, [], object()
+        cluster._recorded_calls = []
         for at, verb, arguments in notes.get(_AGENDA, ()):
             cluster._plan(at, Call(verb, arguments))
         if "_loaded" not in notes:
@@ -482,7 +484,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     def _restore(self) -> None:
         """Rebuild the Python-side state that is not saved. Subclasses override this."""
 
-    def _put_clients(self, start: float, until: float) -> None:
+    def _start_fault_workload(self, start: float, until: float) -> None:
         """Start the workload of the fault model, which runs while faults are injected."""
         if self.tolerance.load is not None:
             self.workload(**self.tolerance.load, start=start, until=until)
@@ -591,7 +593,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     def _join(self, nodes: Mapping[str, Any]) -> None:
         """Add nodes and start them."""
         self._world.spawn(dict(nodes))
-        with self._explained():
+        with self._annotating_violations():
             self._world.start_nodes()
 
     def _known(self, node: Any) -> str:
@@ -600,7 +602,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         return cast(str, node)
 
     @contextmanager
-    def _explained(self) -> Iterator[None]:
+    def _annotating_violations(self) -> Iterator[None]:
         """Attach the trace, the fault plan and the replay code to an invariant violation raised in the block."""
         try:
             yield
@@ -608,7 +610,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             if violation.trace is None:
                 violation.trace = self.trace
             if violation.replay is None:
-                diary = self._diary()
+                diary = self._run_record()
                 violation.plan, violation.replay = diary.plan, diary.replay
             raise
 
@@ -672,7 +674,7 @@ _AGENDA = "agenda"
 _PREDICATES = "predicates"
 """Key of the saved names of the watched invariants that are written in Python."""
 
-_facades: dict[str, type[Cluster]] = {}
+_classes: dict[str, type[Cluster]] = {}
 """The cluster class of each protocol, for the systems that have been imported."""
 
 
@@ -680,11 +682,11 @@ def _class_of_protocol(protocol: str) -> type[Cluster]:
     """Return the cluster class of a protocol."""
     from ..systems import import_all
 
-    if protocol and protocol not in _facades:
+    if protocol and protocol not in _classes:
         import_all()
-    if protocol and protocol not in _facades:
+    if protocol and protocol not in _classes:
         raise SaveFileError(f"this is a saved cluster of {protocol}, a system that this version does not know")
-    return _facades[protocol] if protocol else Cluster
+    return _classes[protocol] if protocol else Cluster
 
 
 def _guessed_class(cluster: Cluster) -> type[Cluster]:
@@ -692,7 +694,7 @@ def _guessed_class(cluster: Cluster) -> type[Cluster]:
     from ..systems import import_all
 
     import_all()
-    return next((it for it in _facades.values() if it._is_saved(cluster)), Cluster)
+    return next((it for it in _classes.values() if it._is_saved(cluster)), Cluster)
 
 
 def _has_python_node(cluster: Cluster) -> bool:

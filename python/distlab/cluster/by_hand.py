@@ -29,7 +29,7 @@ class ByHand(Journal):
     def _known(self, name: str) -> str:
         raise TypeError("only a Cluster has nodes")  # pragma: no cover
 
-    def _explained(self) -> AbstractContextManager[None]:
+    def _annotating_violations(self) -> AbstractContextManager[None]:
         raise TypeError("only a Cluster can run")  # pragma: no cover
 
     @property
@@ -114,7 +114,7 @@ class ByHand(Journal):
             if id is not None
             else [it["id"] for it in self.pending(**{"kind": "message", **filters})]
         )
-        with self._explained():
+        with self._annotating_violations():
             for one in chosen:
                 act(one)
         return len(chosen)
@@ -122,7 +122,7 @@ class ByHand(Journal):
     @journaled
     def fire(self, node: str, timer: Any) -> Self:
         """Fire a node's timer now, whether or not it was set."""
-        with self._explained():
+        with self._annotating_violations():
             self._world.fire(node, timer)
         return self
 
@@ -137,21 +137,21 @@ class ByHand(Journal):
         >>> raft.run_for("0.1s").leader
         'b'
         """
-        with self._explained():
+        with self._annotating_violations():
             self._world.arm(node, timer, after)
         return self
 
     @journaled
     def disarm(self, node: str, timer: Any) -> Self:
         """Cancel a node's timer."""
-        with self._explained():
+        with self._annotating_violations():
             self._world.disarm(node, timer)
         return self
 
     @journaled
     def complete_write(self, node: str) -> Self:
         """Complete the disk write that a node is waiting for."""
-        with self._explained():
+        with self._annotating_violations():
             self._world.complete_write(node)
         return self
 
@@ -167,7 +167,7 @@ class ByHand(Journal):
         most
             The old name of ``max_events``.
         """
-        with self._explained():
+        with self._annotating_violations():
             return self._world.settle(units.count(max_events, "max_events", least=0))
 
     @journaled
@@ -184,7 +184,7 @@ class ByHand(Journal):
         >>> raft.run(until="2s").edit("n0", **old).excerpt("n0", {"state": True, "disk": True}) == old
         True
         """
-        with self._explained():
+        with self._annotating_violations():
             self._world.edit(node, state, disk)
         return self
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Call", "FaultVerbs", "Hazard", "Schedule"]
 
-STRIKES: Mapping[str, Any] = {
+HAZARD_KINDS: Mapping[str, Any] = {
     "crash": {"crash": {}},
     "torn_crash": {"crash": {"torn": 1.0}},
     "process_crash": "process_crash",
@@ -110,7 +110,7 @@ class Hazard(Setting):
         if not isinstance(strike, str | Mapping):
             raise ParameterTypeError("strike", strike, "the name of a hazard, or a mapping with its parameters")
         if isinstance(strike, str):
-            strike = STRIKES[units.choice(strike, "strike", tuple(STRIKES))]
+            strike = HAZARD_KINDS[units.choice(strike, "strike", tuple(HAZARD_KINDS))]
         target = {} if self.role is None else {"role": units.name(self.role, "role", "a role such as 'leader'")}
         return {
             "strike": in_nanoseconds(strike, "strike"),
@@ -564,3 +564,6 @@ class Schedule(FaultVerbs):
 
     def __repr__(self) -> str:
         return f"<faults at {units.seconds(self._time_ns):g} s of {self._cluster!r}>"
+
+
+STRIKES = HAZARD_KINDS  # the former name

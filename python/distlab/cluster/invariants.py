@@ -117,7 +117,7 @@ class Monitored(Journal):
 
     if TYPE_CHECKING:
 
-        def _explained(self) -> AbstractContextManager[None]: ...
+        def _annotating_violations(self) -> AbstractContextManager[None]: ...
 
     @property
     def _is_all_python(self) -> bool:
@@ -138,7 +138,7 @@ class Monitored(Journal):
         self._added = {**self._added, **_predicates_in(chosen)}
         built_in, own = self._split_invariants(chosen)
         self._check_each_step(own)
-        with self._explained():
+        with self._annotating_violations():
             self._world.watch(built_in)
         return self
 
@@ -204,7 +204,7 @@ class Monitored(Journal):
                     self._violated = (name, problem, world.seed, world.events, time, world.last_node)
                     break
         if self._violated is not None:
-            with self._explained():
+            with self._annotating_violations():
                 raise InvariantViolation(*self._violated)
 
     def _problem(self, name: str, predicate: Predicate, view: StateView) -> str | None:

@@ -18,7 +18,7 @@ from .source import Source, refusal
 if TYPE_CHECKING:
     from .base import Cluster
 
-__all__ = ["Diary", "Journal", "journaled"]
+__all__ = ["Journal", "RunRecord", "journaled"]
 
 MAX_CALLS = 1_000
 """Maximum number of recorded calls. A longer replay would be too long to read."""
@@ -104,7 +104,7 @@ def journaled(method: Callable[Concatenate[_C, _P], _R]) -> Callable[Concatenate
         if not isinstance(self, Journal):  # called on the class
             allowed = f"a cluster, as in cluster.{method.__name__}(...); use dl.load(...) to open a saved cluster"
             raise ParameterTypeError("self", self, allowed)
-        if self._is_writing:
+        if self._is_recording:
             return method(self, *arguments, **options)
         with self._written(method.__name__, arguments, options):
             return method(self, *arguments, **options)
@@ -116,15 +116,15 @@ class Journal:
     """Records how a cluster was created, and the calls made on it."""
 
     _made: tuple[tuple[Any, ...], dict[str, Any]] | None = None  # constructor arguments; None if loaded
-    _deeds: list[RecordedCall]
+    _recorded_calls: list[RecordedCall]
     _left_out: int = 0
-    _is_writing: bool = False
+    _is_recording: bool = False
     _is_inside: bool = False  # whether scheduled code is running inside another recorded call
     _is_between: bool = False  # whether the run may have stopped between two events of one instant
 
     def __new__(cls, *arguments: Any, **options: Any) -> Self:
         self = super().__new__(cls)
-        self._made, self._deeds = normalized(cls, arguments, options), []
+        self._made, self._recorded_calls = normalized(cls, arguments, options), []
         watching.made(self)
         return self
 
@@ -137,17 +137,19 @@ class Journal:
         again: Callable[[Any], object] | None = None,
     ) -> Iterator[None]:
         """Record a call, and suppress the recording of the calls that it makes itself."""
-        if self._is_writing:
+        if self._is_recording:
             yield
             return
-        world, count = cast("Cluster", self)._world, len(self._deeds)
+        world, count = cast("Cluster", self)._world, len(self._recorded_calls)
         before = world.fingerprint, world.events, world.now, world.node_count
         if count < MAX_CALLS:
             events = MANUAL if world.manual else world.events if self._is_between else None
-            self._deeds.append(RecordedCall(world.now, events, name, arguments, options, again, 0, self._is_inside))
+            self._recorded_calls.append(
+                RecordedCall(world.now, events, name, arguments, options, again, 0, self._is_inside)
+            )
         else:
             self._left_out += 1
-        self._is_writing = True
+        self._is_recording = True
         try:
             yield
         except BaseException as error:
@@ -156,12 +158,12 @@ class Journal:
             is_refused = isinstance(error, (ParameterError, ParameterTypeError, UnknownNode))
             has_no_effect = after == before and not isinstance(error, InvariantViolation)
             if has_no_effect or (is_refused and world.events == before[1]):
-                del self._deeds[count:]  # the call was rejected, or had no effect
+                del self._recorded_calls[count:]  # the call was rejected, or had no effect
             raise
         finally:
-            self._is_writing = False
+            self._is_recording = False
         if again is not None and count < MAX_CALLS:
-            self._deeds[count] = self._deeds[count]._replace(ended_ns=world.now)
+            self._recorded_calls[count] = self._recorded_calls[count]._replace(ended_ns=world.now)
 
     def _record(self, name: str, options: Mapping[str, Any]) -> None:
         """Record a call that has already been made."""
@@ -171,34 +173,34 @@ class Journal:
     @contextmanager
     def _recording_nested_calls(self) -> Iterator[None]:
         """Record the calls that scheduled code makes, even inside another recorded call."""
-        before = self._is_writing, self._is_inside
-        self._is_writing, self._is_inside = False, any(before)
+        before = self._is_recording, self._is_inside
+        self._is_recording, self._is_inside = False, any(before)
         try:
             yield
         finally:
-            self._is_writing, self._is_inside = before
+            self._is_recording, self._is_inside = before
 
     def _detach_journal(self) -> None:
         """Give a fork its own copy of the journal."""
-        self._deeds, self._is_writing, self._is_inside = list(self._deeds), False, False
+        self._recorded_calls, self._is_recording, self._is_inside = list(self._recorded_calls), False, False
 
-    def _diary(self) -> Diary:
+    def _run_record(self) -> RunRecord:
         """Return an immutable record of the run so far."""
         cluster = cast("Cluster", self)
-        last = next((it for it in reversed(self._deeds) if it.name and not it.inside), None)
+        last = next((it for it in reversed(self._recorded_calls) if it.name and not it.inside), None)
         has_run = last is not None and last.again is not None and last.ended_ns in (0, cluster._world.now)
-        has_arrived = cluster.manual or self._is_writing or self._is_inside or has_run
+        has_arrived = cluster.manual or self._is_recording or self._is_inside or has_run
         run = (cluster.seed, cluster._world.now, has_arrived, type(cluster), vars(self).get("tolerance"))
-        return Diary(*run, self._made, tuple(self._deeds), self._left_out)
+        return RunRecord(*run, self._made, tuple(self._recorded_calls), self._left_out)
 
-    def _complained(self, invariant: str, detail: str) -> InvariantViolation:
+    def _violation(self, invariant: str, detail: str) -> InvariantViolation:
         """Build the violation for a property of the whole run, with its trace, fault plan and replay code."""
-        cluster, diary = cast("Cluster", self), self._diary()
+        cluster, diary = cast("Cluster", self), self._run_record()
         found = (invariant, detail, diary.seed, cluster._world.events, diary.time, None, cluster.trace)
         return InvariantViolation(*found, diary.replay, diary.plan)
 
 
-class Diary(NamedTuple):
+class RunRecord(NamedTuple):
     """A record of a run: how the cluster was created, and the calls made on it up to ``now_ns``."""
 
     seed: int

@@ -241,25 +241,25 @@ class Observed(Journal):
     @property
     def history(self) -> History:
         """The history: all operations so far."""
-        return self._told(History._of(self._world.history(self._asked_before), spec=self._spec))
+        return self._with_replay(History._of(self._world.history(self._asked_before), spec=self._spec))
 
-    def _told(self, history: History, code: str = "cluster.history") -> History:
+    def _with_replay(self, history: History, code: str = "cluster.history") -> History:
         """Attach the record of the run to a history, for the replay of a failed check. ``code`` returns the history."""
-        history._diary = self._diary()._replace(history="" if self._is_writing else code)
+        history._run_record = self._run_record()._replace(history="" if self._is_recording else code)
         return history
 
     def _fault_count(self) -> int:
         """Return the number of faults that were injected or planned, without their repairs."""
-        return len(self._diary().plan.episodes)
+        return len(self._run_record().plan.episodes)
 
     def _check_results(self) -> None:
         """Raise an error if a result outside the history is wrong after a fault run. Subclasses override this."""
 
-    def _promised(self) -> str | None:
+    def _consistency_model(self) -> str | None:
         """Return the consistency model that this configuration guarantees, or None if there is none."""
         return self.tolerance.consistent
 
-    def _settled(self) -> History:
+    def _final_history(self) -> History:
         """Return the history to check against that model after all faults are repaired."""
         return self.history
 

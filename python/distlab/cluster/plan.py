@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, SupportsIndex, TypeVar, overload
 
 from .. import units
-from .._core import nanoseconds, paired_faults, smallest_plan
+from .._core import nanoseconds, paired_faults, shrink_plan
 from .._expect import CALLABLE, FLAG, PATH, expect
 from .._saved import Savable, write_whole
 from ..checkers.records import table
@@ -317,7 +317,7 @@ class Plan(Savable, list[tuple[float, Any]]):
                 known.update((repr(it), entry) for it, entry in zip(faults, whole, strict=True))
             return _as_is(known.get(repr(it)) or (units.seconds(it[0]), from_core(it[1])) for it in faults)
 
-        found = smallest_plan(whole._core(), self.nodes, lambda it: fails(original(it)), weaken)
+        found = shrink_plan(whole._core(), self.nodes, lambda it: fails(original(it)), weaken)
         if found is None:
             raise ParameterError("fails", False, "True for the whole plan, since only a failing plan can be shrunk")
         return original(found[0])

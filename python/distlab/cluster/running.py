@@ -47,7 +47,7 @@ class Repeatable(Journal):
         >>> len(raft.trace.rows("send")), len(raft.again().trace.rows("send"))
         (0, 72)
         """
-        diary, allowed = self._diary(), "a deterministic cluster that was created in this process"
+        diary, allowed = self._run_record(), "a deterministic cluster that was created in this process"
         if diary.made is None or diary.left_out:
             raise ParameterError(
                 "cluster", self, allowed, "it was loaded from a file, or too many calls were made on it"

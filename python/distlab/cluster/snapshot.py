@@ -109,7 +109,7 @@ class Snapshot:
         if self._world is None:
             return vars(self)
         holder = self.cluster.fork()  # a world is pickled only as part of a cluster
-        holder._world, holder._agenda = self._world, []
+        holder._world, holder._scheduled = self._world, []
         return {**vars(self), "_world": holder}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -224,8 +224,8 @@ class Snapshot:
             node, cause = int(columns["node"][row]), columns["cause"][row]
             before = slice(0, int(row))
             inputs = np.flatnonzero((columns["node"][before] == node) & (columns["id"][before] == cause))
-            if len(inputs) and order.place[inputs[-1]] > 0:
-                counts[order.nodes[node]] = int(order.place[inputs[-1]]) - 1
+            if len(inputs) and order.position[inputs[-1]] > 0:
+                counts[order.nodes[node]] = int(order.position[inputs[-1]]) - 1
         if not self.complete:
             raise ParameterError("snapshot", self, "a complete snapshot: call snapshot.wait() first")
         missing = [name for name in self.states if name not in counts]
@@ -257,7 +257,7 @@ class Snapshot:
         copy = self.cluster.fork()
         copy._world = self._world.restore(self.initiator, self.number)
         copy._world.clear_trace()
-        copy._agenda = []
+        copy._scheduled = []
         copy._asked_before = len(copy._world.outcomes()["node"])
         return copy
 

@@ -27,13 +27,13 @@ class Timed(Journal):
     """Runs a cluster in simulated time, and calls scheduled Python code when it is due."""
 
     _world: World
-    _agenda: list[tuple[int, int, Callable[[Any], object]]]
+    _scheduled: list[tuple[int, int, Callable[[Any], object]]]
     _planned: int
-    _kin: object  # identifies a cluster and its forks
+    _lineage: object  # identifies a cluster and its forks
 
     if TYPE_CHECKING:
 
-        def _explained(self) -> AbstractContextManager[None]: ...
+        def _annotating_violations(self) -> AbstractContextManager[None]: ...
 
     @property
     def now(self) -> float:
@@ -43,7 +43,7 @@ class Timed(Journal):
     def step(self) -> bool:
         """Process the next event. Returns False if there is none."""
         self._is_between = True
-        with self._explained():
+        with self._annotating_violations():
             return self._world.step()
 
     def run_for(self, duration: Duration, *, progress: bool = False) -> Self:
@@ -69,7 +69,7 @@ class Timed(Journal):
             If the time is in the past.
         """
         if until is None:
-            with self._explained():
+            with self._annotating_violations():
                 self._world.run_until(None)
             self._is_between = False
             return self
@@ -103,30 +103,30 @@ class Timed(Journal):
         deadline = self._world.now + nanoseconds(timeout, "timeout")
         if isinstance(condition, Op):
             op = condition
-            if op._cluster._kin is not self._kin:
+            if op._cluster._lineage is not self._lineage:
                 raise ParameterError("condition", op, "an operation of this cluster, or of one it was forked from")
-            return self._through_agenda(deadline, lambda until: self._world.run_op(op.number, until))
+            return self._run_with_callbacks(deadline, lambda until: self._world.run_op(op.number, until))
         if not callable(condition):
             raise ParameterTypeError("condition", condition, "an operation, or a callable")
         holds = without_arguments(condition, cast("Cluster", self))
         if holds():
             return True
-        return self._through_agenda(deadline, lambda until: self._world.run_while(lambda: not holds(), until))
+        return self._run_with_callbacks(deadline, lambda until: self._world.run_while(lambda: not holds(), until))
 
     def _run(self, time_ns: int, progress: bool) -> Self:
-        with self._explained(), progress_bar(progress, self._world.now, time_ns) as report:
-            self._through_agenda(time_ns, lambda until: bool(self._world.run_until(until, report)) and False)
+        with self._annotating_violations(), progress_bar(progress, self._world.now, time_ns) as report:
+            self._run_with_callbacks(time_ns, lambda until: bool(self._world.run_until(until, report)) and False)
         return self
 
-    def _through_agenda(self, time_ns: int, run: Callable[[int], bool]) -> bool:
+    def _run_with_callbacks(self, time_ns: int, run: Callable[[int], bool]) -> bool:
         """Run up to ``time_ns``, stopping to call scheduled Python code. Return True if ``run`` stopped early."""
-        with self._explained():
-            while self._agenda and self._agenda[0][0] <= time_ns:
-                between = self._is_between and self._agenda[0][0] < self._world.now  # step() has passed its time
+        with self._annotating_violations():
+            while self._scheduled and self._scheduled[0][0] <= time_ns:
+                between = self._is_between and self._scheduled[0][0] < self._world.now  # step() has passed its time
                 self._is_between = True
-                if run(self._agenda[0][0]):
+                if run(self._scheduled[0][0]):
                     return True
-                _, _, action = self._agenda.pop(0)
+                _, _, action = self._scheduled.pop(0)
                 self._is_between = between
                 with self._recording_nested_calls():
                     action(self)
@@ -136,7 +136,7 @@ class Timed(Journal):
 
     def _plan(self, time_ns: int, action: Callable[[Any], object]) -> None:
         self._planned += 1
-        insort(self._agenda, (time_ns, self._planned, action), key=lambda it: it[:2])
+        insort(self._scheduled, (time_ns, self._planned, action), key=lambda it: it[:2])
 
     def at(self, time: Duration) -> Schedule:
         """Schedule faults for a simulated time: ``raft.at("5s").crash("n0").at("8s").recover("n0")``.

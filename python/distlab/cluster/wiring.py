@@ -60,7 +60,7 @@ class Wiring(Journal):
         >>> cluster.run_for("1s").node("n1").heard
         [('b', 0.001), ('c', 0.001), ('c', 0.002), ('d', 0.006)]
         """
-        self._world.foretell(*self._checked_fates(src, dst, fates))
+        self._world.script_fates(*self._checked_fates(src, dst, fates))
         return self
 
     def _checked_fates(self, src: str, dst: str, fates: Iterable[str | Duration]) -> tuple[str, str, list[Any]]:

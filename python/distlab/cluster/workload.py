@@ -131,7 +131,7 @@ MACHINES: Mapping[str, Mapping[str, str]] = {
 Commands = Iterable[Any] | Callable[[random.Random], Iterable[Any]]
 """Commands of your own state machine, or a function that returns them."""
 
-MOST_COMMANDS = 1_000
+MAX_COMMANDS = 1_000
 """Number of commands that are taken from a generator if there is no ``limit``."""
 
 
@@ -190,7 +190,7 @@ def _commands(machine: type, given: Commands | None, limit: int | None, rng: ran
     made = given(rng) if callable(given) else given
     if isinstance(made, str | bytes | Mapping) or not isinstance(made, Iterable):
         raise ParameterTypeError("commands", made, allowed)
-    most = MOST_COMMANDS if limit is None else units.count(limit, "limit")
+    most = MAX_COMMANDS if limit is None else units.count(limit, "limit")
     chosen = collected(made if isinstance(made, Sequence) else itertools.islice(made, most), "commands")
     if not chosen:
         raise ParameterError("commands", chosen, "at least one command")
@@ -341,7 +341,7 @@ class Load:
         """The history of its operations."""
         raw = self._cluster._world.history()
         history = History._of(raw, raw["load"] == self.number, self._cluster._spec)
-        return self._cluster._told(history, f"dl.Load(cluster, {self.number}).history")
+        return self._cluster._with_replay(history, f"dl.Load(cluster, {self.number}).history")
 
     @property
     def columns(self) -> dict[str, Any]:
@@ -431,3 +431,6 @@ class Load:
 
     def __repr__(self) -> str:
         return f"<Load {self.number}: " + ", ".join(f"{n} {word}" for word, n in self.counts().items()) + ">"
+
+
+MOST_COMMANDS = MAX_COMMANDS  # the former name

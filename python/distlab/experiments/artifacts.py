@@ -69,7 +69,7 @@ def _replay(cluster: Cluster, path: Path, error: BaseException | None, command: 
     code = getattr(error, "replay", None)
     if not isinstance(code, str) or getattr(error, "seed", None) != cluster.seed:
         lacks = f"it has repeated the run, but not the code of the test that raised {type(error).__name__}; {command}"
-        code = cluster._diary().replay + refusal(lacks) + "\n"
+        code = cluster._run_record().replay + refusal(lacks) + "\n"
     write_whole(path, code.encode())
 
 
@@ -77,7 +77,7 @@ def _page(cluster: Cluster, path: Path) -> None:
     """Write an HTML player of the last events, by repeating the run up to that point and recording the rest."""
     from ..widgets import player
 
-    again = cluster._diary().again(cluster._world.events - MAX_EVENTS)
+    again = cluster._run_record().again(cluster._world.events - MAX_EVENTS)
     again.watch(False)
     until, title = max(cluster.now, again.now), path.parent.name
     player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)

@@ -17,7 +17,7 @@ from .._usercode.watchdog import was_stopped
 from ..checkers.verdict import Verdict
 from ..cluster import Cluster
 from ..cluster.invariants import Invariants
-from ..cluster.journal import Diary
+from ..cluster.journal import RunRecord
 from ..cluster.plan import Plan, brief
 from ..errors import (
     ConsistencyViolation,
@@ -173,11 +173,11 @@ class Run:
         """Run a cluster through a plan, optionally stopping at ``stop_ns``. An invalid setup raises its error."""
         seen: list[dict[str, int]] = []  # empty until the faults are scheduled
         result: object = None
-        unchecked: Diary | None = None
+        unchecked: RunRecord | None = None
         try:
             run_and_check(cluster, plan, self.healed, self.invariants, seen.append, stop_ns, cancelled)
             if self.check is not None and stop_ns is None:
-                unchecked = cluster._diary()
+                unchecked = cluster._run_record()
                 result = self.check(cluster)
                 raise_if_failed(result)
         except Exception as error:
@@ -275,7 +275,7 @@ class Outcome(NamedTuple):
     error: Exception | None
     result: object = None
     """The result of the caller's check."""
-    unchecked: Diary | None = None
+    unchecked: RunRecord | None = None
     """The record of the run before the caller's check, if that check failed."""
 
     def failure(self) -> Failure:
@@ -286,7 +286,7 @@ class Outcome(NamedTuple):
         message = detail if isinstance(detail, str) and detail else str(error).split("\n")[0]
         message = "; ".join([message, *getattr(error, "__notes__", ())])
         if self.unchecked is None:
-            replay = self.cluster._diary().replay
+            replay = self.cluster._run_record().replay
         else:
             is_flag = isinstance(self.result, bool | np.bool_)
             line = (

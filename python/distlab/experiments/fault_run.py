@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from .. import units
 from .._core import nanoseconds
 from ..cluster import Cluster
-from ..cluster.faults import STRIKES, Hazard
+from ..cluster.faults import HAZARD_KINDS, Hazard
 from ..cluster.invariants import Invariants, Selection
 from ..cluster.network import Exponential
 from ..cluster.plan import Plan
@@ -164,7 +164,7 @@ def validate_setup(cluster: Cluster, healed: int, invariants: Invariants) -> Sel
 
 
 def _validate(tolerance: Tolerance) -> None:
-    _known(tolerance.hazards, "tolerance.hazards", tuple(STRIKES))
+    _known(tolerance.hazards, "tolerance.hazards", tuple(HAZARD_KINDS))
     for name in ("alike", "idle"):
         units.listed(getattr(tolerance, name), f"tolerance.{name}", "a tuple of names of status entries")
     allowed = "a mapping of arguments of workload() other than start and until, or None"
@@ -219,7 +219,7 @@ def _run(
     cancelled: Event | None,
 ) -> None:
     """Inject the faults, repair them, and run until requests have completed and the nodes have converged."""
-    run = cluster._world.begin_ordeal(plan._for(cluster), criteria)
+    run = cluster._world.begin_fault_run(plan._for(cluster), criteria)
 
     def advance(until: int) -> bool:
         if cancelled is None or not cancelled.is_set():
@@ -229,17 +229,17 @@ def _run(
         return run.over
 
     try:
-        cluster._through_agenda(criteria["deadline"] if stop_ns is None else stop_ns, advance)
+        cluster._run_with_callbacks(criteria["deadline"] if stop_ns is None else stop_ns, advance)
     finally:
         seen(run.seen)
     if run.broken is not None:
-        raise cluster._complained(*run.broken)
+        raise cluster._violation(*run.broken)
 
 
 def _check_history(cluster: Cluster) -> None:
     cluster._check_results()
-    model = cluster._promised()
-    if model is not None and len(history := cluster._settled()):
+    model = cluster._consistency_model()
+    if model is not None and len(history := cluster._final_history()):
         with quietly():  # Evidence reports a run without results
             history.check(model).raise_if_bad()
 
@@ -249,7 +249,7 @@ def _begin(cluster: Cluster, healed: int) -> dict[str, Any]:
     fault_model, quiet = cluster.tolerance, healed + LOAD_AFTER_REPAIR
     if fault_model.load is not None:
         begin = units.seconds(healed) if cluster._loaded else cluster.now
-        cluster._put_clients(begin, units.seconds(quiet))
+        cluster._start_fault_workload(begin, units.seconds(quiet))
     return {
         "healed": healed,
         "quiet": quiet,
@@ -283,7 +283,7 @@ def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, b
     roles = cluster._declared_roles if cluster._world.python_nodes() else cluster._roles
     hazards = []
     chosen = [name for name in names if rng.random() < 0.4] or [one_of(names)] if names else []
-    for name in [*chosen, *_known(beyond, "beyond", tuple(STRIKES))]:
+    for name in [*chosen, *_known(beyond, "beyond", tuple(HAZARD_KINDS))]:
         every, lasts = one_of((0.3, 1.0, 3.0)), one_of((0.03, 0.3, 1.0))
         role = None if name in MULTI_NODE else one_of((None, *roles))
         hazards.append(Hazard(MILD.get(name, name), Exponential(every), Exponential(lasts), role=role))

@@ -17,7 +17,7 @@ from .._lazy import homes
 from .._saved import Savable, savable
 from ..checkers.records import table
 from ..cluster import Cluster
-from ..cluster.provocation import Limit
+from ..cluster.scenarios import Limit
 from ..cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterTypeError
 from ..errors.runs import property_title
@@ -135,14 +135,16 @@ def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", pr
     expect(INTEGER, runs=runs)
     expect(FLAG, progress=progress)
     for system in systems:
-        if not isinstance(system, type) or not issubclass(system, Cluster) or system._limit is None:
+        if not isinstance(system, type) or not issubclass(system, Cluster) or system._breaking_point is None:
             raise ParameterTypeError("systems", system, "classes of systems, such as distlab.Raft")
     count = units.count(runs, "runs")
     chosen = systems or every_system()
     found = Promises([])
     with progress_bar(progress, len(chosen), "system") as done:
         for system in chosen:
-            promise, tolerated = _test_system(system, system._limit or Limit(), count, nanoseconds(until, "until"))
+            promise, tolerated = _test_system(
+                system, system._breaking_point or Limit(), count, nanoseconds(until, "until")
+            )
             found.promises.append(promise)
             if reason := tolerated.vacuous or (tolerated.ok is None and "the consistency checker gave up"):
                 found.undecided[promise.system] = reason
@@ -173,7 +175,7 @@ def _test_system(system: type[Cluster], limit: Limit, runs: int, healed: int) ->
 
 
 def _make(system: Any, weaker: bool, seed: int) -> Cluster:
-    limit = system._limit or Limit()
+    limit = system._breaking_point or Limit()
     cluster: Cluster = system(
         seed=seed, **with_defaults(system, {**limit.options, **(limit.weaker if weaker else {})}, {})
     )

@@ -85,7 +85,7 @@ def _probe(cluster: Cluster, healed: int, drain: Callable[[Cluster], None]) -> N
         if (later == 0).any():
             return
         if world.now >= deadline:
-            raise cluster._complained("serves again", f"none of {len(later)} requests after the last repair succeeded")
+            raise cluster._violation("serves again", f"none of {len(later)} requests after the last repair succeeded")
 
 
 def _repeat(cluster: Cluster, workload: dict[str, Any]) -> None:

@@ -14,7 +14,7 @@ from .._expect import FLAG, INTEGER, LIST, NONE, expect
 from .._saved import Savable, savable
 from ..checkers.records import table
 from ..cluster import Cluster
-from ..cluster.provocation import MutantScenario
+from ..cluster.scenarios import MutantScenario
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.runs import property_title
 from ..errors.vacuous import warn_vacuous
@@ -155,7 +155,7 @@ def _chosen(protocol: Callable[..., Cluster], mutants: Iterable[str] | None) -> 
 
 
 def _scenario(protocol: Callable[..., Cluster], mutant: str) -> MutantScenario:
-    scenarios: Mapping[str, MutantScenario] = getattr(protocol, "_provoked", {})
+    scenarios: Mapping[str, MutantScenario] = getattr(protocol, "_mutant_scenarios", {})
     return scenarios.get(mutant, MutantScenario())
 
 

@@ -101,7 +101,7 @@ def replay(
     fork._world.begin_replay(list(_calls(cluster, calls)))
     fork._steps = [len(fork._world.trace()["kind"])]
     for index, step in enumerate(steps):
-        with fork._explained():
+        with fork._annotating_violations():
             try:
                 fork._world.replay(step, index)
             except StepImpossible:

@@ -39,7 +39,7 @@ def axes(ax: Any, size: tuple[float, float] = (6.4, 3.4)) -> Axes:
     return style.axes(ax, size)
 
 
-def words(value: Any, parameter: str) -> str | None:
+def optional_text(value: Any, parameter: str) -> str | None:
     """Return ``value`` if it is a string or ``None``; raise ``ParameterTypeError`` otherwise."""
     return None if value is None else units.text(value, parameter, "text, or None")
 
@@ -55,7 +55,7 @@ def numbers(values: Any, parameter: str, allowed: str) -> NDArray[np.float64]:
     return found.astype(np.float64)
 
 
-def an(expected: type[Any], value: Any, parameter: str) -> None:
+def instance(expected: type[Any], value: Any, parameter: str) -> None:
     """Raise ``ParameterTypeError`` unless ``value`` is an instance of ``expected``."""
     if not isinstance(value, expected):
         raise ParameterTypeError(parameter, value, f"a {expected.__name__}")

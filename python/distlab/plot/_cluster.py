@@ -44,7 +44,7 @@ def cluster_ring(
     cluster : Cluster
         The cluster to draw. Its simulation does not advance.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     sent : mapping of int to float, optional
         The send time of each message in flight, in seconds, by message id. By default it is read from the cluster's
         trace. A message with an unknown send time is drawn halfway.

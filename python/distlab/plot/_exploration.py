@@ -56,7 +56,7 @@ def exploration(found: Any, ax: Axes | None = None, *, label: str | None = None)
     found : Exploration
         The result of :func:`distlab.explore`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise. Several explorations may share one ``ax``.
+        The axes to draw on; by default those of a new figure. Several explorations may share one ``ax``.
     label : str, optional
         The name in the legend.
 
@@ -116,7 +116,7 @@ def state_graph(
     graph : StateGraph
         The states and the actions between them.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     text : callable, optional
         Returns the label of a state. By default each state is labelled with its value if there are at most 30.
     colour : callable, optional
@@ -241,7 +241,7 @@ def behavior(found: Any, ax: Axes | None = None) -> Axes:
     found : Counterexample
         A counterexample that the model checker found.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
 
     Returns
     -------

@@ -68,11 +68,11 @@ def goroutines(found: Timeline, ax: Axes | None = None, *, by: str | None = None
     """
     from ..concurrency import Timeline
 
-    given.an(Timeline, found, "found")
+    given.instance(Timeline, found, "found")
     if by is None:
         by = "processor" if len(np.unique(found.processor)) > 1 else "goroutine"
     choice(by, "by", ("goroutine", "processor", "thread", "core"))
-    title = given.words(title, "title")
+    title = given.optional_text(title, "title")
     if by == "core":
         return _cores(found, ax, title)
     rows = getattr(found, by)
@@ -184,8 +184,8 @@ def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | No
     """
     from ..concurrency import Interleaving
 
-    given.an(Interleaving, found, "found")
-    title = given.words(title, "title")
+    given.instance(Interleaving, found, "found")
+    title = given.optional_text(title, "title")
     steps = found.steps[:_MAX_STEPS]
     functions = found.replay().timeline.functions
     rows = {number: row for row, number in enumerate(sorted({it.goroutine for it in steps}))}
@@ -234,8 +234,8 @@ def tasks(found: Threads, ax: Axes | None = None, *, title: str | None = None) -
     """
     from ..concurrency import Threads
 
-    given.an(Threads, found, "found")
-    title = given.words(title, "title")
+    given.instance(Threads, found, "found")
+    title = given.optional_text(title, "title")
     ax = given.axes(ax, (6.4, 1.0 + 0.36 * found.cores))
     names = list(found.finish)
     colours = {name: style.PALETTE[at % len(style.PALETTE)] for at, name in enumerate(names)}

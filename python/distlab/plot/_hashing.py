@@ -83,14 +83,14 @@ def ring(
     """
     from ..hashing import HashRing
 
-    given.an(HashRing, ring, "ring")
+    given.instance(HashRing, ring, "ring")
     if before is not None:
-        given.an(HashRing, before, "before")
+        given.instance(HashRing, before, "before")
         if ring.bits != before.bits:
             raise ParameterError("before", before, f"a ring with the same number of bits, {ring.bits}")
     dots = None if keys is None else list(reiterable(keys))
     owners = [] if dots is None else ring.lookup_many(dots).tolist()
-    title = given.words(title, "title")
+    title = given.optional_text(title, "title")
     ax = given.axes(ax, (3.6, 3.6))
     ax.set(aspect="equal", xlim=(-1.45, 1.45), ylim=(-1.45, 1.45))
     ax.axis("off")
@@ -158,7 +158,7 @@ def ring_change(
     from ..hashing import HashRing
 
     for name, it in (("before", before), ("after", after)):
-        given.an(HashRing, it, name)
+        given.instance(HashRing, it, name)
     if before.bits != after.bits:
         raise ParameterError("after", after, f"a ring with the same number of bits as before, {before.bits}")
     if not isinstance(titles, tuple | list) or len(titles) != 2:
@@ -305,7 +305,7 @@ def vnode_balance(
     'virtual nodes per server'
     """
     tables, n = _tables(shares)
-    label = given.words(label, "label")
+    label = given.optional_text(label, "label")
     if seed is not None:
         whole(seed, "seed", "a whole number, or None")
     ax = given.axes(ax, (5.2, 3.4))
@@ -408,7 +408,7 @@ def dynamo_efficiency(figure: DynamoFigure, ax: Axes | None = None) -> Axes:
     """
     from ..hashing import DynamoFigure
 
-    given.an(DynamoFigure, figure, "figure")
+    given.instance(DynamoFigure, figure, "figure")
     ax = given.axes(ax, (6.0, 3.5))
     names = {
         1: "1: T random tokens, ranges between them",
@@ -480,7 +480,7 @@ def comparison(found: Comparison, ax: Axes | None = None) -> Axes:
     """
     from ..hashing import Comparison
 
-    given.an(Comparison, found, "found")
+    given.instance(Comparison, found, "found")
     ax = given.axes(ax, (9.4, 0.9 + 0.28 * len(found.scheme)))
     rows = np.arange(len(found.scheme))
     bars: dict[str, Any] = {"height": 0.66, "color": style.BLUE, "linewidth": 0}
@@ -562,13 +562,13 @@ def merkle_descent(
     """
     from ..hashing import MerkleTree, TreeDiff
 
-    given.an(TreeDiff, diff, "diff")
+    given.instance(TreeDiff, diff, "diff")
     if tree is not None:
-        given.an(MerkleTree, tree, "tree")
+        given.instance(MerkleTree, tree, "tree")
         if tree.depth != diff.depth:
             raise ParameterError("tree", tree, f"one of the two trees, of {2**diff.depth} leaves")
     digits = whole(digits, "digits", "a positive number of digits", least=1)
-    title = given.words(title, "title")
+    title = given.optional_text(title, "title")
     if len(diff.level) > _MAX_COMPARED:
         raise ParameterError(
             "diff", diff, f"at most {_MAX_COMPARED} nodes compared; {len(diff.level)} are too many to draw"

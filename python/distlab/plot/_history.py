@@ -65,7 +65,7 @@ def history_intervals(
     history : History
         The operations.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     points : mapping of int to float, optional
         The linearization point of each operation, in seconds, by row; drawn as a dot on its bar.
     numbers : mapping of int to int, optional
@@ -225,7 +225,7 @@ def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
     verdict : Verdict
         The result of checking a history.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
 
     Returns
     -------
@@ -329,7 +329,7 @@ def transaction_cycle(verdict: Verdict, ax: Axes | None = None) -> Axes:
     verdict : Verdict
         A verdict with a cycle.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
 
     Returns
     -------
@@ -441,7 +441,7 @@ def ladder(classification: Classification, ax: Axes | None = None) -> Axes:
     classification : Classification
         The result of :func:`distlab.classify`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
 
     Returns
     -------

@@ -40,7 +40,7 @@ def chunk_layout(
     gfs : Gfs
         The file system.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     paths : sequence of str, optional
         The files to show; by default all. At most 60 chunks are drawn.
     seed : int, optional

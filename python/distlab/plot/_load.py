@@ -49,7 +49,7 @@ def latency_cdf(
         ``kind`` (text). Every operation with a response counts, as in :meth:`distlab.Latency.quantile`; the legend says
         how many of them did not succeed. Pass ``load.latency.only("ok")`` to leave those out.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     by : "kind", optional
         Draw one curve for each kind of operation; by default one for all.
     quantiles : sequence of float
@@ -139,7 +139,7 @@ def latency_steps(
         For each name a load (as for :func:`latency_cdf`), a :class:`distlab.Latency`, or latencies in seconds.
         Operations without a response (nan) are counted, so a curve that has some ends below 1.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     quantile : float, optional
         The quantile of the completed operations to mark with a dot and show in the legend, or None.
     seed : int, optional
@@ -230,7 +230,7 @@ def latency_series(
     load : mapping or load
         As for :func:`latency_cdf`. Operations that failed or are indeterminate are also marked at the top.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     faults : iterable of (start, end, label)
         The faults to shade, with times in seconds; see :func:`fault_intervals`.
     draw : {"auto", "points", "quantiles"}
@@ -329,7 +329,7 @@ def throughput(
     load : mapping or load
         As for :func:`latency_cdf`.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     bin_width : float, optional
         The width of the time bins in seconds; a hundredth of the run by default.
     faults : iterable of (start, end, label)

@@ -80,7 +80,7 @@ def miss_ratio_curves(
     ['LRU', 'OPT']
     """
     curves = _curves(data)
-    logarithmic, title = flag(logarithmic, "logarithmic"), given.words(title, "title")
+    logarithmic, title = flag(logarithmic, "logarithmic"), given.optional_text(title, "title")
     ax = given.axes(ax)
     for name, (frames, ratios) in curves.items():
         colour, line = _POLICIES.get(name, (None, "-"))
@@ -310,7 +310,7 @@ def reference_pattern(
     if not len(addresses):
         raise ParameterError("trace", 0, "at least one address")
     page_bits = whole(page_bits, "page_bits", "a whole number from 0 to 63", most=63)
-    title = given.words(title, "title")
+    title = given.optional_text(title, "title")
     kinds = getattr(trace, "kinds", None)
     length, columns = len(addresses), min(_CELLS[0], len(addresses))
     column = np.arange(length) * columns // length

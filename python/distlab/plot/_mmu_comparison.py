@@ -58,7 +58,7 @@ def mmu_comparison(found: Any, ax: Axes | None = None, *, value: str | None = No
 
     if not isinstance(found, TlbComparison | GeometryComparison):
         raise ParameterTypeError("found", found, "a TlbComparison or a GeometryComparison")
-    title = given.words(title, "title")
+    title = given.optional_text(title, "title")
     if value is not None:
         choice(value, "value", tuple(_AXIS_LABELS))
     if isinstance(found, TlbComparison):

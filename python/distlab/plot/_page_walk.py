@@ -39,7 +39,7 @@ def page_walk(translation: Any, ax: Axes | None = None) -> Axes:
     """
     from ..memory import Translation
 
-    given.an(Translation, translation, "translation")
+    given.instance(Translation, translation, "translation")
     count = max(len(translation.indices), 1)
     ax = given.axes(ax, (max(6.4, 1.75 * (count + 1) + 0.6), 3.9))
     ax.set_axis_off()

@@ -38,7 +38,7 @@ def plan(faults: Iterable[Any], ax: Axes | None = None, *, until: Duration | Non
     faults : Plan, or iterable of (duration, fault)
         The plan.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     until : duration, optional
         The end of the time axis; shortly after the last fault by default. A fault that is never repaired extends to it.
 
@@ -56,11 +56,11 @@ def plan(faults: Iterable[Any], ax: Axes | None = None, *, until: Duration | Non
     """
     expect(LIST, faults=faults)
     given.check_common(ax)
-    strikes = Plan(faults).strikes
-    last = max((at for begin, end, _ in strikes for at in (begin, end) if math.isfinite(at)), default=1.0)
+    episodes = Plan(faults).episodes
+    last = max((at for begin, end, _ in episodes for at in (begin, end) if math.isfinite(at)), default=1.0)
     end = 1.03 * last if until is None else seconds(nanoseconds(until, "until"))
     lanes: dict[str, list[tuple[float, float, str]]] = {}
-    for start, stop, fault in strikes:
+    for start, stop, fault in episodes:
         hit = named(fault)
         kind = fault if isinstance(fault, str) else str(next(iter(fault)))
         lanes.setdefault(hit[0] if len(hit) == 1 else NETWORK, []).append((start, min(stop, end), kind))

@@ -20,7 +20,7 @@ Floats = NDArray[np.float64]
 OK, FAIL, INFO = 0, 1, 2
 """The codes of a load's ``status``: succeeded, failed, and unknown outcome."""
 
-NOBODY = 0xFFFF_FFFF
+NO_NODE = 0xFFFF_FFFF
 """The ``peer`` of a row that involves only one node."""
 
 UP = ("start", "recover")
@@ -130,7 +130,7 @@ class Trace:
             return source
         source = columns_of(source, "trace")
         node = np.asarray(column(source, "node"), dtype=np.int64)
-        seen = int(node[node != NOBODY].max(initial=-1)) + 1
+        seen = int(node[node != NO_NODE].max(initial=-1)) + 1
         names = tuple(str(it) for it in column(source, "names", [f"n{i}" for i in range(seen)]))
         return cls(
             time=np.asarray(column(source, "time"), dtype=np.float64),

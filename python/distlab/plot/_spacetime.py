@@ -19,7 +19,7 @@ from . import _style as style
 from ._arrows import DENSE, Messages, colours_of, draw_messages, lines_of, messages_of
 from ._causality import chain_of, cuts_of, event_of, order_of
 from ._overlays import Cone, cone_of, draw_chain, draw_cone, draw_cuts
-from ._records import NOBODY, UP, FaultInterval, Trace, fault_intervals
+from ._records import NO_NODE, UP, FaultInterval, Trace, fault_intervals
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -106,7 +106,7 @@ def spacetime(
         The start and end of the part to draw, in seconds (in Lamport timestamps with ``axis="order"``); by default the
         whole trace.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     nodes : collection of str, optional
         The nodes to draw, from top to bottom; all by default. Messages from or to other nodes are left out.
     kinds : collection of str
@@ -272,7 +272,7 @@ def lane_breaks(rows: Trace) -> list[tuple[int, int, int, str]]:
     """Return the outages as (node, first row, last row or -1 if it has not ended, "down" or "paused")."""
     found: list[tuple[int, int, int, str]] = []
     begun: dict[int, tuple[int, str]] = {}
-    for i in np.flatnonzero(np.isin(rows.kind, ["crash", "pause", "resume", *UP]) & (rows.node != NOBODY)).tolist():
+    for i in np.flatnonzero(np.isin(rows.kind, ["crash", "pause", "resume", *UP]) & (rows.node != NO_NODE)).tolist():
         node, kind = int(rows.node[i]), str(rows.kind[i])
         if node in begun:
             since, state = begun.pop(node)
@@ -315,7 +315,7 @@ def _draw_lanes(ax: Axes, rows: Trace, lanes: list[int], begin: float, end: floa
 def _draw_marks(
     ax: Axes, rows: Trace, lanes: list[int], begin: float, end: float, kinds: Iterable[str], scale: float
 ) -> None:
-    inside = (rows.time >= begin) & (rows.time <= end) & (rows.node != NOBODY)
+    inside = (rows.time >= begin) & (rows.time <= end) & (rows.node != NO_NODE)
     for kind in kinds:
         marker, colour, name = MARKS[kind]
         here = np.flatnonzero(inside & (rows.kind == kind) & np.isin(rows.node, lanes))

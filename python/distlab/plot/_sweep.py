@@ -48,7 +48,7 @@ def sweep(
     by : str, optional
         Another parameter: draw one line for each of its values.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     value : str, optional
         The result that a heat map shows; the first one by default.
     **options

@@ -55,7 +55,7 @@ def timeline(
         node's role or term, in order of time; and optionally the list ``names`` of the nodes. For a cluster or a trace,
         these columns come from :func:`role_changes`. Nodes without a row are not drawn.
     ax : matplotlib.axes.Axes, optional
-        Where to draw; a new figure otherwise.
+        The axes to draw on; by default those of a new figure.
     faults : iterable of (start, end, label)
         The faults to shade, with times in seconds; see :func:`fault_intervals`.
     until : float, optional

@@ -45,8 +45,8 @@ def timetable(found: Timetable, ax: Axes | None = None, *, title: str | None = N
     """
     from ..memory import Timetable
 
-    given.an(Timetable, found, "found")
-    title = given.words(title, "title")
+    given.instance(Timetable, found, "found")
+    title = given.optional_text(title, "title")
     names: list[Any] = [*found.processes, None]
     columns = found.columns()
     unit, scale = _unit(found.total_ns)

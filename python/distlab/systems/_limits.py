@@ -12,16 +12,16 @@ from ..cluster import Cluster
 from ..cluster.network import Network
 from ..errors import ParameterError
 
-__all__ = ["MOST_NODES", "allow_recovery", "identical", "limited_names", "loss_of", "narrow"]
+__all__ = ["MAX_NODES", "allow_recovery", "identical", "limited_names", "loss_of", "narrow"]
 
-MOST_NODES = 100_000
+MAX_NODES = 100_000
 """Maximum number of nodes of one kind. The simulator needs a few kilobytes for each."""
 
-LONGEST_RECOVERY = 10 * 365 * 86_400 * units.SECOND
+MAX_RECOVERY = 10 * 365 * 86_400 * units.SECOND
 """Upper limit of a derived ``heals``, so that deadlines stay within the range of simulated time."""
 
 
-def limited_names(value: int | Sequence[str], parameter: str, most: int = MOST_NODES, prefix: str = "n") -> list[str]:
+def limited_names(value: int | Sequence[str], parameter: str, most: int = MAX_NODES, prefix: str = "n") -> list[str]:
     """Return the names of nodes as ``units.names`` does, but at most ``most`` of them."""
     if isinstance(value, Integral) and int(value) > most:
         units.count(value, parameter, most=most)
@@ -45,7 +45,7 @@ def narrow(cluster: Cluster, **changes: Any) -> None:
 def allow_recovery(cluster: Cluster, needed_ns: int) -> None:
     """Extend the recovery deadline ``tolerance.heals`` if the cluster's timers need longer to recover from faults."""
     if needed_ns > units.positive(cluster.tolerance.heals, "heals"):
-        narrow(cluster, heals=units.seconds(min(needed_ns, LONGEST_RECOVERY)))
+        narrow(cluster, heals=units.seconds(min(needed_ns, MAX_RECOVERY)))
 
 
 def loss_of(network: Network | None) -> float:

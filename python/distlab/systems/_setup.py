@@ -29,7 +29,7 @@ def call_now(cluster: Cluster, calls: Sequence[tuple[str, Any]]) -> list[int]:
     world = cluster._world
     numbers = [world.call(node, call) for node, call in calls]
     ids = sorted(it["id"] for it in world.pending(False) if it["kind"] == "call")[-len(calls) :]
-    with cluster._explained():
+    with cluster._annotating_violations():
         for event in ids:
             world.deliver(event)
         for waiting in world.pending(False):

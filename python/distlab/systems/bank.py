@@ -11,7 +11,7 @@ from .._core import nanoseconds
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
-from ..cluster.provocation import Limit
+from ..cluster.scenarios import Limit
 from ..cluster.snapshot import Snapshot
 from ..cluster.tolerance import CLOCKS, DELAYS, Tolerance
 from ..cluster.workload import Load, think_time
@@ -25,7 +25,7 @@ from ..cluster.workload_options import (
 )
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
-from .sizes import MOST_CLIENTS, limited_names
+from .sizes import MAX_CLIENTS, limited_names
 
 __all__ = ["Bank"]
 
@@ -65,7 +65,9 @@ class Bank(Cluster):
     """
 
     _protocol = "bank"
-    _limit = Limit(("lossy",), options={"nodes": 3, "balance": 100}, check=lambda bank: _check_total(bank, 300))
+    _breaking_point = Limit(
+        ("lossy",), options={"nodes": 3, "balance": 100}, check=lambda bank: _check_total(bank, 300)
+    )
     tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
 
     @aliases(accounts="nodes")
@@ -77,7 +79,7 @@ class Bank(Cluster):
         every: Duration = "1ms",
         **options: Unpack[ClusterOptions],
     ) -> None:
-        names = limited_names(nodes, "nodes", most=MOST_CLIENTS)
+        names = limited_names(nodes, "nodes", most=MAX_CLIENTS)
         if isinstance(balance, Mapping):
             if set(balance) != set(names):
                 raise ParameterError("balance", dict(balance), f"an amount for each of {names}")
@@ -167,4 +169,4 @@ class Bank(Cluster):
 def _check_total(bank: Bank, money: int) -> None:
     """Raise an error if the bank's total differs from ``money``."""
     if bank.total != money:
-        raise bank._complained("money is kept", f"there is {bank.total} of {money}")
+        raise bank._violation("money is kept", f"there is {bank.total} of {money}")

@@ -14,7 +14,7 @@ from .._aliases import aliases
 from .._saved import savable
 from ..cluster import Cluster
 from ..cluster.options import ClusterOptions, as_data
-from ..cluster.provocation import Limit, Provocation
+from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import Tolerance
 from ..errors import ParameterError
 from ..units import Duration
@@ -121,12 +121,12 @@ class Generals(Cluster):
     """
 
     _protocol = "generals"
-    _limit = Limit(options={"nodes": 4}, weaker={"nodes": 3}, promise="a traitor among four")
+    _breaking_point = Limit(options={"nodes": 4}, weaker={"nodes": 3}, promise="a traitor among four")
     tolerance = Tolerance(heals="24h", idle=("undecided",))  # its only faults are its traitors
     _kept = ("_anybody", "_config", "_settings", "_traitors")
     mutants: ClassVar[tuple[str, ...]] = ("trust_commander", "count_all")
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
-        "count_all": Provocation({"nodes": 7, "rounds": 2}),
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        "count_all": MutantScenario({"nodes": 7, "rounds": 2}),
     }
     _traitors: list[str]
     _anybody: int | None = None  # the number of traitors, if the user did not name them
@@ -180,7 +180,7 @@ class Generals(Cluster):
     ) -> Generals:
         """Return a new cluster with another configuration."""
         cluster = object.__new__(type(self))
-        cluster._config, cluster._traitors, cluster._deeds = config, config["traitors"], []
+        cluster._config, cluster._traitors, cluster._recorded_calls = config, config["traitors"], []
         cluster._begin(settings, self._nodes(config, scripts))
         return cluster
 

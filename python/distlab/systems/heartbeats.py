@@ -10,7 +10,7 @@ from .. import units
 from .._aliases import aliases
 from ..cluster.options import ClusterOptions
 from ..cluster.plan import Plan
-from ..cluster.provocation import Limit, Provocation
+from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names, loss_of, narrow
@@ -73,7 +73,7 @@ class Heartbeats(DetectingCluster):
     _protocol = "heartbeats"
     _kept = ("_is_told",)
     # Only the perfect detector guarantees accuracy.
-    _limit = Limit(
+    _breaking_point = Limit(
         ("partition",),
         options={"detector": Told("10ms")},
         weaker={"detector": Timeout("2s", heartbeat="1s")},
@@ -86,14 +86,14 @@ class Heartbeats(DetectingCluster):
         idle=("suspected",),
     )
     mutants: ClassVar[tuple[str, ...]] = ("ignore_lives", "count_pauses")
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
         # A node restarts before its crash is reported.
-        "ignore_lives": Provocation(
+        "ignore_lives": MutantScenario(
             {"detector": Told("10ms"), "heartbeat": "1ms"},
             Plan([(1, {"crash": {"node": "n1"}}), (1.004, {"recover": {"node": "n1"}})]),
             within=(),
         ),
-        "count_pauses": Provocation(
+        "count_pauses": MutantScenario(
             {"detector": Phi(8), "heartbeat": "100ms"},
             Plan([(2, {"pause": {"node": "n1"}}), (5, {"resume": {"node": "n1"}})]),
             within=(),
@@ -137,4 +137,4 @@ def _check_accuracy(beats: Heartbeats) -> None:
     """Raise an error if a node that has never been down was suspected."""
     quality = beats.quality()
     if falsely_suspected := {*quality.suspicions["subject"]} - {*quality.crashes["node"]}:
-        raise beats._complained("accuracy", f"{min(falsely_suspected)} was suspected, and has never been down")
+        raise beats._violation("accuracy", f"{min(falsely_suspected)} was suspected, and has never been down")

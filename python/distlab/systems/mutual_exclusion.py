@@ -15,7 +15,7 @@ from ..cluster import Cluster, Op
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
 from ..cluster.plan import Plan
-from ..cluster.provocation import Limit, Provocation
+from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import CLOCKS, DELAYS, Tolerance
 from ..cluster.workload import Load
 from ..cluster.workload_options import (
@@ -98,12 +98,12 @@ class MutualExclusion(Cluster):
     """
 
     _protocol = "mutual_exclusion"
-    _limit = Limit(("crash",))
+    _breaking_point = Limit(("crash",))
     tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
-        **dict.fromkeys(("answer_inside", "ignore_ties"), Provocation({"algorithm": "ricart_agrawala"})),
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        **dict.fromkeys(("answer_inside", "ignore_ties"), MutantScenario({"algorithm": "ricart_agrawala"})),
         # A node restarts while another node, whose request it has acknowledged, is in the critical section.
-        "forget_restart": Provocation(
+        "forget_restart": MutantScenario(
             {"hold": "50ms"}, Plan([(1, {"crash": {"node": "n1"}}), (1.001, {"recover": {"node": "n1"}})]), within=()
         ),
     }

@@ -12,7 +12,7 @@ from .. import units
 from .._aliases import aliases
 from ..cluster import Cluster
 from ..cluster.options import ClusterOptions
-from ..cluster.provocation import Limit, Provocation
+from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterError
 from ..units import Duration
@@ -102,7 +102,7 @@ class Pbft(StoreCluster):
 
     _protocol = "pbft"
     _request_kinds = PHASES
-    _limit = Limit(("lie",), options={"nodes": 4}, weaker={"nodes": 3})
+    _breaking_point = Limit(("lie",), options={"nodes": 4}, weaker={"nodes": 3})
     _roles = ("primary",)
     _kept = ("_client_config", "_servers")
     tolerance = Tolerance(
@@ -120,9 +120,9 @@ class Pbft(StoreCluster):
         "no_dedup",
         "forget_votes",
     )
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
-        "first_answer": Provocation(begin=lie_to_clients, within=()),
-        "trust_primary": Provocation(begin=lie_about_requests, within=()),
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        "first_answer": MutantScenario(begin=lie_to_clients, within=()),
+        "trust_primary": MutantScenario(begin=lie_about_requests, within=()),
     }
 
     @aliases(two_faced="equivocate")

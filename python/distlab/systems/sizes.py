@@ -11,9 +11,9 @@ from ..errors import ParameterError
 
 __all__ = [
     "KEY_ENTRIES",
-    "MOST_CLIENTS",
-    "MOST_ENTRIES",
-    "MOST_PEERS",
+    "MAX_CLIENTS",
+    "MAX_ENTRIES",
+    "MAX_PEERS",
     "check_placement",
     "check_width",
     "client_names",
@@ -21,23 +21,23 @@ __all__ = [
     "new_clients",
 ]
 
-MOST_ENTRIES = 10**8
+MAX_ENTRIES = 10**8
 """The maximum total number of entries in the configurations of all servers, or of all clients of a workload."""
 
-MOST_PEERS = 10_000
+MAX_PEERS = 10_000
 """The maximum number of nodes if each has a list of all the others."""
 
-MOST_CLIENTS = 100_000
+MAX_CLIENTS = 100_000
 """The maximum number of clients of a workload, and of nodes that have no list of the others."""
 
-MOST_WIDTH = 10_000
+MAX_WIDTH = 10_000
 """The maximum number of keys in a transaction of a workload."""
 
 KEY_ENTRIES = 16
 """The memory for a key or a service in a configuration, in multiples of an entry in a list of nodes."""
 
 
-def limited_names(value: int | Sequence[str], parameter: str, prefix: str = "n", most: int = MOST_PEERS) -> list[str]:
+def limited_names(value: int | Sequence[str], parameter: str, prefix: str = "n", most: int = MAX_PEERS) -> list[str]:
     """Return names as ``units.names`` does, but refuse more than ``most``."""
     if isinstance(value, Integral):
         units.count(value, parameter, most=most)
@@ -49,7 +49,7 @@ def limited_names(value: int | Sequence[str], parameter: str, prefix: str = "n",
 
 def client_names(value: int | Sequence[str] | None, entries: int, parameter: str = "clients") -> list[str]:
     """Return the names of clients (one by default), each of which has a configuration with this many entries."""
-    return limited_names(1 if value is None else value, parameter, "c", min(MOST_CLIENTS, MOST_ENTRIES // entries))
+    return limited_names(1 if value is None else value, parameter, "c", min(MAX_CLIENTS, MAX_ENTRIES // entries))
 
 
 def new_clients(names: Sequence[str], servers: Sequence[str], world: World) -> list[str]:
@@ -61,11 +61,11 @@ def new_clients(names: Sequence[str], servers: Sequence[str], world: World) -> l
 
 def check_placement(placement: Sized, nodes: int) -> None:
     """Refuse a placement of keys that is too large for each of this many nodes to have a copy."""
-    if len(placement) > (most := MOST_ENTRIES // (KEY_ENTRIES * nodes)):
+    if len(placement) > (most := MAX_ENTRIES // (KEY_ENTRIES * nodes)):
         raise ParameterError("placement", len(placement), f"at most {most:,} keys: each of {nodes:,} nodes has a copy")
 
 
 def check_width(width: int | tuple[int, int]) -> None:
-    """Refuse transactions of more than `MOST_WIDTH` keys."""
+    """Refuse transactions of more than `MAX_WIDTH` keys."""
     for it in width if isinstance(width, tuple) else (width,):
-        units.count(it, "width", most=MOST_WIDTH)
+        units.count(it, "width", most=MAX_WIDTH)

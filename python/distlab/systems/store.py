@@ -12,7 +12,7 @@ from ..cluster.journal import journaled
 from ..cluster.workload import Commands, Load, for_machine
 from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ..errors import ParameterError, ParameterTypeError
-from ._limits import MOST_NODES, identical, limited_names
+from ._limits import MAX_NODES, identical, limited_names
 
 __all__ = ["ClientCluster", "StoreClient", "StoreCluster", "contents", "machine_kind", "machine_spec", "operation"]
 
@@ -203,7 +203,7 @@ class ClientCluster(Cluster):
         >>> load.counts()
         {'ok': 1000, 'fail': 0, 'info': 0}
         """
-        most = min(MOST_NODES, MAX_PAIRS // max(len(self._servers), 1))
+        most = min(MAX_NODES, MAX_PAIRS // max(len(self._servers), 1))
         names = self._client_nodes(limited_names(1 if clients is None else clients, "clients", most, "c"))
         earlier = len(self._world.outcomes()["called_ns"])
         keys, reads, mix, limit = options["keys"], options["reads"], options["mix"], options["limit"]

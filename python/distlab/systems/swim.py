@@ -12,7 +12,7 @@ from .._core import nanoseconds
 from ..cluster.journal import journaled
 from ..cluster.options import ClusterOptions
 from ..cluster.plan import Plan
-from ..cluster.provocation import Limit, Provocation
+from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterError
 from ..units import Duration
@@ -99,7 +99,7 @@ class Swim(DetectingCluster):
     """
 
     _protocol = "swim"
-    _limit = Limit(("lie",), within=("crash",), options={"nodes": 5})
+    _breaking_point = Limit(("lie",), within=("crash",), options={"nodes": 5})
     _suspects = "declares dead"
     _kept = ("_config",)
     tolerance = Tolerance(
@@ -109,8 +109,8 @@ class Swim(DetectingCluster):
         idle=("suspected", "dead"),
     )
     mutants: ClassVar[tuple[str, ...]] = ("forget_lives", "believe_the_last", "never_refute", "leave_the_dead")
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
-        "forget_lives": Provocation(
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        "forget_lives": MutantScenario(
             {"nodes": 5},
             Plan(
                 [
@@ -120,12 +120,12 @@ class Swim(DetectingCluster):
             ),
             within=(),
         ),
-        "leave_the_dead": Provocation(
+        "leave_the_dead": MutantScenario(
             {"nodes": 4, "alpha": 1, "beta": 1},
             Plan([(1, {"partition": {"groups": [["n0", "n1"], ["n2", "n3"]]}}), (9.9, "heal")]),
             within=(),
         ),
-        "never_refute": Provocation(
+        "never_refute": MutantScenario(
             {"nodes": 4, "alpha": 1, "beta": 1},
             Plan([(1, {"isolate": {"node": "n1"}}), (9.9, "heal")]),
             within=(),

@@ -17,7 +17,7 @@ from ..checkers.records import Trace
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
-from ..cluster.provocation import Limit, Provocation
+from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import ALL, CLOCKS, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterError, ParameterTypeError
 from ..exploring.exploration import Exploration
@@ -271,7 +271,7 @@ class Tcp(Cluster):
     """
 
     _protocol = "tcp"
-    _limit = Limit(("crash",), within=("lossy",), options=_TRANSFER)
+    _breaking_point = Limit(("crash",), within=("lossy",), options=_TRANSFER)
 
     tolerance = Tolerance(
         hazards=(*DELAYS, *LOSSES, "duplicates", *CLOCKS),  # a crashed host loses its connection
@@ -283,11 +283,11 @@ class Tcp(Cluster):
     _kept = ("_has_default_programs",)
     _has_default_programs = False
     mutants: ClassVar[tuple[str, ...]] = ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early", "ignore_window")
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
         **dict.fromkeys(
-            ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early"), Provocation(_LOSSY_TRANSFER, within=())
+            ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early"), MutantScenario(_LOSSY_TRANSFER, within=())
         ),
-        "ignore_window": Provocation(_UNREAD, within=()),
+        "ignore_window": MutantScenario(_UNREAD, within=()),
     }
 
     @aliases(least="min_rto", most="max_rto", tries="syn_retries", repeats="data_retries")
@@ -346,12 +346,12 @@ class Tcp(Cluster):
         for name, program in steps.items():
             for step in program:
                 self.call(name, {"tcp": step})
-        self._deeds.clear()  # the programs belong to the constructor, not to the journal
+        self._recorded_calls.clear()  # the programs belong to the constructor, not to the journal
         self._has_default_programs = a is None
         if (tolerance := _narrowed(self.tolerance, config)) != self.tolerance:
             self.tolerance = tolerance
 
-    def _put_clients(self, start: float, until: float) -> None:
+    def _start_fault_workload(self, start: float, until: float) -> None:
         """Append a second connection to the default programs, which end before most faults begin."""
         if not self._has_default_programs or self.tolerance.load is None:
             return

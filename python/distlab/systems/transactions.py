@@ -18,7 +18,7 @@ from ..cluster import Cluster, Op
 from ..cluster.journal import journaled
 from ..cluster.network import Disk, Network
 from ..cluster.options import ClusterOptions
-from ..cluster.provocation import Limit, Provocation
+from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ..cluster.workload import YCSB, Load, Zipf
 from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
@@ -47,16 +47,16 @@ MUTANTS = (
 
 _SYNCS = {"disk": Disk(sync=("0ms", "8ms"))}
 
-PROVOKED: Mapping[str, Provocation] = {
-    "skip_graph": Provocation({"batch": "10ms", "policy": "all"}),
-    "skip_pending": Provocation({"control": "timestamp"}),
-    "skip_readers": Provocation({"control": "timestamp"}),
-    "unlock_early": Provocation({"control": "2pl"}),
-    "skip_upgrade": Provocation({"control": "2pl"}),
-    "ignore_wound": Provocation({"control": "2pl", "deadlock": "wound_wait"}),
-    "timeout_without_abort": Provocation({"control": "2pl", "deadlock": "timeout"}),
-    "vote_before_sync": Provocation({"control": "2pl", **_SYNCS}),
-    "commit_on_first_vote": Provocation({"control": "2pl"}),
+PROVOKED: Mapping[str, MutantScenario] = {
+    "skip_graph": MutantScenario({"batch": "10ms", "policy": "all"}),
+    "skip_pending": MutantScenario({"control": "timestamp"}),
+    "skip_readers": MutantScenario({"control": "timestamp"}),
+    "unlock_early": MutantScenario({"control": "2pl"}),
+    "skip_upgrade": MutantScenario({"control": "2pl"}),
+    "ignore_wound": MutantScenario({"control": "2pl", "deadlock": "wound_wait"}),
+    "timeout_without_abort": MutantScenario({"control": "2pl", "deadlock": "timeout"}),
+    "vote_before_sync": MutantScenario({"control": "2pl", **_SYNCS}),
+    "commit_on_first_vote": MutantScenario({"control": "2pl"}),
 }
 """The scenarios that expose the mutants which the default configuration does not."""
 
@@ -239,7 +239,7 @@ class Transactions(Cluster):
 
     mutants = MUTANTS
     _protocol = "concurrency_control"
-    _limit = Limit(("disk_lies",), within=("crash",))
+    _breaking_point = Limit(("disk_lies",), within=("crash",))
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
         most_down=ALL,
@@ -248,7 +248,7 @@ class Transactions(Cluster):
         load={"clients": 4, "rate": 60.0, "keys": 5, "mix": {"read": 0.3, "update": 0.3, "read_modify_write": 0.4}},
         amid={"with transactions prepared": Amid("prepared"), "with transactions to finish": Amid("unfinished")},
     )
-    _provoked = PROVOKED
+    _mutant_scenarios = PROVOKED
 
     @aliases(attempts="tries", retry="timeout")
     def __init__(
@@ -336,7 +336,7 @@ class Transactions(Cluster):
             self._config = node["config"]
         self._servers = list(self._config["servers"])
 
-    def _promised(self) -> str | None:
+    def _consistency_model(self) -> str | None:
         return None if self._config["control"] == "nothing" else self.tolerance.consistent
 
     def value(self, key: str) -> Any:

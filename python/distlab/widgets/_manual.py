@@ -68,7 +68,7 @@ class ManualRecording(Recording):
     def _perform(self, caption: str, act: Action) -> None:
         before, self._caption = self.position, caption
         try:
-            with self.cluster._explained():
+            with self.cluster._annotating_violations():
                 act(self.cluster)
         except InvariantViolation as violation:
             self.stopped = str(violation).splitlines()[0]

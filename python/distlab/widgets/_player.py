@@ -392,7 +392,7 @@ class Player(Picture):
             return
         recording = Recording(cluster, self._tables, sent_ns)
         assert callable(act)
-        with cluster._explained():
+        with cluster._annotating_violations():
             act(cluster)
         recording.begin(True)
         span = root.recording.end_ns - self._start_ns
@@ -493,7 +493,7 @@ class Player(Picture):
         branch : str, optional
             The branch; the first by default.
         ax : matplotlib.axes.Axes, optional
-            Where to draw; a new figure otherwise.
+            The axes to draw on; by default those of a new figure.
         **options
             As for :func:`distlab.plot.cluster_ring`.
 

@@ -15,7 +15,7 @@ import numpy as np
 
 from ..cluster.portrait import LogPortrait, Portrait
 from ..errors import InvariantViolation
-from ..plot._records import NOBODY
+from ..plot._records import NO_NODE
 from . import _encode
 from ._observed_world import ObservedWorld
 
@@ -86,13 +86,13 @@ class Runner:
         self._world = cluster._world
         self._world.set_trace("full")
         self._world.clear_trace()
-        self._handled, self._planned = self._world.events, len(cluster._agenda)
+        self._handled, self._planned = self._world.events, len(cluster._scheduled)
 
     def run(self, until_ns: int | None, most: int) -> bool:
         """Run until ``until_ns`` (None for no limit) or position ``most``. Return whether that position was reached."""
         end_ns = FOREVER if until_ns is None else until_ns
         try:
-            return self.cluster._through_agenda(end_ns, lambda it: self._steps(it, most))
+            return self.cluster._run_with_callbacks(end_ns, lambda it: self._steps(it, most))
         except InvariantViolation as violation:
             self.stopped = str(violation).splitlines()[0]
             self._poll()
@@ -118,7 +118,7 @@ class Runner:
 
     def _poll(self, force: bool = False) -> bool:
         """Advance the position if anything has happened or ``force`` is set. Return whether it advanced."""
-        columns, handled, planned = self._world.trace(), self._world.events, len(self.cluster._agenda)
+        columns, handled, planned = self._world.trace(), self._world.events, len(self.cluster._scheduled)
         # A scheduled callback can change anything, and an input that was queued for a busy CPU may add no trace row.
         unseen = force or planned != self._planned or not len(columns["kind"])
         if unseen and not force and (handled, planned) == (self._handled, self._planned):
@@ -195,7 +195,7 @@ class Recording(Runner):
     def next_ns(self) -> int | None:
         """The time of the next pending event, or None if there is none."""
         waiting = [row["at_ns"] for row in self._world.pending(False)[:1]]
-        return min(waiting + [at_ns for at_ns, *_ in self.cluster._agenda[:1]], default=None)
+        return min(waiting + [at_ns for at_ns, *_ in self.cluster._scheduled[:1]], default=None)
 
     def begin(self, done: bool) -> None:
         """Take the first checkpoint. If ``done`` is set, an action was just applied, and is recorded first."""
@@ -225,7 +225,7 @@ class Recording(Runner):
         cluster = runner.cluster
         later = position == self.position or time_ns < self.times_ns[position]
         if later and time_ns > cluster._world.now and not runner.stopped:
-            cluster._through_agenda(time_ns, lambda until: bool(cluster._world.run_until(until)) and False)
+            cluster._run_with_callbacks(time_ns, lambda until: bool(cluster._world.run_until(until)) and False)
         runner._world.clear_trace()
         return cluster, self._sent_before(position)
 
@@ -409,7 +409,7 @@ class Recording(Runner):
             table = np.asarray(rows, np.int64).reshape(len(rows), len(fields.split()))
             for i, name in enumerate(fields.split()):
                 values = table[:, i]
-                columns[f"{group}_{name}"] = _encode.column(np.where(values < 0, NOBODY, values))
+                columns[f"{group}_{name}"] = _encode.column(np.where(values < 0, NO_NODE, values))
         columns["entry"] = _encode.column(np.asarray(self._entries, np.int64))
         return {
             "start": self.start_ns / 1e9,

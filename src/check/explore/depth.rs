@@ -26,7 +26,7 @@ use super::visited::{Key, TableSize, Visited};
 const STEPS_PER_UPDATE: usize = 32;
 
 /// The visited set. With a depth limit it also stores the smallest depth at which each state was reached.
-enum Seen<K> {
+enum VisitedSet<K> {
     Keys(Visited<K>),
     WithDepths(HashTable<(K, u32)>),
 }
@@ -43,7 +43,7 @@ enum Visit {
     Known,
 }
 
-impl<K: Key> Seen<K> {
+impl<K: Key> VisitedSet<K> {
     fn contains(&self, key: K) -> bool {
         match self {
             Self::Keys(visited) => visited.contains(key),
@@ -94,7 +94,7 @@ struct Frame<M: Model> {
 
 struct Depth<'a, M: Model, K> {
     config: &'a Config<'a, M>,
-    seen: Seen<K>,
+    seen: VisitedSet<K>,
     stack: Vec<Frame<M>>,
     spare: Vec<Vec<M::Action>>,
     stored: Option<StoredGraph<M, K>>,
@@ -116,7 +116,11 @@ impl<'a, M: Model, K: Key> Depth<'a, M, K> {
         let limited = config.options.limits.depth.is_some();
         Self {
             config,
-            seen: if limited { Seen::WithDepths(HashTable::new()) } else { Seen::Keys(Visited::new()) },
+            seen: if limited {
+                VisitedSet::WithDepths(HashTable::new())
+            } else {
+                VisitedSet::Keys(Visited::new())
+            },
             stack: Vec::new(),
             spare: Vec::new(),
             stored: config.stores_graph().then(StoredGraph::new),
@@ -377,9 +381,9 @@ impl<'a, M: Model, K: Key> Depth<'a, M, K> {
     /// Returns the memory use in bytes with `distinct` states in the visited set.
     fn bytes(&self, distinct: u64) -> u64 {
         let table = match self.seen {
-            Seen::Keys(_) => self.table.clone().bytes(distinct),
+            VisitedSet::Keys(_) => self.table.clone().bytes(distinct),
             // The table doubles when it is 7/8 full, and has one control byte per entry.
-            Seen::WithDepths(_) => {
+            VisitedSet::WithDepths(_) => {
                 (distinct * 8 / 7 + 1).next_power_of_two() * (size_of::<(K, u32)>() as u64 + 1)
             }
         };

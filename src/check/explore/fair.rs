@@ -45,7 +45,7 @@ pub(super) struct Lasso {
 const NO_STATE: u32 = u32::MAX;
 
 /// The predecessor of a state, and the edge from it.
-type Via = (u32, Edge);
+type Predecessor = (u32, Edge);
 
 impl Transitions {
     /// Builds the adjacency lists. The first `initial` states are the initial ones, and `steps` must be
@@ -110,7 +110,7 @@ impl Transitions {
         &self,
         starts: impl Iterator<Item = u32>,
         inside: impl Fn(u32) -> bool,
-    ) -> (Vec<u32>, Vec<Option<Via>>) {
+    ) -> (Vec<u32>, Vec<Option<Predecessor>>) {
         let mut via = vec![None; self.expanded.len()];
         let mut order: Vec<u32> = starts.collect();
         for start in &order {
@@ -132,7 +132,7 @@ impl Transitions {
     }
 
     /// Returns the first state and the edges of the path to `state`.
-    fn path_to(&self, state: u32, via: &[Option<Via>]) -> (u32, Vec<Edge>) {
+    fn path_to(&self, state: u32, via: &[Option<Predecessor>]) -> (u32, Vec<Edge>) {
         let (mut at, mut path) = (state, Vec::new());
         while let Some((from, edge)) = via[at as usize].filter(|(from, _)| *from != NO_STATE) {
             path.push(edge);
@@ -143,7 +143,12 @@ impl Transitions {
     }
 
     /// Returns the number of each state's strongly connected component (Tarjan 1972, with an explicit stack).
-    fn components(&self, order: &[u32], via: &[Option<Via>], without: impl Fn(u32) -> bool) -> Vec<u32> {
+    fn components(
+        &self,
+        order: &[u32],
+        via: &[Option<Predecessor>],
+        without: impl Fn(u32) -> bool,
+    ) -> Vec<u32> {
         let states = self.expanded.len();
         let (mut component, mut index, mut low) =
             (vec![NO_STATE; states], vec![0u32; states], vec![0u32; states]);
@@ -256,7 +261,7 @@ impl Transitions {
     /// Returns a shortest non-empty path from `from` to `to`.
     fn shortest_path(&self, from: u32, to: u32, inside: impl Fn(u32) -> bool) -> Vec<Edge> {
         let mut queue: VecDeque<u32> = VecDeque::from([from]);
-        let mut via: Vec<Option<Via>> = vec![None; self.expanded.len()];
+        let mut via: Vec<Option<Predecessor>> = vec![None; self.expanded.len()];
         while let Some(state) = queue.pop_front() {
             for edge in self.steps(state).filter(|edge| inside(edge.to)) {
                 if edge.to == to {

@@ -1,6 +1,6 @@
 //! The outcomes, races, deadlocks and leaks that a search has found, each with the shortest schedule for it.
 
-use distlab_go::runtime::{Deadlock, End, Found, Leak, AccessKind, Program, Race, State, Step};
+use distlab_go::runtime::{AccessKind, Deadlock, End, Found, Leak, Program, Race, State, Step};
 use distlab_sim::SortedMap;
 
 use super::schedule::Schedule;
@@ -44,7 +44,7 @@ pub struct Findings {
 
 /// The findings as lists, each with the schedule that leads to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Shown {
+pub struct FindingLists {
     /// The possible outcomes of the program.
     pub outcomes: Vec<(Outcome, Vec<Step>)>,
     /// The data races.
@@ -126,11 +126,11 @@ impl Findings {
     }
 
     /// Converts the findings to lists with their schedules.
-    pub fn show(self) -> Shown {
+    pub fn show(self) -> FindingLists {
         fn list<K, V>(findings: SortedMap<K, (Schedule, V)>) -> Vec<(V, Vec<Step>)> {
             findings.into_values().map(|(schedule, it)| (it, schedule.steps())).collect()
         }
-        Shown {
+        FindingLists {
             outcomes: self.outcomes.into_iter().map(|(it, schedule)| (it, schedule.steps())).collect(),
             races: list(self.races),
             deadlocks: list(self.deadlocks),

@@ -12,7 +12,9 @@ mod simplify;
 #[cfg(test)]
 mod tests;
 
-pub use findings::{Findings, Outcome, Shown};
+#[doc(hidden)]
+pub use self::FindingLists as Shown;
+pub use findings::{FindingLists, Findings, Outcome};
 pub use model::{Explored, Failure, explore};
 #[doc(hidden)]
 pub use sample::Scheduler as Lots;

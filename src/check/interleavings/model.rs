@@ -3,7 +3,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use distlab_go::runtime::{Error, Found, Host, NoHost, Program, State, Step};
 
-use super::findings::{Findings, Outcome, Shown};
+use super::findings::{FindingLists, Findings, Outcome};
 use super::schedule::Schedule;
 use crate::explore::{Model, Options, Progress, Property, Stopped};
 
@@ -36,7 +36,7 @@ struct Reached {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explored {
     /// The outcomes, races, deadlocks and leaks that were found.
-    pub shown: Shown,
+    pub shown: FindingLists,
     /// Number of distinct states.
     pub distinct: u64,
     /// Number of generated states, including duplicates.
@@ -92,7 +92,9 @@ impl Goroutines<'_> {
     fn go(&self, state: &mut State, step: Step) -> Result<Found, Error> {
         match &self.host {
             None => state.apply(self.program, &mut NoHost, step),
-            Some(host) => state.apply(self.program, *host.lock().unwrap_or_else(PoisonError::into_inner), step),
+            Some(host) => {
+                state.apply(self.program, *host.lock().unwrap_or_else(PoisonError::into_inner), step)
+            }
         }
     }
 }

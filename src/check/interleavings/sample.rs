@@ -8,7 +8,7 @@
 use distlab_go::runtime::{Error, Host, Program, State, Step};
 use distlab_sim::{Fingerprint, SortedMap};
 
-use super::findings::{Findings, Outcome, Shown};
+use super::findings::{FindingLists, Findings, Outcome};
 use super::schedule::Schedule;
 
 /// The random scheduler that picks each step.
@@ -24,7 +24,7 @@ pub enum Scheduler {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sampled {
     /// The outcomes, races, deadlocks and leaks that were found.
-    pub shown: Shown,
+    pub shown: FindingLists,
     /// Number of schedules that led to each outcome, in the order of `shown.outcomes`.
     pub counts: Vec<u64>,
     /// Number of schedules that were tried.

@@ -107,7 +107,9 @@ pub(crate) fn plan<'a>(episodes: impl IntoIterator<Item = &'a Episode>) -> Plan 
 
 #[cfg(test)]
 mod tests {
-    use distlab_sim::{Distribution, Hazard, Nemesis, NodeId, Probability, Scope, FaultKind as Kind, Weather};
+    use distlab_sim::{
+        Distribution, FaultKind as Kind, Hazard, Nemesis, NodeId, Probability, Scope, Weather,
+    };
 
     use super::*;
 

@@ -17,7 +17,7 @@ pub struct Ledger {
     /// Transactions for which this node still has work to do.
     pub open: BTreeMap<Txn, Open>,
     /// Transactions whose outcome this node knows.
-    pub settled: BTreeMap<Txn, Settled>,
+    pub settled: BTreeMap<Txn, RecordedOutcome>,
     /// A participant's data.
     pub values: Values,
 }
@@ -76,7 +76,8 @@ impl Collecting {
 /// A node's record of the outcome of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Settled {
+#[serde(rename = "Settled")]
+pub enum RecordedOutcome {
     /// The transaction committed.
     Committed {
         /// All participants of the transaction.
@@ -88,7 +89,7 @@ pub enum Settled {
     Aborted,
 }
 
-impl Settled {
+impl RecordedOutcome {
     /// Returns the decision.
     pub fn decision(&self) -> Decision {
         match self {
@@ -117,7 +118,7 @@ pub struct Record {
     /// The new open record; `None` removes it.
     pub open: Option<Open>,
     /// The outcome, or `None` if the transaction is undecided.
-    pub settled: Option<Settled>,
+    pub settled: Option<RecordedOutcome>,
     /// New values of keys. Null deletes the key.
     pub values: Values,
 }
@@ -154,7 +155,7 @@ fn replace<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, new: Option<V>) -> Optio
 impl Ledger {
     /// Returns the decision for `txn`, if this node knows it.
     pub fn decision(&self, txn: Txn) -> Option<Decision> {
-        self.settled.get(&txn).map(Settled::decision)
+        self.settled.get(&txn).map(RecordedOutcome::decision)
     }
 
     /// Returns the pending writes of `txn`, if this participant is in doubt about it.
@@ -193,7 +194,7 @@ mod tests {
         };
         let prepared =
             Write::Record(Box::new(Record { txn, open: Some(open), settled: None, values: Values::new() }));
-        let settled = Settled::Committed { participants, answers: [].into() };
+        let settled = RecordedOutcome::Committed { participants, answers: [].into() };
         let committed = Write::Record(Box::new(Record { txn, open: None, settled: Some(settled), values }));
         let undo = [prepared, committed].map(|write| ledger.apply(write));
         assert_eq!(ledger.values.keys().map(|it| &**it).collect::<Vec<_>>(), ["x"]);

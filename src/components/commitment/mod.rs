@@ -8,10 +8,12 @@ mod work;
 use std::fmt;
 use std::sync::Arc;
 
+#[doc(hidden)]
+pub use self::RecordedOutcome as Settled;
 pub use describe::{compose, describe};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::NodeId;
-pub use ledger::{Collecting, Ledger, Open, Record, Settled, Write};
+pub use ledger::{Collecting, Ledger, Open, Record, RecordedOutcome, Write};
 pub use locks::Locks;
 pub use work::{Key, Op, Part, Staged, Values, stage};
 

@@ -26,13 +26,15 @@ use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::sync::Arc;
 
-pub use piece::Keeper;
+pub use piece::ByteOwner;
 use piece::{PERIOD, Piece};
 pub use saved::NAME;
 use tree::{Run, Source, Tree};
 
 /// Maximum length of a content, in bytes.
 pub const MAX_LEN: u64 = 1 << 62;
+#[doc(hidden)]
+pub use self::ByteOwner as Keeper;
 #[doc(hidden)]
 pub use MAX_LEN as MOST;
 
@@ -46,7 +48,7 @@ pub struct Content(Option<Arc<Tree>>);
 
 impl Content {
     /// Wraps a buffer without copying it. The bytes must never change.
-    pub fn new(keeper: impl Keeper) -> Self {
+    pub fn new(keeper: impl ByteOwner) -> Self {
         let piece = Piece::new(keeper);
         let len = piece.len();
         Self::run(Source::Piece(Arc::new(piece), 0), len)
@@ -150,7 +152,7 @@ impl Content {
     }
 
     /// Returns the underlying buffer, if the content is exactly one whole buffer of type `T`.
-    pub fn keeper<T: Keeper>(&self) -> Option<&T> {
+    pub fn keeper<T: ByteOwner>(&self) -> Option<&T> {
         match self.0.as_deref()? {
             Tree::Leaf(Run { source: Source::Piece(piece, 0), .. }) if piece.len() == self.len() => {
                 piece.keeper()

@@ -10,12 +10,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use super::digest::{BLOCK, Digest};
 
 /// An owner of immutable bytes, such as a `Vec<u8>` or a buffer that belongs to Python.
-pub trait Keeper: AsRef<[u8]> + Any + Send + Sync {}
-impl<T: AsRef<[u8]> + Any + Send + Sync> Keeper for T {}
+pub trait ByteOwner: AsRef<[u8]> + Any + Send + Sync {}
+impl<T: AsRef<[u8]> + Any + Send + Sync> ByteOwner for T {}
 
 /// An immutable buffer. Its digests are computed once, when it is created.
 pub struct Piece {
-    keeper: Box<dyn Keeper>,
+    keeper: Box<dyn ByteOwner>,
     /// Prefix digests: entry `i` covers the first `i + 1` blocks.
     sums: Box<[Digest]>,
     /// Block size in bytes.
@@ -24,13 +24,13 @@ pub struct Piece {
 }
 
 impl Piece {
-    pub fn new(keeper: impl Keeper) -> Self {
+    pub fn new(keeper: impl ByteOwner) -> Self {
         Self::in_blocks(keeper, BLOCK)
     }
 
     /// Creates a piece with the given block size. Smaller blocks make the digest of a range faster to
     /// compute.
-    fn in_blocks(keeper: impl Keeper, block: usize) -> Self {
+    fn in_blocks(keeper: impl ByteOwner, block: usize) -> Self {
         let mut blocks = keeper.as_ref().chunks_exact(block);
         let mut whole = Digest::NOTHING;
         let up_to = |bytes: &[u8]| {
@@ -51,7 +51,7 @@ impl Piece {
     }
 
     /// Returns the underlying buffer, if it has type `T`.
-    pub fn keeper<T: Keeper>(&self) -> Option<&T> {
+    pub fn keeper<T: ByteOwner>(&self) -> Option<&T> {
         (&*self.keeper as &dyn Any).downcast_ref()
     }
 

@@ -91,7 +91,8 @@ impl<'de> Visitor<'de> for SideTableVisitor {
         f.write_str("bytes")
     }
     fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<Content, D::Error> {
-        let known = side_table::get(u64::deserialize(deserializer)?).and_then(|it| it.downcast::<Content>().ok());
+        let known =
+            side_table::get(u64::deserialize(deserializer)?).and_then(|it| it.downcast::<Content>().ok());
         known
             .map(|it| (*it).clone())
             .ok_or_else(|| D::Error::custom("the side table has no content with this index"))

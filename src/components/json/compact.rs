@@ -95,7 +95,7 @@ fn read(bytes: &mut &[u8], depth: &mut u32) -> Read<Json> {
             *depth += 1;
             value
         }
-        _ => return Err("a kind of value that there is"),
+        _ => return Err("a known type tag"),
     })
 }
 

@@ -231,7 +231,7 @@ mod tests {
             (br#"{"a" 1}"#, 5, "':'"),
             (b"{1:2}", 1, "a name in quotes"),
             (br#""a"#, 2, "the end of a text"),
-            (br#""\q""#, 2, "an escape that there is"),
+            (br#""\q""#, 2, "a valid escape sequence"),
             (br#""\ud800""#, 7, "a character"),
             (b"\"\xff\"", 1, "UTF-8"),
             (b"01", 1, "a number without leading zeros or missing digits"),

@@ -65,7 +65,7 @@ const EXPECTED: [(&str, &str); 14] = [
     ("key must be", "a name in quotes"),
     ("trailing comma", "an item after ','"),
     ("parsing a string", "the end of a text"),
-    ("invalid escape", "an escape that there is"),
+    ("invalid escape", "a valid escape sequence"),
     ("hex escape", "a character"),
     ("unicode", "UTF-8"),
     ("invalid number", "a number without leading zeros or missing digits"),

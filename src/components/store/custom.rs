@@ -29,14 +29,14 @@ pub trait Behavior: Send + Sync {
 }
 
 /// A constructed machine, or `None` if construction failed.
-pub type Made = Option<Arc<dyn Behavior>>;
+pub type NewMachine = Option<Arc<dyn Behavior>>;
 
 /// The constructor of user-defined state machines.
 #[derive(Clone, Copy)]
 pub struct Factory {
     /// Creates a machine of type `kind` from a serialized `state`, or in its initial state without one.
     /// Returns `None` if the kind is unknown or the state is invalid.
-    pub make: fn(kind: &str, state: Option<&[u8]>) -> Made,
+    pub make: fn(kind: &str, state: Option<&[u8]>) -> NewMachine,
 }
 
 static FACTORY: OnceLock<Factory> = OnceLock::new();
@@ -47,6 +47,8 @@ pub fn set_factory(factory: Factory) -> bool {
 }
 
 #[doc(hidden)]
+pub use self::NewMachine as Made;
+#[doc(hidden)]
 pub use {Factory as Origin, set_factory as come_from};
 
 /// An instance of a user-defined state machine. It is compared and serialized as its kind and state. Clones
@@ -54,7 +56,7 @@ pub use {Factory as Origin, set_factory as come_from};
 #[derive(Clone)]
 pub struct Custom {
     kind: Arc<str>,
-    machine: Made,
+    machine: NewMachine,
 }
 
 impl Custom {
@@ -180,7 +182,7 @@ mod tests {
         }
     }
 
-    fn make(kind: &str, state: Option<&[u8]>) -> Made {
+    fn make(kind: &str, state: Option<&[u8]>) -> NewMachine {
         let sum = state.map_or(Some(0), |it| std::str::from_utf8(it).ok()?.parse().ok());
         (kind == "sum").then_some(Arc::new(Sum(sum?)))
     }

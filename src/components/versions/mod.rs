@@ -44,11 +44,13 @@ mod trie;
 
 use std::sync::Arc;
 
+#[doc(hidden)]
+pub use self::DotSet as Seen;
 pub use clock::{Clock, Entry};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Reading, Value};
 pub use dots::{Actor, Dot};
-pub use seen::{Run, Seen};
+pub use seen::{DotSet, Run};
 pub use siblings::{Change, Siblings, distinct};
 use smallvec::SmallVec;
 
@@ -72,7 +74,7 @@ pub struct Version {
     /// The written value, or `None` for a tombstone, which marks a deletion.
     pub value: Option<Value>,
     /// The causal history: exactly the writes to this key that the writer had seen.
-    pub seen: Seen,
+    pub seen: DotSet,
     /// The vector clock or timestamp, if the rule uses one instead of `seen`.
     pub stamp: Stamp,
     /// The ID that the client gave the write, which is the same for all retries. `None` if the write is never
@@ -152,7 +154,7 @@ impl Version {
 
     /// Returns the writes that the writer had seen, plus this write.
     #[inline]
-    pub fn causal_history(&self) -> Seen {
+    pub fn causal_history(&self) -> DotSet {
         self.seen.with(self.request, self.dot)
     }
 
@@ -178,7 +180,7 @@ impl Version {
 pub struct Context {
     /// The writes that were read, and the writes that their writers had seen.
     #[serde(default)]
-    pub seen: Seen,
+    pub seen: DotSet,
     /// The merged vector clocks of the versions that were read. Empty unless the rule is [`Rule::Vector`].
     #[serde(default)]
     pub clock: Clock,

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{Change, Seen, Siblings, Version};
+use super::{Change, DotSet, Siblings, Version};
 
 #[doc(hidden)]
 impl Version {
-    pub fn seen_with_it(&self) -> Seen {
+    pub fn seen_with_it(&self) -> DotSet {
         self.causal_history()
     }
 }

@@ -25,7 +25,8 @@ const MAX_RUNS: usize = 64;
 /// storage. The set is compared, printed and serialized as its list of runs.
 #[derive(Clone, Default, Deserialize)]
 #[serde(try_from = "Saved")]
-pub struct Seen {
+#[serde(rename = "Seen")]
+pub struct DotSet {
     /// The runs that are not in `tail`, or `None` if there are none.
     older: Option<Arc<[Run]>>,
     tail: Option<Tail>,
@@ -78,12 +79,12 @@ impl Tail {
     }
 }
 
-/// The serialized form of a [`Seen`].
+/// The serialized form of a [`DotSet`].
 #[derive(Deserialize)]
 #[serde(rename = "Seen")]
 struct Saved(Vec<Run>);
 
-impl TryFrom<Saved> for Seen {
+impl TryFrom<Saved> for DotSet {
     type Error = Invalid;
 
     fn try_from(Saved(runs): Saved) -> Result<Self, Invalid> {
@@ -93,35 +94,35 @@ impl TryFrom<Saved> for Seen {
         }
     }
 }
-impl Serialize for Seen {
+impl Serialize for DotSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_newtype_struct("Seen", &*self.runs())
     }
 }
-impl fmt::Debug for Seen {
+impl fmt::Debug for DotSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.runs().fmt(f)
     }
 }
-impl PartialEq for Seen {
+impl PartialEq for DotSet {
     fn eq(&self, other: &Self) -> bool {
         let is_shared =
             matches!((&self.trie, &other.trie), (Some(own), Some(other)) if Arc::ptr_eq(own, other));
         is_shared || self.hash == other.hash && self.runs() == other.runs()
     }
 }
-impl Eq for Seen {}
-impl Ord for Seen {
+impl Eq for DotSet {}
+impl Ord for DotSet {
     fn cmp(&self, other: &Self) -> Ordering {
         self.runs().cmp(&other.runs())
     }
 }
-impl PartialOrd for Seen {
+impl PartialOrd for DotSet {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
-impl Hash for Seen {
+impl Hash for DotSet {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u64(self.hash);
     }
@@ -188,7 +189,7 @@ fn shared(runs: &[Run]) -> Option<Arc<[Run]>> {
     (!runs.is_empty()).then(|| runs.into())
 }
 
-impl Seen {
+impl DotSet {
     /// Builds a set from runs that may be unsorted and may overlap.
     fn of(mut all: Vec<Run>) -> Self {
         all.sort(); // a merge sort, so concatenated sorted lists take linear time

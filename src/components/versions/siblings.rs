@@ -11,7 +11,7 @@ use serde::{Deserializer, Serializer};
 use smallvec::SmallVec;
 
 use super::list::{List, rank};
-use super::{Actor, Clock, Context, Dot, Seen, Stamp, Version};
+use super::{Actor, Clock, Context, Dot, DotSet, Stamp, Version};
 
 /// The versions of a key that no other version supersedes.
 ///
@@ -151,7 +151,7 @@ impl Siblings {
         let mut sets = versions.iter().map(|it| &it.seen);
         let mut seen = sets.next().cloned().unwrap_or_default();
         sets.for_each(|it| seen.join(it));
-        seen.join(&Seen::of_dots(versions.iter().flat_map(|it| it.request.into_iter().chain([it.dot]))));
+        seen.join(&DotSet::of_dots(versions.iter().flat_map(|it| it.request.into_iter().chain([it.dot]))));
         let mut clocks = versions.iter().filter_map(|it| match &it.stamp {
             Stamp::Clock(clock) => Some(&**clock),
             _ => None,

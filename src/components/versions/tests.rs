@@ -16,7 +16,7 @@ fn dot(node: u32, count: u32) -> Dot {
 proptest! {
     #[test]
     fn a_set_of_dots_equals_a_plain_set(script in prop::collection::vec((0u32..3, 1u32..9, any::<bool>()), 0..40)) {
-        let (mut seen, mut truth, mut other) = (Seen::default(), BTreeSet::new(), Seen::default());
+        let (mut seen, mut truth, mut other) = (DotSet::default(), BTreeSet::new(), DotSet::default());
         for (node, count, directly) in script {
             let set = if directly { &mut seen } else { &mut other };
             *set = set.with(None, dot(node, count));
@@ -49,7 +49,7 @@ fn runs() -> impl Strategy<Value = Vec<Run>> {
     prop::collection::vec(run, 0..200)
 }
 
-fn set_of(runs: &Vec<Run>) -> Seen {
+fn set_of(runs: &Vec<Run>) -> DotSet {
     distlab_data::read(&distlab_data::write(runs).unwrap()).unwrap()
 }
 
@@ -57,7 +57,7 @@ proptest! {
     /// Unions with many runs are tries; a set that is read from a file is a plain list.
     #[test]
     fn a_union_of_many_runs_equals_the_plain_set(parts in prop::collection::vec(runs(), 1..5), count in 1u32..4_000) {
-        let (mut seen, mut half) = (Seen::default(), Seen::default());
+        let (mut seen, mut half) = (DotSet::default(), DotSet::default());
         for (at, part) in parts.iter().enumerate() {
             (if at % 2 == 0 { &mut seen } else { &mut half }).join(&set_of(part));
         }
@@ -81,7 +81,7 @@ fn request(client: u32, count: u32) -> Dot {
 }
 
 /// Serializes and deserializes a set.
-fn round_trip(seen: &Seen) -> Seen {
+fn round_trip(seen: &DotSet) -> DotSet {
     distlab_data::read(&distlab_data::write(seen).unwrap()).unwrap()
 }
 
@@ -92,7 +92,7 @@ proptest! {
     /// in.
     #[test]
     fn buffered_writes_equal_the_plain_set_of_their_ids(script in prop::collection::vec((0u32..60, 1u32..4), 1..40)) {
-        let (mut seen, mut truth) = (Seen::default(), BTreeSet::new());
+        let (mut seen, mut truth) = (DotSet::default(), BTreeSet::new());
         let (mut client, mut node, mut requested, mut issued) = (9, 1, 0_u32, 0_u32);
         for (action, step) in script {
             (requested, issued) = (requested + 1, issued + step);
@@ -112,7 +112,7 @@ proptest! {
                 prop_assert!(seen.is_one_more(&before, request, name) && !before.is_one_more(&before, request, name));
             }
             truth.extend(request.into_iter().chain([name]));
-            let plain = truth.iter().fold(Seen::default(), |all, it| all.with(None, *it));
+            let plain = truth.iter().fold(DotSet::default(), |all, it| all.with(None, *it));
             for other in [&plain, &round_trip(&seen)] {
                 prop_assert_eq!((&seen, Fingerprint::of(&seen)), (other, Fingerprint::of(other)));
             }
@@ -179,7 +179,7 @@ proptest! {
 #[test]
 fn different_sets_have_different_hashes() {
     let of =
-        |dots: &[Dot]| Fingerprint::of(&dots.iter().fold(Seen::default(), |all, it| all.with(None, *it)));
+        |dots: &[Dot]| Fingerprint::of(&dots.iter().fold(DotSet::default(), |all, it| all.with(None, *it)));
     let few: Vec<Dot> = (0..2).flat_map(|node| (1..300).map(move |count| dot(node, count))).collect();
     let pairs =
         few.iter().enumerate().flat_map(|(at, one)| few[..at].iter().map(|other| of(&[*one, *other])));
@@ -195,7 +195,7 @@ fn deserialization_accepts_unsorted_runs_and_rejects_invalid_ones() {
     struct RawRuns(Vec<Run>);
     let read = |runs: &[(u32, u32, u32)]| {
         let run = |&(node, first, last)| Run { actor: Actor::new(NodeId(node)), first, last };
-        distlab_data::read::<Seen>(&distlab_data::write(&RawRuns(runs.iter().map(run).collect())).unwrap())
+        distlab_data::read::<DotSet>(&distlab_data::write(&RawRuns(runs.iter().map(run).collect())).unwrap())
     };
     assert_eq!(read(&[(1, 4, 6), (0, 2, 2), (1, 1, 5)]).unwrap(), read(&[(0, 2, 2), (1, 1, 6)]).unwrap());
     for wrong in [(0, 0, 2), (0, 3, 2)] {

@@ -60,7 +60,7 @@ pub fn variant_fields<'de, T: FromFields<'de>, A: VariantAccess<'de>>(
 #[inline(never)]
 pub fn fill<'de, A: Access<'de>>(
     from: &mut A,
-    places: &mut [&mut dyn Place<'de, A>],
+    places: &mut [&mut dyn Destination<'de, A>],
 ) -> Result<(), A::Error> {
     let Fields { names: Names { names, .. }, required, .. } = from.fields();
     let (mut given, mut expected) = (0_u128, 0);
@@ -78,12 +78,12 @@ pub fn fill<'de, A: Access<'de>>(
 }
 
 /// The destination of a field's value: a variable that holds the default, or a [`Required`].
-pub trait Place<'de, A: Access<'de>> {
+pub trait Destination<'de, A: Access<'de>> {
     /// Deserializes the value into `self`. Returns `false` if the input has no more values.
     fn fill(&mut self, from: &mut A) -> Result<bool, A::Error>;
 }
 
-impl<'de, A: Access<'de>, T: Deserialize<'de>> Place<'de, A> for T {
+impl<'de, A: Access<'de>, T: Deserialize<'de>> Destination<'de, A> for T {
     fn fill(&mut self, from: &mut A) -> Result<bool, A::Error> {
         from.value(|value| *self = value)
     }
@@ -93,7 +93,7 @@ impl<'de, A: Access<'de>, T: Deserialize<'de>> Place<'de, A> for T {
 #[derive(Debug)]
 pub struct Required<T>(pub Option<T>);
 
-impl<'de, A: Access<'de>, T: Deserialize<'de>> Place<'de, A> for Required<T> {
+impl<'de, A: Access<'de>, T: Deserialize<'de>> Destination<'de, A> for Required<T> {
     fn fill(&mut self, from: &mut A) -> Result<bool, A::Error> {
         // No field is read twice, so the old value is `None`. Forgetting it avoids generating drop code.
         from.value(|value| std::mem::forget(self.0.replace(value)))

@@ -5,7 +5,7 @@
 //! caller of a run is polled for cancellation at the same moment, so a loop of expensive instructions can be stopped.
 use super::goroutine::{Deferred, Frame, Goroutine};
 use super::heap::{Key, Object};
-use super::machine::{Birth, ExecResult, Failure, Machine};
+use super::machine::{CreationSite, ExecResult, Failure, Machine};
 use super::output::Printed;
 use super::program::{Program, Shape, TypeId};
 use super::races::{Clock, Shadow};
@@ -69,7 +69,7 @@ impl Machine {
             self.goroutines.iter().map(goroutine_words).sum(),
             self.timers.set.values().map(Timer::words).sum(),
             self.atomics.values().map(Clock::words).sum(),
-            words_of::<Birth>(self.births.len()),
+            words_of::<CreationSite>(self.births.len()),
             words_of::<Printed>(self.output.parts.len()),
         ];
         parts.iter().sum::<usize>() as u64

@@ -4,7 +4,7 @@ use distlab_sim::Time;
 
 use super::deadlock::{Deadlock, Leak, Member};
 use super::goroutine::{Goroutine, Status, Waits};
-use super::machine::Birth;
+use super::machine::CreationSite;
 use super::output::Output;
 use super::program::Program;
 use super::races::Race;
@@ -130,7 +130,7 @@ impl Run {
     }
 
     /// Returns the creation site and the entry function's name of every goroutine that was ever started.
-    pub fn births(&self) -> Vec<(Birth, String)> {
+    pub fn births(&self) -> Vec<(CreationSite, String)> {
         let name = |number: usize| self.machine.function_name(&self.program, number as u32 + 1);
         self.machine.births.iter().enumerate().map(|(number, it)| (*it, name(number))).collect()
     }

@@ -31,7 +31,7 @@ pub(super) struct Machine {
     /// Number of live goroutines.
     pub(super) alive: u32,
     /// The creation site of every goroutine ever started, indexed by its number minus 1.
-    pub(super) births: Vec<Birth>,
+    pub(super) births: Vec<CreationSite>,
     /// Goroutines that became runnable and that the scheduler has not queued yet, in order.
     pub(super) woken: Vec<u32>,
     /// Goroutines whose network wait has ended, and that the scheduler has not queued yet.
@@ -64,7 +64,8 @@ pub(super) struct Machine {
 
 /// The creation site of a goroutine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Birth {
+#[serde(rename = "Birth")]
+pub struct CreationSite {
     /// The number of the goroutine that started it; 0 if there is none.
     pub parent: u32,
     /// The index of its entry function.
@@ -206,7 +207,7 @@ impl Machine {
         let starter = by.map(|it| &self.goroutines[it.me as usize]);
         let mut clock = starter.map_or_else(Clock::default, |it| it.clock.clone());
         let parent = starter.map_or(0, |it| it.number);
-        self.births.push(Birth { parent, function, location: by.map_or(0, |it| it.location) });
+        self.births.push(CreationSite { parent, function, location: by.map_or(0, |it| it.location) });
         let place = if self.races.on { self.races.enter(&mut clock) } else { None };
         if let Some(by) = by {
             self.tick(by.me);

@@ -55,6 +55,8 @@ mod timeline;
 mod timer;
 mod word;
 
+#[doc(hidden)]
+pub use self::CreationSite as Birth;
 pub use deadlock::{Deadlock, Leak, Member};
 pub use execute::MAX_PROCESSORS;
 pub use foreign::{
@@ -63,7 +65,7 @@ pub use foreign::{
 };
 pub use inspect::GoroutineInfo;
 pub use instr::{Atomic, Binary, Instr, NO_REG, Reg, Texts, Unary};
-pub use machine::Birth;
+pub use machine::CreationSite;
 #[doc(hidden)]
 pub use old_names::*;
 pub use output::{Output, Printed};
@@ -75,5 +77,7 @@ pub use replay::{ReplayError, StepDescription};
 pub use run::{Costs, End, Error, Order, Pause, Run, Settings};
 pub use state::{Found, State, Step};
 pub use text::duration;
-pub use timeline::{Slice, StopReason, Timeline, Turn};
+#[doc(hidden)]
+pub use timeline::RunInterval as Turn;
+pub use timeline::{RunInterval, Slice, StopReason, Timeline};
 pub use word::{MAX_SMALL_INT, Word};

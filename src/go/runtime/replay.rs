@@ -6,7 +6,7 @@ use super::instr::{Instr, Reg};
 use super::program::Program;
 use super::run::{Error, Run};
 use super::state::{State, Step};
-use super::timeline::{StopReason, Turn};
+use super::timeline::{RunInterval, StopReason};
 use super::timer::Timer;
 use super::word::{object, reference};
 
@@ -131,7 +131,7 @@ impl Run {
         steps: &[Step],
     ) -> Result<(Self, Vec<StepDescription>), ReplayError> {
         let mut state = State::of(self, host, synchronous)?;
-        let (mut descriptions, mut turns) = (Vec::new(), Vec::<Turn>::new());
+        let (mut descriptions, mut turns) = (Vec::new(), Vec::<RunInterval>::new());
         let (mut races, mut deadlocks) = (self.machine.races.found.clone(), self.machine.deadlocks.clone());
         for (index, step) in steps.iter().enumerate() {
             let possible = state.steps(&self.program)?;
@@ -151,7 +151,7 @@ impl Run {
                 _ if before.goroutine > 0 => {
                     let goroutine = before.goroutine;
                     let (first, last, why) = (at, at + 1, StopReason::Stepped);
-                    turns.push(Turn {
+                    turns.push(RunInterval {
                         processor: 0,
                         thread: 0,
                         goroutine,

@@ -7,6 +7,8 @@
 //! the policy.
 use std::collections::VecDeque;
 
+#[doc(hidden)]
+pub use self::CpuBurst as Turn;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::SortedMap;
 use distlab_sim::{Invalid, Time};
@@ -65,14 +67,15 @@ pub enum Policy {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
     /// The CPU bursts, in the order in which they were dispatched.
-    pub runs: Vec<Turn>,
+    pub runs: Vec<CpuBurst>,
     /// The completion time of each task, in nanoseconds.
     pub finish: Vec<Time>,
 }
 
 /// A CPU burst that ran on a core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Turn {
+#[serde(rename = "Turn")]
+pub struct CpuBurst {
     /// The index of the task.
     pub task: u32,
     /// The index of the core.
@@ -179,7 +182,7 @@ impl Scheduling<'_> {
                 let others = self.cores[core].1.is_some_and(|it| it != task);
                 let begin = self.now + if others { self.work.switch } else { 0 };
                 self.cores[core] = (Some((begin + time, task)), Some(task));
-                self.plan.runs.push(Turn { task, core: core as u32, begin, end: begin + time });
+                self.plan.runs.push(CpuBurst { task, core: core as u32, begin, end: begin + time });
             }
         }
         let computed = self.cores.iter().filter_map(|it| it.0).map(|it| it.0).min();

@@ -3,7 +3,7 @@ use distlab_sim::Time;
 
 use super::kernel::Kernel;
 use super::run::{Error, Run, SYSCALL_RETAKE_DELAY, State, TIME_SLICE};
-use super::timeline::{MAX_TURNS, StopReason, Turn};
+use super::timeline::{MAX_TURNS, RunInterval, StopReason};
 
 impl Run {
     /// Returns the time of the next event. Call this only when no processor can make progress now.
@@ -161,18 +161,18 @@ impl Run {
     }
 
     /// Returns the goroutine's current turn, cut off at the current time.
-    fn turn(&self, index: u32, me: u32, why: StopReason) -> Turn {
+    fn turn(&self, index: u32, me: u32, why: StopReason) -> RunInterval {
         let (processor, goroutine) =
             (&self.processors[index as usize], &self.machine.goroutines[me as usize]);
         let line = self.machine.line_of(&self.program, goroutine);
         let (begin, first) = processor.began;
         let (end, last) = (self.machine.now, self.moments);
         let (thread, goroutine) = (processor.thread, goroutine.number);
-        Turn { processor: index, thread, goroutine, begin, end, first, last, why, line }
+        RunInterval { processor: index, thread, goroutine, begin, end, first, last, why, line }
     }
 
     /// Returns all recorded turns, including those in progress.
-    pub fn turns(&self) -> Vec<Turn> {
+    pub fn turns(&self) -> Vec<RunInterval> {
         let mut turns = self.timeline.turns.clone();
         for (index, processor) in self.processors.iter().enumerate() {
             if let State::Runs(me) | State::Works(me, _) = processor.state {

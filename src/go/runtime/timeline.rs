@@ -4,7 +4,8 @@ use distlab_sim::Time;
 
 /// An interval in which one goroutine ran on one processor without interruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Turn {
+#[serde(rename = "Turn")]
+pub struct RunInterval {
     /// The index of the processor, starting at 0.
     pub processor: u32,
     /// The number of the thread.
@@ -69,7 +70,7 @@ pub const MAX_TURNS: usize = 100_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timeline {
     /// The turns, in the order in which they ended.
-    pub turns: Vec<Turn>,
+    pub turns: Vec<RunInterval>,
     /// The slices, in the order in which they ended.
     pub slices: Vec<Slice>,
     /// Number of turns and slices that were dropped because of the limit.

@@ -34,7 +34,7 @@ pub use machine::{Config, Counters, Machine, Times, Usage};
 pub use nested::NestedConfig;
 pub use pages::Backing;
 pub use replay::{Batch, Results, StopReason, Stopped};
-pub use schedule::{Job, JobStats, Schedule, SchedulerConfig, Turn};
+pub use schedule::{CpuInterval, Job, JobStats, Schedule, SchedulerConfig};
 pub use space::{Rights, SpaceId};
 pub use swap::Service;
 pub use system::{Mapping, Range};
@@ -43,6 +43,8 @@ pub use translate::{TlbLookup, Translation, WalkCacheHit};
 pub use walk_cache::WalkCacheConfig;
 pub use ways::{Eviction, Shape};
 
+#[doc(hidden)]
+pub use self::CpuInterval as Turn;
 #[doc(hidden)]
 pub use self::{
     EntryView as Shown, JobStats as Fared, SchedulerConfig as Turns, StopReason as Why, TlbLookup as TlbLook,

@@ -38,7 +38,8 @@ pub struct SchedulerConfig {
 
 /// An interval in which the CPU ran one job or waited.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Turn {
+#[serde(rename = "Turn")]
+pub struct CpuInterval {
     /// Index of the job, or `None` if all jobs were blocked.
     pub job: Option<u32>,
     /// Start time in nanoseconds.
@@ -79,7 +80,7 @@ pub struct Schedule {
     /// The statistics of each job.
     pub jobs: Vec<JobStats>,
     /// The CPU's timeline, truncated to [`SchedulerConfig::most_turns`] intervals.
-    pub turns: Vec<Turn>,
+    pub turns: Vec<CpuInterval>,
 }
 
 /// The state of the scheduler during a run.
@@ -207,7 +208,7 @@ impl Run<'_> {
     fn record_turn(&mut self, job: Option<usize>, begin_ns: f64, waiting: bool) {
         if self.report.turns.len() < self.turns.most_turns && self.now > begin_ns {
             let job = job.map(|it| it as u32);
-            self.report.turns.push(Turn { job, begin_ns, end_ns: self.now, waiting });
+            self.report.turns.push(CpuInterval { job, begin_ns, end_ns: self.now, waiting });
         }
     }
 

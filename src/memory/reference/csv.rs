@@ -3,7 +3,7 @@
 use distlab_sim::Invalid;
 
 use super::csv_head::{self, Layout};
-use super::error::{Place, TraceError};
+use super::error::{Location, TraceError};
 use super::hexadecimal::slow_value;
 use super::reader::{Format, line_length, trimmed};
 use super::stream::{MAX_LINE_LEN, Unit};
@@ -152,7 +152,7 @@ impl Csv {
     }
 
     fn error(&self, found: &[u8], allowed: &'static str) -> TraceError {
-        TraceError::malformed(Place::Line(self.line), found, allowed)
+        TraceError::malformed(Location::Line(self.line), found, allowed)
     }
 
     /// Returns the most helpful error for a field that is not a valid address.
@@ -245,8 +245,8 @@ impl Format for Csv {
         Ok(at)
     }
 
-    fn place(&self) -> Place {
-        Place::Line(self.line)
+    fn place(&self) -> Location {
+        Location::Line(self.line)
     }
 
     fn rows(columns: &References) -> usize {

@@ -1,7 +1,7 @@
 //! Infers the layout of a CSV trace from its first rows: the delimiter, the header, the columns and the
 //! number base. An ambiguous layout is reported as an error and never guessed.
 use super::csv::{Base, Column, Fields, Table, address, looks_hexadecimal};
-use super::error::{Place, TraceError};
+use super::error::{Location, TraceError};
 use super::reader::{line_length, trimmed};
 use super::stream::MAX_LINE_LEN;
 
@@ -69,7 +69,7 @@ pub(super) fn find(table: &Table, block: &[u8], lines: u64) -> Result<Option<Lay
     let delimiter = table.delimiter.map_or_else(|| delimiter(&rows), Ok)?;
     let cells: Vec<Cells> = rows.iter().map_while(|(_, row)| cells(row, delimiter)).collect();
     if let (true, Err(allowed)) = (cells.is_empty(), Fields::default().split(row, delimiter)) {
-        return Err(TraceError::malformed(Place::Line(lines + number as u64 + 1), row, allowed));
+        return Err(TraceError::malformed(Location::Line(lines + number as u64 + 1), row, allowed));
     }
     let head = Head { table, delimiter, width: most_frequent(cells.iter().map(Vec::len)).1, cells: &cells };
     let (header, first) = head.header()?;

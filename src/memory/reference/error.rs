@@ -2,19 +2,21 @@
 use std::fmt;
 use std::io;
 
+#[doc(hidden)]
+pub use self::Location as Place;
 use distlab_sim::Invalid;
 use thiserror::Error;
 
 /// A location in a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum Location {
     /// A line number, starting at 1.
     Line(u64),
     /// A record number, starting at 1.
     Record(u64),
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Line(line) => write!(f, "line {line}"),
@@ -30,7 +32,7 @@ pub enum TraceError {
     #[error("{place}: expected {allowed}, got {found:?}")]
     Malformed {
         /// The location of the line or record.
-        place: Place,
+        place: Location,
         /// The offending text, truncated if it is long.
         found: String,
         /// A description of what was expected.
@@ -40,13 +42,13 @@ pub enum TraceError {
     #[error("the trace ends in the middle, after {place}")]
     Truncated {
         /// The last complete line or record.
-        place: Place,
+        place: Location,
     },
     /// The compressed data is corrupt.
     #[error("after {place}: the compressed data is damaged: {why}")]
     Damaged {
         /// The last complete line or record.
-        place: Place,
+        place: Location,
         /// The decompressor's error message.
         why: String,
     },
@@ -54,7 +56,7 @@ pub enum TraceError {
     #[error("after {place}: {why}")]
     NotText {
         /// The last complete line.
-        place: Place,
+        place: Location,
         /// A description of the problem and its remedy.
         why: String,
     },
@@ -78,7 +80,7 @@ pub enum TraceError {
 
 impl TraceError {
     /// Creates a [`Malformed`](Self::Malformed) error, truncating `found` to 60 bytes.
-    pub fn malformed(place: Place, found: &[u8], allowed: &'static str) -> Self {
+    pub fn malformed(place: Location, found: &[u8], allowed: &'static str) -> Self {
         const MAX_LEN: usize = 60;
         let cut = &found[..found.len().min(MAX_LEN)];
         let mut found = String::from_utf8_lossy(cut).into_owned();
@@ -94,7 +96,7 @@ impl TraceError {
     }
 
     /// Classifies an I/O error that occurred after `place`.
-    pub fn reading(error: io::Error, place: Place, compressed: bool) -> Self {
+    pub fn reading(error: io::Error, place: Location, compressed: bool) -> Self {
         match error.kind() {
             // An error raised by the source itself does not mean that the trace is corrupt.
             _ if error.get_ref().is_some_and(|it| it.is::<Foreign>()) => Self::Io(error),

@@ -13,7 +13,7 @@
 //! followed by a store, as in Lackey itself; see [`Modify`].
 use std::io::{self, Write};
 
-use super::error::{Place, TraceError};
+use super::error::{Location, TraceError};
 use super::hexadecimal::{find, slow_value, value};
 use super::reader::{Format, line_length, trimmed};
 use super::stream::{MAX_LINE_LEN, Unit};
@@ -100,7 +100,7 @@ impl Lackey {
                 self.skipped += 1;
                 Ok(())
             }
-            _ => Err(TraceError::malformed(Place::Line(self.line), text, ALLOWED)),
+            _ => Err(TraceError::malformed(Location::Line(self.line), text, ALLOWED)),
         }
     }
 }
@@ -127,8 +127,8 @@ impl Format for Lackey {
         Ok(at)
     }
 
-    fn place(&self) -> Place {
-        Place::Line(self.line)
+    fn place(&self) -> Location {
+        Location::Line(self.line)
     }
 
     fn rows(columns: &References) -> usize {

@@ -20,7 +20,9 @@ pub mod reader;
 pub mod stream;
 pub mod zipf;
 
-pub use error::{Place, TraceError};
+#[doc(hidden)]
+pub use self::Location as Place;
+pub use error::{Location, TraceError};
 pub use pieces::Pieces;
 
 /// The kind code of a data read. The MMU uses the same codes.

@@ -11,7 +11,7 @@
 //! Requests are numbered from 1. Offline policies such as Belady's use the last field.
 use distlab_sim::Invalid;
 
-use super::error::{Place, TraceError};
+use super::error::{Location, TraceError};
 use super::reader::Format;
 use super::stream::Unit;
 use crate::paging::optimal::next_uses;
@@ -75,8 +75,8 @@ impl Format for OracleGeneral {
         Ok(count * RECORD)
     }
 
-    fn place(&self) -> Place {
-        Place::Record(self.record)
+    fn place(&self) -> Location {
+        Location::Record(self.record)
     }
 
     fn rows(columns: &Requests) -> usize {

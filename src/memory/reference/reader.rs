@@ -2,7 +2,7 @@
 use std::io;
 use std::time::Duration;
 
-use super::error::{Place, TraceError};
+use super::error::{Location, TraceError};
 use super::stream::{Blocks, Next, Unit};
 
 /// A parser for one trace format.
@@ -17,7 +17,7 @@ pub trait Format {
     /// A line is always parsed completely, so `out` can end up with a few more rows than `limit`.
     fn parse(&mut self, block: &[u8], out: &mut Self::Columns, limit: usize) -> Result<usize, TraceError>;
     /// Returns the location of the last line or record parsed.
-    fn place(&self) -> Place;
+    fn place(&self) -> Location;
     /// Returns the number of rows in `columns`.
     fn rows(columns: &Self::Columns) -> usize;
 }

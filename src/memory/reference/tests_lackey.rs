@@ -93,7 +93,7 @@ proptest! {
         }
         match (read(&text, lackey()), wrong.first()) {
             (Ok(_), None) => prop_assert_eq!(rows(&text, lackey()), expected.clone()),
-            (Err(TraceError::Malformed { place, .. }), Some(line)) => prop_assert_eq!(place, Place::Line(*line)),
+            (Err(TraceError::Malformed { place, .. }), Some(line)) => prop_assert_eq!(place, Location::Line(*line)),
             (got, wrong) => prop_assert!(false, "{got:?} {wrong:?}"),
         }
         let lenient = Lackey::new(Pieces::WHOLE, Modify::Both, Malformed::Skip, true);

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use distlab_components::clocks::{Discipline, Exchange, Progress, Software};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    TimeEstimate, Broken, Cx, NodeId, OpId, Protocol, Reading, SortedMap, Span, Status, Step, Time, View,
+    Broken, Cx, NodeId, OpId, Protocol, Reading, SortedMap, Span, Status, Step, Time, TimeEstimate, View,
 };
 
 const MILLISECOND: Time = 1_000_000;
@@ -123,7 +123,7 @@ impl Protocol for Node {
                 cx.send(from, Msg::Tell { sent, time });
             }
             Msg::Tell { sent, time } if self.asked == Some(sent) => self.on_response(cx, from, sent, time),
-            Msg::Tell { .. } => cx.note("answer to no question", 0),
+            Msg::Tell { .. } => cx.note("unexpected response", 0),
             Msg::Adjust { by } => self.adjust(cx, by),
         }
     }

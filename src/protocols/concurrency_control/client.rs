@@ -17,7 +17,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use distlab_components::program::{Need, Next, Op, Reason, Run, Style};
+use distlab_components::program::{KeyAccess, Next, Op, Reason, Run, Style};
 use distlab_components::retransmission;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, SortedMap, Span, Status};
@@ -133,7 +133,7 @@ impl Client {
             (Timer::Patience(_), Phase::Running(server, Msg::Access { need, .. }))
                 if self.config.breaks(Mutant::TimeoutWithoutAbort) =>
             {
-                *need = Need::Look;
+                *need = KeyAccess::Look;
                 let server = *server;
                 let Phase::Running(_, msg) = &work.phase else { return };
                 cx.send(server, msg.clone());

@@ -1,7 +1,7 @@
 //! The messages, timers, calls and replies of the transactional store.
 use std::sync::Arc;
 
-use distlab_components::program::{Need, Op, Reason, Version};
+use distlab_components::program::{KeyAccess, Op, Reason, Version};
 use distlab_components::serial::{Footprint, Policy, Verdict};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Label, NodeId, Value};
@@ -98,7 +98,7 @@ pub enum Msg {
         /// The key to access.
         key: Arc<str>,
         /// The kind of access.
-        need: Need,
+        need: KeyAccess,
     },
     /// Server to client: the response to an access, sent once any required lock is granted.
     Answer {

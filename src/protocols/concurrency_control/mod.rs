@@ -57,11 +57,13 @@ mod message;
 mod old_names;
 mod server;
 
+#[doc(hidden)]
+pub use self::KeyAccess as Need;
 pub use client::Client;
 pub use config::{Config, Control, Deadlock, Mutant};
 pub use coordinator::{Coordinator, Round};
 pub use disk::{Decided, Disk, Ended, Prepared, Write};
-pub use distlab_components::program::{Need, Next, Op, Reason, Run, Style, Version};
+pub use distlab_components::program::{KeyAccess, Next, Op, Reason, Run, Style, Version};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, OpId, Operation, Outcome, Protocol, Request, Status, Value, by_role};
 pub use invariants::Monitor;

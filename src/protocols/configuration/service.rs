@@ -13,7 +13,7 @@ use super::config::{Arbiter, Config, Mutant, Scheme};
 use super::disk::{Disk, Write};
 use super::message::{Announcement, Call, Msg, Reply, Timer};
 use super::raft_store::{Completion, RaftStore};
-use crate::detector::{self, Standing};
+use crate::detector::{self, PeerStatus};
 use crate::raft;
 
 /// A node of the configuration service. All fields except `config` are volatile and have defaults.
@@ -186,11 +186,11 @@ impl Service {
 
     fn on_join(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, request: JoinRequest) {
         let member = Member { node: from, incarnation: request.incarnation };
-        if self.detector.standing(member) == Standing::Over {
+        if self.detector.standing(member) == PeerStatus::Over {
             return; // a late request of an earlier incarnation
         }
         let earlier = Member { node: from, incarnation: request.incarnation.saturating_sub(1) };
-        if earlier.incarnation > 0 && self.detector.standing(earlier) != Standing::Over {
+        if earlier.incarnation > 0 && self.detector.standing(earlier) != PeerStatus::Over {
             cx.note("told of a return", from.0.into());
         }
         self.detector.end(from, earlier.incarnation);
@@ -303,18 +303,18 @@ impl Service {
     fn next_step(&mut self, register: &Register) -> Option<NextStep> {
         let Configuration { serving, joining, .. } = &register.decided;
         let standing = |it: &Member| self.detector.standing(*it);
-        let bound = serving.iter().any(|it| standing(it) == Standing::Suspected { bound: true });
+        let bound = serving.iter().any(|it| standing(it) == PeerStatus::Suspected { bound: true });
         if bound && self.config.mutant != Some(Mutant::LeaseIgnored) {
             return None; // a suspected member may still hold a lease
         }
         let mut survivors: Vec<Member> =
-            serving.iter().filter(|it| standing(it) == Standing::Up).copied().collect();
+            serving.iter().filter(|it| standing(it) == PeerStatus::Up).copied().collect();
         if survivors.is_empty() {
             if let Some(back) = self.recovered_member(register) {
                 return Some(NextStep::Decide(vec![back], Vec::new()));
             }
             // Ignore suspicions that would remove all serving members.
-            survivors = serving.iter().filter(|it| standing(it) != Standing::Over).copied().collect();
+            survivors = serving.iter().filter(|it| standing(it) != PeerStatus::Over).copied().collect();
             survivors.iter().for_each(|it| self.detector.acquit(it.node));
             if survivors.is_empty() {
                 return None;
@@ -334,7 +334,8 @@ impl Service {
         // A node that was a Raft follower may still hold requests of servers that have since joined.
         let new = new.filter(|it| !survivors.contains(it) && !joining.contains(it));
         let joining = joining.iter().copied().chain(new);
-        let joining: Vec<Member> = joining.filter(|it| self.detector.standing(*it) == Standing::Up).collect();
+        let joining: Vec<Member> =
+            joining.filter(|it| self.detector.standing(*it) == PeerStatus::Up).collect();
         let changes = register.is_changing() || survivors != *serving || joining != register.decided.joining;
         changes.then_some(NextStep::Decide(survivors, joining))
     }
@@ -348,7 +349,7 @@ impl Service {
             let now = Member { node: **node, incarnation: request.incarnation };
             let served = register.decided.serving.iter().find(|it| it.node == **node);
             match served {
-                _ if self.detector.standing(now) != Standing::Up => false,
+                _ if self.detector.standing(now) != PeerStatus::Up => false,
                 Some(served) => request.since <= served.incarnation || mutant == Some(Mutant::BlankReturns),
                 None => mutant == Some(Mutant::OutsiderReturns),
             }
@@ -416,7 +417,7 @@ impl Service {
         self.knocking.retain(|node, _| now.members().all(|it| it.node != *node));
         let stays = |it: &Member| now.members().any(|other| other.node == it.node);
         let left_out = cx.disk().left_out.iter().copied().chain(before.members());
-        let left_out = left_out.filter(|it| !stays(it) && self.detector.standing(*it) != Standing::Over);
+        let left_out = left_out.filter(|it| !stays(it) && self.detector.standing(*it) != PeerStatus::Over);
         self.set_removed(cx, left_out.collect());
         self.unheard = now.members().map(|it| it.node).collect();
         let new_leader = before.serving.first() != now.serving.first();
@@ -485,7 +486,7 @@ impl Service {
             return;
         }
         let Register { decided, epoch, .. } = cx.disk().register.clone();
-        let is_over = |it: &Member| self.detector.standing(*it) == Standing::Over;
+        let is_over = |it: &Member| self.detector.standing(*it) == PeerStatus::Over;
         self.unheard.retain(|node| !decided.members().any(|it| it.node == *node && is_over(&it)));
         self.set_removed(cx, cx.disk().left_out.iter().filter(|it| !is_over(it)).copied().collect());
         if epoch == decided.epoch {

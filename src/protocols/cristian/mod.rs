@@ -23,7 +23,9 @@ use std::sync::Arc;
 
 use distlab_components::clocks::{Discipline, Exchange, Progress, Software, within_bound};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{TimeEstimate, Broken, Cx, NodeId, OpId, Protocol, Reading, Span, Status, Step, Time, View};
+use distlab_sim::{
+    Broken, Cx, NodeId, OpId, Protocol, Reading, Span, Status, Step, Time, TimeEstimate, View,
+};
 
 const SECOND: Time = 1_000_000_000;
 
@@ -141,7 +143,7 @@ impl Protocol for Node {
                 cx.send(from, Msg::Tell { sent, time });
             }
             Msg::Tell { sent, time } if self.asked == Some(sent) => self.on_time(cx, sent, time),
-            Msg::Tell { .. } => cx.note("answer to no question", 0),
+            Msg::Tell { .. } => cx.note("unexpected response", 0),
         }
     }
 

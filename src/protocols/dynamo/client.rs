@@ -11,16 +11,16 @@ use std::sync::Arc;
 use distlab_components::answered::Session;
 use distlab_components::versions::{Context, Dot, Siblings, distinct};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, Cx, NodeId, OpId, Span, Status, Value};
+use distlab_sim::{Cx, Ghost, NodeId, OpId, Span, Status, Value};
 use smallvec::{SmallVec, smallvec};
 
 use super::Node;
 use super::config::{Config, Coordinator};
 use super::disk::Write;
 use super::members::View;
-use super::message::{Answer, Ask, Call, Manner, Msg, Reply, Timer, What};
+use super::message::{Answer, Call, ClientRequest, Msg, Reply, RequestKind, RequestOptions, Timer};
 use super::reach::Unreachable;
-use super::ring::Place;
+use super::ring::RingKey;
 use super::sharded_map::ShardedMap;
 
 /// The client's timeout as a multiple of the servers' timeout. It is longer because a coordinator may itself
@@ -78,8 +78,8 @@ struct Lane {
 #[serde(rename = "Asking")]
 struct PendingOp {
     op: OpId,
-    ask: Arc<Ask>,
-    manner: Manner,
+    ask: Arc<ClientRequest>,
+    manner: RequestOptions,
     /// The node to which the request was last sent.
     node: NodeId,
     /// For an update, the write that follows the read: a given value, or `Some(None)` for the union of all
@@ -93,23 +93,23 @@ type Put = (Option<Value>, Option<Arc<Context>>);
 
 impl KeyState {
     /// Builds the request for the next write of the key.
-    fn write(&mut self, (value, given): Put) -> What {
+    fn write(&mut self, (value, given): Put) -> RequestKind {
         self.asked += 1;
         let number = self.asked;
         let context = match (given, self.siblings.versions()) {
             (Some(given), _) => given,
-            (None, [last]) => return What::Replace { value, last: last.clone(), number },
+            (None, [last]) => return RequestKind::Replace { value, last: last.clone(), number },
             (None, _) if self.is_unread => Arc::default(),
             (None, _) => Arc::new(context(&self.siblings)),
         };
-        What::Put { value, context, number }
+        RequestKind::Put { value, context, number }
     }
 }
 
 /// Calls `update` with the cached state of a key, which is created if necessary.
 fn with_key_state<T>(
     all: &mut ShardedMap<KeyState>,
-    place: &Place,
+    place: &RingKey,
     update: impl FnOnce(&mut KeyState) -> T,
 ) -> T {
     let known = match all.get_mut(place) {
@@ -149,7 +149,7 @@ impl Client {
             self.lanes.push(Lane { seq: u64::from(cx.disk().lives) << 32, asking: None });
             (self.lanes.len() - 1) as u32
         });
-        self.start(cx, (op, lane), Place::of(key), put, manner, then);
+        self.start(cx, (op, lane), RingKey::of(key), put, manner, then);
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
@@ -179,7 +179,7 @@ impl Client {
     }
 
     /// Returns `true` if the client has received the acknowledgement of a write, or has read it.
-    pub(super) fn knows_of(&self, place: &Place, name: Dot) -> bool {
+    pub(super) fn knows_of(&self, place: &RingKey, name: Dot) -> bool {
         self.known.get(place).is_some_and(|it| it.siblings.has_seen(name))
     }
 
@@ -188,9 +188,9 @@ impl Client {
         &mut self,
         cx: &mut Cx<'_, Node>,
         (op, lane): (OpId, u32),
-        place: Place,
+        place: RingKey,
         put: Option<Put>,
-        manner: Manner,
+        manner: RequestOptions,
         then: Option<Option<Value>>,
     ) {
         let slot = &mut self.lanes[lane as usize];
@@ -200,9 +200,10 @@ impl Client {
         // A ring is never empty, so there is always a node.
         let Some(node) = self.choose_coordinator(cx, &place, &[], manner.node) else { return };
         cx.arm(Timer::Retry(lane), self.request_timeout());
-        let what =
-            put.map_or(What::Get, |put| with_key_state(&mut self.known, &place, |known| known.write(put)));
-        let ask = Arc::new(Ask { session, place, what, quorum, skip: Vec::new(), made });
+        let what = put.map_or(RequestKind::Get, |put| {
+            with_key_state(&mut self.known, &place, |known| known.write(put))
+        });
+        let ask = Arc::new(ClientRequest { session, place, what, quorum, skip: Vec::new(), made });
         cx.send(node, Msg::Ask(ask.clone()));
         self.lanes[lane as usize].asking = Some(PendingOp { op, ask, manner, node, then });
     }
@@ -215,7 +216,7 @@ impl Client {
     fn choose_coordinator(
         &self,
         cx: &mut Cx<'_, Node>,
-        place: &Place,
+        place: &RingKey,
         skip: &[NodeId],
         wanted: Option<NodeId>,
     ) -> Option<NodeId> {
@@ -348,7 +349,7 @@ fn context(siblings: &Siblings) -> Context {
     siblings.context()
 }
 
-fn unavailable(ask: &Ask, reached: u32, spread: bool) -> Reply {
+fn unavailable(ask: &ClientRequest, reached: u32, spread: bool) -> Reply {
     Reply::Unavailable { reached, spread: spread && ask.what.writes(), replaced: ask.what.replaced() }
 }
 

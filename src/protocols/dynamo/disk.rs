@@ -7,7 +7,7 @@ use distlab_sim::{NodeId, SortedMap, Storage};
 use smallvec::smallvec;
 
 use super::members::Facts;
-use super::ring::Place;
+use super::ring::RingKey;
 use super::sharded_map::ShardedMap;
 
 /// A node's disk.
@@ -26,7 +26,7 @@ pub struct Disk {
     pub copies: ShardedMap<Record>,
     /// The hints that the node stores for other nodes, by key.
     #[serde(with = "distlab_data::shared")]
-    pub hints: Arc<SortedMap<Place, Hint>>,
+    pub hints: Arc<SortedMap<RingKey, Hint>>,
     /// The empty disk of the embedded gossip protocol, which persists nothing.
     #[serde(skip)]
     pub nothing: (),
@@ -81,25 +81,25 @@ pub enum Write {
     /// Sets the membership information.
     Facts(Facts),
     /// Sets the replica of a key.
-    Record(Place, Option<Record>),
+    Record(RingKey, Option<Record>),
     /// Sets the replica of a key that the node no longer owns.
-    GiveAway(Place, Option<Record>),
+    GiveAway(RingKey, Option<Record>),
     /// Sets the hint for a key.
-    Hint(Place, Option<Hint>),
+    Hint(RingKey, Option<Hint>),
     /// Changes the versions of an existing replica.
-    Change(Box<(Place, Change)>),
+    Change(Box<(RingKey, Change)>),
     /// Replaces the version with the given dot in an existing replica.
-    Replace(Place, Dot, Arc<Version>),
+    Replace(RingKey, Dot, Arc<Version>),
 }
 
 impl Write {
     /// Creates a write that changes the versions of an existing replica.
-    pub fn part(place: Place, change: Change) -> Self {
+    pub fn part(place: RingKey, change: Change) -> Self {
         Self::Change(Box::new((place, change)))
     }
 
     /// Returns the key that the write affects, if any.
-    pub fn place(&self) -> Option<&Place> {
+    pub fn place(&self) -> Option<&RingKey> {
         match self {
             Self::Life(..) | Self::Facts(_) => None,
             Self::Record(place, _) | Self::GiveAway(place, _) | Self::Hint(place, _) => Some(place),
@@ -130,7 +130,7 @@ impl Disk {
     }
 
     /// Returns the replica of a key.
-    pub fn record(&self, place: &Place) -> Option<&Record> {
+    pub fn record(&self, place: &RingKey) -> Option<&Record> {
         self.copies.get(place)
     }
 }
@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn every_write_can_be_undone() {
-        let places = ["a", "b", "c"].map(|it| Place::of(it.into()));
+        let places = ["a", "b", "c"].map(|it| RingKey::of(it.into()));
         let hint = Hint { owners: vec![NodeId(2)], record: record(7) };
         let mut writes: Vec<Write> = places
             .iter()
@@ -229,14 +229,14 @@ mod tests {
     #[test]
     fn replicas_are_found_by_key_and_by_hash_range() {
         let mut disk = Disk::default();
-        let places: Vec<Place> = (0..300).map(|it| Place::of(format!("k{it}").into())).collect();
+        let places: Vec<RingKey> = (0..300).map(|it| RingKey::of(format!("k{it}").into())).collect();
         for place in &places {
             disk.apply(Write::Record(place.clone(), Some(record(1))));
         }
         let mut sorted = places.clone();
         sorted.sort();
         let (first, last) = (sorted[20].hash, sorted[250].hash);
-        let found: Vec<&Place> = disk.copies.between(first, last).map(|it| it.0).collect();
+        let found: Vec<&RingKey> = disk.copies.between(first, last).map(|it| it.0).collect();
         assert_eq!(found, sorted[20..=250].iter().collect::<Vec<_>>());
         assert!(places.iter().all(|it| disk.record(it).is_some()) && disk.copies.len() == 300);
     }

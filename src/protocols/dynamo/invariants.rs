@@ -14,42 +14,42 @@
 //! keys.
 use std::sync::Arc;
 
-use distlab_components::versions::{Actor, Dot, Seen, Siblings, Version};
+use distlab_components::versions::{Actor, Dot, DotSet, Siblings, Version};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, NodeId, SortedMap, Step, StepKind, Value, View};
 
 use super::disk::{Disk, Hint, Record, Write};
-use super::message::What;
+use super::message::RequestKind;
 use super::server::Request;
-use super::{Node, Place, Ring, Server};
+use super::{Node, Ring, RingKey, Server};
 
 /// The history that the invariant checks need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// The value that was written under each key and dot.
-    named: SortedMap<(Place, Dot), Option<Value>>,
+    named: SortedMap<(RingKey, Dot), Option<Value>>,
     /// For each key, the last acknowledged write and the number of disks on which it must be.
-    told: SortedMap<Place, (Dot, u32)>,
+    told: SortedMap<RingKey, (Dot, u32)>,
     /// For each server, the last write that it has acknowledged.
     #[serde(default)]
-    heard: SortedMap<NodeId, (Place, Dot, u32)>,
+    heard: SortedMap<NodeId, (RingKey, Dot, u32)>,
     /// The coordinator that issued the response in `told`, by key.
     #[serde(default)]
-    coordinators: SortedMap<Place, NodeId>,
+    coordinators: SortedMap<RingKey, NodeId>,
     /// The hints that each server has dropped without delivering them.
     #[serde(default)]
-    dropped: SortedMap<(Place, NodeId), Siblings>,
+    dropped: SortedMap<(RingKey, NodeId), Siblings>,
     /// The versions that each server dropped when it lost ownership of a key, with its number of completed
     /// membership changes.
     #[serde(default)]
-    given: SortedMap<(Place, NodeId), (u32, Siblings)>,
+    given: SortedMap<(RingKey, NodeId), (u32, Siblings)>,
     /// For each server, its number of completed membership changes and, during a change, whether it reads
     /// from the new ring.
     rings: SortedMap<NodeId, (u32, Option<bool>)>,
 }
 
 /// A callback that reports a violated invariant for a key.
-type Report<'a> = &'a mut dyn FnMut(&'static str, &Place, String);
+type Report<'a> = &'a mut dyn FnMut(&'static str, &RingKey, String);
 
 impl distlab_sim::Monitor<Node> for Monitor {
     const INVARIANTS: &'static [&'static str] = &[
@@ -69,7 +69,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
             Some(Node::Server(server)) => Some(server),
             None => None,
         };
-        let mut violation = |invariant: &'static str, place: &Place, what: String| {
+        let mut violation = |invariant: &'static str, place: &RingKey, what: String| {
             let detail = format!("node {:?}: {what} (key {:?})", step.node, &*place.key);
             report.push(Broken { invariant: invariant.into(), detail });
         };
@@ -137,7 +137,7 @@ impl Monitor {
         &mut self,
         view: &View<'_, Node>,
         server: Option<&Server>,
-        place: &Place,
+        place: &RingKey,
         (before, now): (Option<&Record>, Option<&Record>),
         violation: Report<'_>,
     ) {
@@ -184,7 +184,7 @@ impl Monitor {
     fn check_dots(
         &mut self,
         node: NodeId,
-        place: &Place,
+        place: &RingKey,
         (before, now): (Option<&Record>, Option<&Record>),
         violation: Report<'_>,
     ) {
@@ -210,7 +210,7 @@ impl Monitor {
 
     /// A response waits for its coordinator's disk. If a crash has undone a write to the key there, the response counts only if the
     /// client has received it.
-    fn forget_unsent_response(&mut self, view: &View<'_, Node>, crashed: NodeId, place: &Place) {
+    fn forget_unsent_response(&mut self, view: &View<'_, Node>, crashed: NodeId, place: &RingKey) {
         let Some((name, _)) = self.told.get(place) else { return };
         let received = match (view.get)(name.actor.node).and_then(|it| it.state) {
             Some(Node::Client(client)) => client.knows_of(place, *name),
@@ -222,7 +222,7 @@ impl Monitor {
     }
 
     /// A write that a crash has undone never left its node, so its dot is free again.
-    fn release_dots(&mut self, view: &View<'_, Node>, node: NodeId, place: &Place) {
+    fn release_dots(&mut self, view: &View<'_, Node>, node: NodeId, place: &RingKey) {
         let first = Dot { actor: Actor { node, disk: 0, turn: 1 }, count: 0 };
         let names = self.named.range((place.clone(), first)..).map(|it| it.0);
         let own = names.take_while(|it| it.0 == *place && it.1.actor.node == node);
@@ -239,7 +239,7 @@ impl Monitor {
         &mut self,
         view: &View<'_, Node>,
         (id, server): (NodeId, Option<&Server>),
-        place: &Place,
+        place: &RingKey,
         (before, now): (Option<&Hint>, Option<&Hint>),
         violation: Report<'_>,
     ) {
@@ -280,7 +280,7 @@ impl Monitor {
         &self,
         view: &View<'_, Node>,
         first: Option<&Ring>,
-        place: &Place,
+        place: &RingKey,
         violation: Report<'_>,
     ) {
         let Some((dot, count)) = self.told.get(place) else { return };
@@ -338,19 +338,19 @@ fn completed_changes(server: Option<&Server>) -> u32 {
 }
 
 /// Returns `true` if the disk has the write `name`, or a version whose writer had seen it.
-fn has_seen(disk: &Disk, place: &Place, name: Dot) -> bool {
+fn has_seen(disk: &Disk, place: &RingKey, name: Dot) -> bool {
     disk.record(place).is_some_and(|it| it.siblings.has_seen(name))
         || disk.hints.get(place).is_some_and(|it| it.record.siblings.has_seen(name))
 }
 
 /// Returns `true` if `seen` contains the dot or the request ID of `version`.
-fn has(seen: &Seen, version: &Version) -> bool {
+fn has(seen: &DotSet, version: &Version) -> bool {
     seen.has(version.dot) || version.request.is_some_and(|it| seen.has(it))
 }
 
 /// Returns `false` if `server` is still coordinating the request that created `version`, and the client's
 /// context in that request does not contain `old`.
-fn client_had_seen(server: Option<&Server>, place: &Place, version: &Version, old: &Version) -> bool {
+fn client_had_seen(server: Option<&Server>, place: &RingKey, version: &Version, old: &Version) -> bool {
     let created_version = |request: &Request| {
         let is_same = |it: &Arc<Version>| it.dot == version.dot && it.request == request.ask.request();
         request
@@ -358,6 +358,6 @@ fn client_had_seen(server: Option<&Server>, place: &Place, version: &Version, ol
             .packet()
             .is_some_and(|it| it.place == *place && it.siblings.versions().iter().any(is_same))
     };
-    let lacks_old = |what: &What| what.writes() && !has(&what.seen(), old);
+    let lacks_old = |what: &RequestKind| what.writes() && !has(&what.seen(), old);
     !server.is_some_and(|it| it.requests.any(|_, it| created_version(it) && lacks_old(&it.ask.what)))
 }

@@ -4,25 +4,26 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_components::answered::Session;
-use distlab_components::versions::{Actor, Context, Dot, Seen, Siblings, Stamp, Version};
+use distlab_components::versions::{Actor, Context, Dot, DotSet, Siblings, Stamp, Version};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Ghost, Hashed, Label, NodeId, Value};
 use smallvec::SmallVec;
 
 use super::config::Quorum;
 use super::members::{Change, Fact, Facts, Topic};
-use super::ring::Place;
+use super::ring::RingKey;
 use crate::gossip;
 
 /// A client's request to a coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Ask {
+#[serde(rename = "Ask")]
+pub struct ClientRequest {
     /// The client, lane and sequence number that identify the request.
     pub session: Session,
     /// The key.
-    pub place: Place,
+    pub place: RingKey,
     /// The operation to execute.
-    pub what: What,
+    pub what: RequestKind,
     /// The quorum sizes for this request.
     pub quorum: Quorum,
     /// The nodes at which the request has already timed out.
@@ -32,7 +33,7 @@ pub struct Ask {
 }
 
 /// Packs the fields into few words, because the simulator hashes every input.
-impl Hash for Ask {
+impl Hash for ClientRequest {
     #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { session, place, what, quorum: Quorum { r, w, pr, pw, n }, skip, made } = self;
@@ -43,14 +44,14 @@ impl Hash for Ask {
             (pr, pw, n, skip).hash(state);
         }
         match what {
-            What::Get => {}
-            What::Put { value, context, .. } => (value, context).hash(state),
-            What::Replace { value, last, .. } => (value, last).hash(state),
+            RequestKind::Get => {}
+            RequestKind::Put { value, context, .. } => (value, context).hash(state),
+            RequestKind::Replace { value, last, .. } => (value, last).hash(state),
         }
     }
 }
 
-impl Ask {
+impl ClientRequest {
     /// Returns the request ID of a write, by which nodes recognize retries, or `None` for a read.
     #[inline]
     pub fn request(&self) -> Option<Dot> {
@@ -77,7 +78,8 @@ impl Ask {
 /// The operation that a client requests.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum What {
+#[serde(rename = "What")]
+pub enum RequestKind {
     /// Reads all versions.
     Get,
     /// Writes a new version.
@@ -102,7 +104,7 @@ pub enum What {
     },
 }
 
-impl What {
+impl RequestKind {
     /// Returns `true` if the operation is a write or a deletion.
     #[inline]
     pub fn writes(&self) -> bool {
@@ -137,9 +139,9 @@ impl What {
 
     /// Returns the set of writes in the context.
     #[inline]
-    pub fn seen(&self) -> Seen {
+    pub fn seen(&self) -> DotSet {
         match self {
-            Self::Get => Seen::default(),
+            Self::Get => DotSet::default(),
             Self::Put { context, .. } => context.seen.clone(),
             Self::Replace { last, .. } => last.causal_history(),
         }
@@ -147,7 +149,7 @@ impl What {
 
     /// Returns `true` if `seen` is known to equal [`Self::seen`], without building that set.
     #[inline]
-    fn is_seen(&self, seen: &Seen) -> bool {
+    fn is_seen(&self, seen: &DotSet) -> bool {
         match self {
             Self::Get => false,
             Self::Put { context, .. } => *seen == context.seen,
@@ -203,21 +205,22 @@ pub enum Answer {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Packet {
     /// The key.
-    pub place: Place,
+    pub place: RingKey,
     /// The versions.
     pub siblings: Siblings,
 }
 
 impl Packet {
     /// Creates a packet that several [`Msg::Store`] messages can share.
-    pub fn to_store(place: Place, siblings: Siblings) -> Arc<Hashed<Self>> {
+    pub fn to_store(place: RingKey, siblings: Siblings) -> Arc<Hashed<Self>> {
         Arc::new(Self { place, siblings }.into())
     }
 }
 
 /// A node of a Merkle tree: its position and its hash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Spot {
+#[serde(rename = "Spot")]
+pub struct MerkleNode {
     /// The partition that the tree covers.
     pub part: u32,
     /// The depth of the node. The root has depth 0.
@@ -233,7 +236,7 @@ pub struct Spot {
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
     /// A client's request.
-    Ask(Arc<Ask>),
+    Ask(Arc<ClientRequest>),
     /// The response to a client's request.
     Told {
         /// The client's lane that sent the request.
@@ -248,7 +251,7 @@ pub enum Msg {
         /// The forwarding member's number for the request.
         request: u64,
         /// The client's request.
-        ask: Arc<Ask>,
+        ask: Arc<ClientRequest>,
     },
     /// The response to [`Msg::Pass`].
     Passed {
@@ -280,7 +283,7 @@ pub enum Msg {
         /// The sender's request number.
         request: u64,
         /// The key to read.
-        place: Place,
+        place: RingKey,
     },
     /// The response to [`Msg::Read`].
     Holds {
@@ -302,7 +305,7 @@ pub enum Msg {
         /// The number of completed membership changes, which identifies the sender's ring.
         made: u32,
         /// The tree nodes to compare.
-        spots: Arc<[Spot]>,
+        spots: Arc<[MerkleNode]>,
     },
     /// Anti-entropy: the keys in a Merkle tree leaf that differs.
     Leaf {
@@ -311,7 +314,7 @@ pub enum Msg {
         /// The partition and the index of the leaf.
         leaf: (u32, u32),
         /// The keys, each with a hash of its versions.
-        keys: Arc<[(Place, u128)]>,
+        keys: Arc<[(RingKey, u128)]>,
     },
     /// Anti-entropy: the sender's versions of a key on which the two replicas differ.
     Differs(Arc<Packet>),
@@ -369,7 +372,8 @@ pub enum Timer {
 /// Per-operation options.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Manner {
+#[serde(rename = "Manner")]
+pub struct RequestOptions {
     /// Quorum sizes that override the configured ones.
     #[serde(default)]
     pub quorum: Option<Quorum>,
@@ -391,7 +395,7 @@ pub enum Call {
         key: Arc<str>,
         /// The options for this operation.
         #[serde(default)]
-        manner: Manner,
+        manner: RequestOptions,
     },
     /// Writes a key. Only clients accept this call.
     Put {
@@ -405,7 +409,7 @@ pub enum Call {
         context: Option<Arc<Context>>,
         /// The options for this operation.
         #[serde(default)]
-        manner: Manner,
+        manner: RequestOptions,
     },
     /// Reads a key and then overwrites the versions that were read. Only clients accept this call.
     Update {
@@ -416,7 +420,7 @@ pub enum Call {
         value: Option<Value>,
         /// The options for this operation.
         #[serde(default)]
-        manner: Manner,
+        manner: RequestOptions,
     },
     /// Announces a membership change to a server, which spreads it by gossip.
     Change {

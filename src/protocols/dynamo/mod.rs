@@ -74,8 +74,10 @@ pub use disk::{Disk, Hint, Record, Write};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Access, NodeId, Operation, Outcome, Part, Protocol, Request, Status, Value, by_role};
 pub use invariants::Monitor;
-pub use message::{Answer, Ask, Call, Manner, Msg, Packet, Reply, Spot, Timer, What};
-pub use ring::{Member, Place, Plan, Ring};
+pub use message::{
+    Answer, Call, ClientRequest, MerkleNode, Msg, Packet, Reply, RequestKind, RequestOptions, Timer,
+};
+pub use ring::{Member, Plan, Ring, RingKey};
 pub use server::Server;
 #[doc(hidden)]
 pub use sharded_map::ShardedMap as Shelves;
@@ -83,6 +85,16 @@ pub use sharded_map::ShardedMap;
 use smallvec::SmallVec;
 pub use table::{Key, Table};
 
+#[doc(hidden)]
+pub use self::ClientRequest as Ask;
+#[doc(hidden)]
+pub use self::MerkleNode as Spot;
+#[doc(hidden)]
+pub use self::RequestKind as What;
+#[doc(hidden)]
+pub use self::RequestOptions as Manner;
+#[doc(hidden)]
+pub use self::RingKey as Place;
 use crate::gossip;
 
 /// A short list of nodes, usually no longer than the replication factor.
@@ -125,7 +137,8 @@ impl Protocol for Node {
     }
     fn compose(&self, request: &Request) -> Option<Call> {
         let (Self::Client(_), true) = (self, request.others.is_empty()) else { return None };
-        let (key, manner) = (request.key.clone(), Manner { brief: true, ..Manner::default() });
+        let (key, manner) =
+            (request.key.clone(), RequestOptions { brief: true, ..RequestOptions::default() });
         let value = Some(request.value.clone());
         match request.kind {
             Access::Read => Some(Call::Get { key, manner }),

@@ -3,7 +3,7 @@
 use distlab_sim::NodeId;
 
 use super::members::{Facts, View};
-use super::{Place, Server};
+use super::{RingKey, Server};
 
 #[doc(hidden)]
 impl View {
@@ -18,7 +18,7 @@ impl View {
 
 #[doc(hidden)]
 impl Server {
-    pub fn lets_go(&self, owner: NodeId, place: &Place) -> bool {
+    pub fn lets_go(&self, owner: NodeId, place: &RingKey) -> bool {
         self.may_drop_hint(owner, place)
     }
 }

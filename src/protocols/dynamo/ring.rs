@@ -7,6 +7,8 @@ use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
+#[doc(hidden)]
+pub use self::RingKey as Place;
 use distlab_data::{Deserialize, Serialize};
 use distlab_hashing::ring::Hash as HashFunction;
 use distlab_hashing::ring::hashring::Settings;
@@ -61,20 +63,21 @@ pub enum Step {
 /// A key together with its position on the ring. It is serialized as the key alone.
 #[derive(Clone, Debug, Eq, Serialize, Deserialize)]
 #[serde(from = "Arc<str>", into = "Arc<str>")]
-pub struct Place {
+#[serde(rename = "Place")]
+pub struct RingKey {
     /// The hash of the key, which is its position on the ring.
     pub hash: u64,
     /// The key.
     pub key: Arc<str>,
 }
 
-impl Place {
+impl RingKey {
     /// Hashes `key` to find its position.
     pub fn of(key: Arc<str>) -> Self {
         Self { hash: HashFunction::Xxh3.of_bytes::<u64>(key.as_bytes()), key }
     }
 }
-impl Ord for Place {
+impl Ord for RingKey {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         // Equal keys usually share one allocation.
@@ -83,32 +86,32 @@ impl Ord for Place {
         self.hash.cmp(&other.hash).then_with(by_key)
     }
 }
-impl PartialOrd for Place {
+impl PartialOrd for RingKey {
     #[inline]
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
-impl PartialEq for Place {
+impl PartialEq for RingKey {
     #[inline]
     fn eq(&self, other: &Self) -> bool {
         self.hash == other.hash && (Arc::ptr_eq(&self.key, &other.key) || self.key == other.key)
     }
 }
 /// Hashes only the position, which already is a hash of the key.
-impl Hash for Place {
+impl Hash for RingKey {
     #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u64(self.hash);
     }
 }
-impl From<Arc<str>> for Place {
+impl From<Arc<str>> for RingKey {
     fn from(key: Arc<str>) -> Self {
         Self::of(key)
     }
 }
-impl From<Place> for Arc<str> {
-    fn from(place: Place) -> Self {
+impl From<RingKey> for Arc<str> {
+    fn from(place: RingKey) -> Self {
         place.key
     }
 }
@@ -290,7 +293,7 @@ impl Ring {
 
     /// Returns `true` if `node` is an owner of the key.
     #[inline]
-    pub fn is_owner(&self, node: NodeId, place: &Place) -> bool {
+    pub fn is_owner(&self, node: NodeId, place: &RingKey) -> bool {
         // Compare with all owners: an early exit would be an unpredictable branch.
         self.owners(self.part(place.hash)).iter().fold(false, |is, it| is | (*it == node))
     }
@@ -372,7 +375,7 @@ mod tests {
         for key in 0..500 {
             let key: Arc<str> = format!("key {key}").into();
             let expected = ring.ring.preference(ring::Key::Bytes(key.as_bytes()), 3, false).unwrap();
-            let actual = ring.owners(ring.part(Place::of(key).hash));
+            let actual = ring.owners(ring.part(RingKey::of(key).hash));
             assert_eq!(actual, expected.iter().map(|it| NodeId(*it)).collect::<Vec<_>>());
         }
     }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use smallvec::SmallVec;
 use triomphe::Arc;
 
-use super::ring::Place;
+use super::ring::RingKey;
 use super::table::Table;
 
 /// A map with up to this many keys uses a single shard.
@@ -26,7 +26,7 @@ const SHARDS: usize = 256;
 #[derive(Clone)]
 pub struct ShardedMap<V>(SmallVec<[Shard<V>; 1]>);
 
-type Shard<V> = Arc<Table<Place, V>>;
+type Shard<V> = Arc<Table<RingKey, V>>;
 
 impl<V> Default for ShardedMap<V> {
     fn default() -> Self {
@@ -43,17 +43,17 @@ impl<V> ShardedMap<V> {
 
     /// Returns a reference to the value of a key.
     #[inline]
-    pub fn get(&self, place: &Place) -> Option<&V> {
+    pub fn get(&self, place: &RingKey) -> Option<&V> {
         self.0.get(self.shard(place.hash))?.get(place)
     }
 
     /// Iterates in ring order over the entries whose positions are in `first..=last`.
-    pub fn between(&self, first: u64, last: u64) -> impl Iterator<Item = (&Place, &V)> {
+    pub fn between(&self, first: u64, last: u64) -> impl Iterator<Item = (&RingKey, &V)> {
         let shards = self.0.get(self.shard(first)..=self.shard(last)).unwrap_or_default();
         shards.iter().flat_map(move |it| it.select(move |it| (first..=last).contains(&it.hash)))
     }
 
-    fn all(&self) -> impl Iterator<Item = (&Place, &V)> {
+    fn all(&self) -> impl Iterator<Item = (&RingKey, &V)> {
         self.between(0, u64::MAX)
     }
 
@@ -71,13 +71,13 @@ impl<V> ShardedMap<V> {
 impl<V: Data> ShardedMap<V> {
     /// Returns a mutable reference to the value of a key.
     #[inline]
-    pub fn get_mut(&mut self, place: &Place) -> Option<&mut V> {
+    pub fn get_mut(&mut self, place: &RingKey) -> Option<&mut V> {
         let at = self.shard(place.hash);
         make_mut(self.0.get_mut(at)?).get_mut(place)
     }
 
     /// Sets the value of a key, or removes the key if `value` is `None`. Returns the previous value.
-    pub fn put(&mut self, place: Place, value: Option<V>) -> Option<V> {
+    pub fn put(&mut self, place: RingKey, value: Option<V>) -> Option<V> {
         let at = self.shard(place.hash);
         let entry = self.0.get_mut(at).and_then(|it| make_mut(it).entry(&place));
         match (entry, value) {
@@ -93,7 +93,7 @@ impl<V: Data> ShardedMap<V> {
 
     /// Inserts a key that must not be present yet.
     #[inline(never)]
-    pub fn add(&mut self, place: Place, value: V) -> &mut V {
+    pub fn add(&mut self, place: RingKey, value: V) -> &mut V {
         match &mut self.0[..] {
             [] => self.0.push(Arc::default()),
             [only] if only.len() == MAX_UNSHARDED => {
@@ -112,7 +112,7 @@ impl<V: Data> ShardedMap<V> {
 
 impl<V: PartialEq> PartialEq for ShardedMap<V> {
     fn eq(&self, other: &Self) -> bool {
-        let differs = |place: &Place, value: &V| other.get(place) != Some(value);
+        let differs = |place: &RingKey, value: &V| other.get(place) != Some(value);
         self.len() == other.len() && !self.0.iter().any(|it| it.any(differs))
     }
 }
@@ -150,7 +150,7 @@ impl<V: Serialize> Serialize for ShardedMap<V> {
 impl<'de, V: Data> Deserialize<'de> for ShardedMap<V> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut all = Self::default();
-        for (place, value) in SortedMap::<Place, V>::deserialize(deserializer)? {
+        for (place, value) in SortedMap::<RingKey, V>::deserialize(deserializer)? {
             all.add(place, value);
         }
         Ok(all)
@@ -166,8 +166,8 @@ mod tests {
 
     use super::*;
 
-    fn place(number: usize) -> Place {
-        Place::of(format!("k{number}").into())
+    fn place(number: usize) -> RingKey {
+        RingKey::of(format!("k{number}").into())
     }
 
     proptest! {

@@ -11,7 +11,7 @@ use hashbrown::hash_table::OccupiedEntry;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
 
-use super::ring::Place;
+use super::ring::RingKey;
 
 /// A key of a [`Table`].
 pub trait Key: Ord {
@@ -26,7 +26,7 @@ impl Key for u64 {
     }
 }
 
-impl Key for Place {
+impl Key for RingKey {
     #[inline]
     fn spot(&self) -> u64 {
         self.hash.rotate_left(32) // the hashes in one shard share their top bits

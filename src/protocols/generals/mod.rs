@@ -106,7 +106,7 @@ impl Protocol for Node {
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, Msg::Order { path, order }: Msg) {
         if !self.is_valid_path(cx.id, from, &path) || self.decided.is_some() {
-            return cx.note("nonsense, or late", 0);
+            return cx.note("invalid or late message", 0);
         }
         match self.config.signed {
             true => self.on_signed(cx, path, order),

@@ -16,8 +16,8 @@ use distlab_sim::{Cx, NodeId, OpId, Reading, SortedMap, Span, Status};
 use super::Node;
 use super::config::{Config, Push};
 use super::message::{
-    Answer, Ask, Call, Chunk, Commit, Data, DataId, Ended, Found, Located, Lookup, Msg, Place, Purpose,
-    Pushing, Read, Reply, Tag, Timer, Told, Whole,
+    Answer, Call, Chunk, ClientWrite, Commit, Data, DataId, Ended, Found, Located, Lookup, Msg,
+    NamespaceRequest, NamespaceResponse, NodeLocation, Purpose, Pushing, Read, Reply, Tag, Timer,
 };
 use super::names::{Handle, Reason, Verb};
 
@@ -295,7 +295,7 @@ impl Client {
         job.stage = Stage::Master;
         let (path, purpose) = match &job.call {
             Call::Names(verb) => {
-                cx.send(master, Msg::Ask(Arc::new(Ask { tag, verb: verb.clone() })));
+                cx.send(master, Msg::Ask(Arc::new(NamespaceRequest { tag, verb: verb.clone() })));
                 return cx.arm(Timer::Retry(lane), retry);
             }
             Call::Stat { path } | Call::Read { path, .. } => (path.clone(), Purpose::Read),
@@ -309,7 +309,7 @@ impl Client {
     }
 
     /// Handles the master's response to a namespace operation.
-    fn on_told(&mut self, cx: &mut Cx<'_, Node>, told: &Told) {
+    fn on_told(&mut self, cx: &mut Cx<'_, Node>, told: &NamespaceResponse) {
         let Some(job) = self.job_for(told.tag) else { return };
         let call = job.call.clone();
         self.logged = self.logged.max(told.logged);
@@ -395,7 +395,8 @@ impl Client {
             }
             _ => {
                 self.turn += 1;
-                let mut nodes = nearest(Place { node: id, rack: self.rack }, &chunk.members, self.turn);
+                let mut nodes =
+                    nearest(NodeLocation { node: id, rack: self.rack }, &chunk.members, self.turn);
                 nodes.reverse(); // replicas are popped from the end
                 if let Some(job) = self.job(lane) {
                     job.stage = Stage::Bytes(nodes);
@@ -468,7 +469,7 @@ impl Client {
     fn push(&mut self, cx: &mut Cx<'_, Node>, lane: u32, chunk: &Chunk) {
         let (chunk_size, own, mode) = (self.config.chunk_size, cx.id, self.config.push);
         let tag = self.next_tag(lane);
-        let chain = chain(Place { node: own, rack: self.rack }, &chunk.members);
+        let chain = chain(NodeLocation { node: own, rack: self.rack }, &chunk.members);
         let Some(job) = self.job(lane) else { return };
         let content = match &job.call {
             Call::Write { offset, data, .. } => {
@@ -503,7 +504,7 @@ impl Client {
         job.stage = Stage::Primary;
         let (at, by, len) = match &job.call {
             Call::Write { offset, data, .. } => {
-                let whole = Whole { op: job.op.0, at: *offset, len: data.len() };
+                let whole = ClientWrite { op: job.op.0, at: *offset, len: data.len() };
                 (Some((offset + job.done) % chunk_size), Some(whole), data.len())
             }
             Call::Append { data, .. } => (None, None, data.len()),
@@ -591,12 +592,12 @@ impl Client {
 }
 
 /// Returns a sort key for network distance: same node, then same rack, then another rack.
-fn distance(from: Place, to: Place) -> (bool, bool) {
+fn distance(from: NodeLocation, to: NodeLocation) -> (bool, bool) {
     (from.node != to.node, from.rack != to.rack)
 }
 
 /// Sorts replicas by distance. `turn` rotates the order among equally close ones.
-fn nearest(from: Place, members: &[Place], turn: usize) -> Vec<NodeId> {
+fn nearest(from: NodeLocation, members: &[NodeLocation], turn: usize) -> Vec<NodeId> {
     let mut nodes = members.to_vec();
     nodes.rotate_left(turn % members.len().max(1));
     nodes.sort_by_key(|it| distance(from, *it));
@@ -604,7 +605,7 @@ fn nearest(from: Place, members: &[Place], turn: usize) -> Vec<NodeId> {
 }
 
 /// Orders replicas into a forwarding chain, in which each is the closest remaining one to its predecessor.
-fn chain(from: Place, members: &[Place]) -> Vec<NodeId> {
+fn chain(from: NodeLocation, members: &[NodeLocation]) -> Vec<NodeId> {
     let (mut last, mut left, mut chain) = (from, members.to_vec(), Vec::with_capacity(members.len()));
     while let Some(next) = (0..left.len()).min_by_key(|&it| distance(last, left[it])) {
         last = left.remove(next);

@@ -5,7 +5,7 @@ use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Chunked, NodeId, SharedMap, SortedMap, Storage};
 
-use super::message::Whole;
+use super::message::ClientWrite;
 use super::names::{Handle, Names, Record};
 use crate::raft;
 
@@ -86,7 +86,7 @@ pub struct Mark {
     /// End offset, exclusive.
     pub to: u64,
     /// The write that produced the range, or `None` for appended records.
-    pub by: Option<Whole>,
+    pub by: Option<ClientWrite>,
 }
 
 impl Replica {
@@ -118,7 +118,7 @@ impl Replica {
     }
 
     /// Writes `bytes` at offset `at`, and updates the metadata.
-    pub fn write(&mut self, at: u64, bytes: &Content, by: Option<Whole>, block_size: u64) {
+    pub fn write(&mut self, at: u64, bytes: &Content, by: Option<ClientWrite>, block_size: u64) {
         let to = at + bytes.len();
         if self.marks.is_some() || by.is_some() || at != self.size() {
             let marks = self.marks();
@@ -335,7 +335,7 @@ mod tests {
         fn marks_record_the_writer_of_each_byte(script in prop::collection::vec((0u64..40, 0u64..20, 0u64..4), 1..40)) {
             let (mut it, mut plain) = (Replica::default(), Vec::<Option<Option<u64>>>::new());
             for (at, len, op) in script {
-                let by = (op > 0).then_some(Whole { op, at: 0, len: 0 });
+                let by = (op > 0).then_some(ClientWrite { op, at: 0, len: 0 });
                 it.write(at, &Content::from(vec![b'x'; len as usize]), by, 8);
                 let size = plain.len().max(if len > 0 { (at + len) as usize } else { at as usize });
                 plain.resize(size, None);

@@ -18,7 +18,7 @@
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, Broken, NodeId, NodeView, SortedMap, Step, StepKind, View};
+use distlab_sim::{Broken, Ghost, NodeId, NodeView, SortedMap, Step, StepKind, View};
 use smallvec::SmallVec;
 
 use super::client::AckedMutation;

@@ -7,6 +7,16 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Reading};
 use smallvec::SmallVec;
 
+#[doc(hidden)]
+pub use self::ClientWrite as Whole;
+#[doc(hidden)]
+pub use self::InstalledReplicas as Stock;
+#[doc(hidden)]
+pub use self::NamespaceRequest as Ask;
+#[doc(hidden)]
+pub use self::NamespaceResponse as Told;
+#[doc(hidden)]
+pub use self::NodeLocation as Place;
 use super::disk::{Journal, Marks};
 use super::names::{Handle, Reason, Record, Verb};
 use crate::raft;
@@ -31,7 +41,8 @@ pub struct DataId {
 
 /// The location of a node: its ID and its rack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Place {
+#[serde(rename = "Place")]
+pub struct NodeLocation {
     /// The node.
     pub node: NodeId,
     /// The rack of the node.
@@ -47,9 +58,9 @@ pub enum Msg {
     /// Master to client: the response to `Lookup`.
     Located(Arc<Located>),
     /// Client to master: a namespace operation.
-    Ask(Arc<Ask>),
-    /// Master to client: the response to `Ask`.
-    Told(Arc<Told>),
+    Ask(Arc<NamespaceRequest>),
+    /// Master to client: the response to `NamespaceRequest`.
+    Told(Arc<NamespaceResponse>),
     /// Data for a chunkserver to buffer and forward along the chain.
     Push(Arc<Pushing>),
     /// Chunkserver to client: the pushed data has arrived.
@@ -119,7 +130,7 @@ pub enum Msg {
     /// The response to `Copy`.
     Copied(Arc<Copied>),
     /// Master to chunkserver: the replicas of installed files.
-    Stock(Arc<Stock>),
+    Stock(Arc<InstalledReplicas>),
     /// Master to shadow: new log records, or the whole log.
     Log(Arc<Logs>),
     /// Shadow to master: acknowledges the log up to a record. Master to shadow: the log is committed up to a
@@ -213,12 +224,13 @@ pub struct Chunk {
     /// The lease holder, or `None` in the response to a read lookup.
     pub primary: Option<NodeId>,
     /// The chunkservers that have a replica.
-    pub members: Vec<Place>,
+    pub members: Vec<NodeLocation>,
 }
 
 /// A request for a namespace operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Ask {
+#[serde(rename = "Ask")]
+pub struct NamespaceRequest {
     /// The ID of this request.
     pub tag: Tag,
     /// The operation.
@@ -227,7 +239,8 @@ pub struct Ask {
 
 /// The response to a namespace operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Told {
+#[serde(rename = "Told")]
+pub struct NamespaceResponse {
     /// The request that this responds to.
     pub tag: Tag,
     /// The last log index on which the response depends.
@@ -264,7 +277,8 @@ pub struct Pushing {
 /// The client write to which a mutation belongs; one write may span several chunks. It is recorded for the
 /// analysis of file regions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Whole {
+#[serde(rename = "Whole")]
+pub struct ClientWrite {
     /// The ID of the operation.
     pub op: u64,
     /// Offset of the write in the file.
@@ -289,7 +303,7 @@ pub struct Commit {
     /// Offset within the chunk, or `None` for a record append.
     pub at: Option<u64>,
     /// The write to which this mutation belongs, or `None` for a record append.
-    pub by: Option<Whole>,
+    pub by: Option<ClientWrite>,
 }
 
 /// A mutation that the primary sends to the secondaries.
@@ -308,7 +322,7 @@ pub struct Apply {
     /// The ID of the pushed data, or `None` to pad the chunk to its full size.
     pub data: Option<DataId>,
     /// The write to which this mutation belongs, or `None` for a record append or padding.
-    pub by: Option<Whole>,
+    pub by: Option<ClientWrite>,
 }
 
 /// The outcome of a mutation.
@@ -448,11 +462,12 @@ pub struct Copied {
 
 /// The replicas of installed files, which a chunkserver stores without the write protocol.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Stock(pub Vec<(Handle, Content)>);
+#[serde(rename = "Stock")]
+pub struct InstalledReplicas(pub Vec<(Handle, Content)>);
 
 /// Produces the same hash as the derived implementation. The digests are loaded in batches so that their
 /// cache misses overlap, which matters for a million chunks.
-impl Hash for Stock {
+impl Hash for InstalledReplicas {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_usize(self.0.len());
         for some in self.0.chunks(32) {

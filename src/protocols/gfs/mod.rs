@@ -61,10 +61,12 @@ use distlab_sim::{Operation, Outcome, Protocol, Request, Status, Value, by_role}
 pub use invariants::Monitor;
 pub use master::{Lease, Master};
 pub use message::*;
-pub use names::{Change, File, Handle, ChunkMeta, Name, Names, Reason, Record, Trashed, Verb};
+pub use names::{Change, ChunkMeta, File, Handle, Name, Names, Reason, Record, Trashed, Verb};
 pub use server::{PrimaryState, Role, Server};
 
 // Former names, which keep working.
+#[doc(hidden)]
+pub use self::ChunkMeta as Known;
 #[doc(hidden)]
 pub use self::{AckedMutation as Landed, PrimaryState as Lead, ReplicaMap as Shelf};
 

@@ -31,7 +31,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, Part, Protocol, SortedMap, SortedSet, Span, Status, Time};
 pub use invariants::{INVARIANTS, Monitor};
 
-use crate::detector::{self, Detector, Standing};
+use crate::detector::{self, Detector, PeerStatus};
 
 /// The configuration of a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -176,7 +176,7 @@ impl Node {
 
     /// Returns `true` if this node has recorded the crash of an incarnation of `node`.
     fn has_crashed(&self, node: NodeId, incarnation: u32) -> bool {
-        self.detector.standing(Member { node, incarnation }) == Standing::Over
+        self.detector.standing(Member { node, incarnation }) == PeerStatus::Over
     }
 
     /// With the perfect detector, announces this node's incarnation. The announcement is periodic because
@@ -192,7 +192,7 @@ impl Node {
     /// Updates the set of suspects for one peer, and records any change in the trace.
     fn review(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
         let incarnation = self.lives.get(&node).copied().unwrap_or(1);
-        let suspects = self.detector.standing(Member { node, incarnation }) != Standing::Up;
+        let suspects = self.detector.standing(Member { node, incarnation }) != PeerStatus::Up;
         if suspects && self.suspected.insert(node) {
             cx.note("suspects", node.0.into());
         } else if !suspects && self.suspected.remove(&node) {

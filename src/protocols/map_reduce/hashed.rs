@@ -7,7 +7,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Chunked, Fingerprint};
 
-use super::job::{Job, Made};
+use super::job::{Job, MapOutputId};
 use super::message::MapEvent;
 
 /// A submitted job, which is immutable, with its cached hash.
@@ -128,33 +128,34 @@ impl Hash for MapEventLog {
 
 /// The winning map outputs of a job that one machine stores, with their cached hash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Kept {
+#[serde(rename = "Kept")]
+pub struct StoredOutputs {
     /// The era of the machine in which the outputs were produced.
     pub era: u32,
-    maps: Vec<Made>,
+    maps: Vec<MapOutputId>,
     sum: Fingerprint,
 }
 
-impl Kept {
+impl StoredOutputs {
     /// Returns the outputs in the order of their completion.
-    pub fn maps(&self) -> &[Made] {
+    pub fn maps(&self) -> &[MapOutputId] {
         &self.maps
     }
 
     /// Returns the outputs after the first `first`.
-    pub fn after(&self, first: u32) -> &[Made] {
+    pub fn after(&self, first: u32) -> &[MapOutputId] {
         self.maps.get(first as usize..).unwrap_or_default()
     }
 
     /// Appends an output.
-    pub fn push(&mut self, era: u32, made: Made) {
+    pub fn push(&mut self, era: u32, made: MapOutputId) {
         self.era = era;
         made.hash(&mut self.sum);
         self.maps.push(made);
     }
 }
 
-impl Hash for Kept {
+impl Hash for StoredOutputs {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.era, self.sum).hash(state);
     }
@@ -166,9 +167,9 @@ mod tests {
 
     #[test]
     fn different_lists_have_different_hashes() {
-        let made = |task| Made { task, attempt: 1 };
+        let made = |task| MapOutputId { task, attempt: 1 };
         let kept = |tasks: &[u32]| {
-            let mut kept = Kept::default();
+            let mut kept = StoredOutputs::default();
             tasks.iter().for_each(|it| kept.push(1, made(*it)));
             Fingerprint::of(&kept)
         };

@@ -12,10 +12,10 @@ use std::sync::Arc;
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
+use distlab_sim::{Broken, Ghost, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
 
-use super::hashed::Kept;
-use super::job::Made;
+use super::hashed::StoredOutputs;
+use super::job::MapOutputId;
 use super::message::{AttemptId, Write};
 use super::{Coordinator, JobState, Machine, Node, Stage};
 use crate::gfs;
@@ -72,7 +72,7 @@ impl Checked {
 }
 
 /// Returns `true` if a map output that a machine keeps is that of its task's winning attempt.
-fn has_won(job_state: &JobState, machine: u32, made: &Made) -> bool {
+fn has_won(job_state: &JobState, machine: u32, made: &MapOutputId) -> bool {
     let won = job_state.maps[made.task as usize].winner.as_ref();
     won.is_some_and(|it| (it.machine, it.number) == (machine, made.attempt))
 }
@@ -217,10 +217,10 @@ fn check_output(view: &View<'_, Node>, master: &gfs::Master, path: &Arc<str>, re
 
 /// Describes a map task whose winner is not the attempt whose output is kept.
 fn several_map_winners(job_state: &JobState) -> Option<String> {
-    let lost = |(machine, kept): (u32, &Arc<Kept>)| {
+    let lost = |(machine, kept): (u32, &Arc<StoredOutputs>)| {
         kept.maps().iter().find(|it| !has_won(job_state, machine, it)).copied()
     };
-    let Made { task, attempt } = (0..).zip(&job_state.kept).find_map(lost)?;
+    let MapOutputId { task, attempt } = (0..).zip(&job_state.kept).find_map(lost)?;
     Some(format!("the output of attempt {attempt} is kept, but another attempt has won map task {task}"))
 }
 
@@ -229,7 +229,7 @@ fn check_pieces(id: NodeId, machine: &Machine, report: &mut Vec<Broken>) {
     for running in machine.running.values() {
         let Stage::Spill(Some(had)) = &running.stage else { continue };
         let mut counts = SortedMap::<u32, u32>::new();
-        had.iter().for_each(|Made { task, .. }| *counts.entry(*task).or_default() += 1);
+        had.iter().for_each(|MapOutputId { task, .. }| *counts.entry(*task).or_default() += 1);
         let task = running.attempt.task;
         if let Some(map) = (0..running.maps()).find(|it| counts.get(it) != Some(&1)) {
             let count = counts.get(&map).copied().unwrap_or(0);

@@ -99,7 +99,8 @@ pub enum Output {
 
 /// Identifies the output of one attempt of a map task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Made {
+#[serde(rename = "Made")]
+pub struct MapOutputId {
     /// Index of the map task.
     pub task: u32,
     /// Number of the attempt, from 1.
@@ -135,7 +136,7 @@ impl Job {
     }
 
     /// Returns the number of bytes that the given map outputs contain for a reduce task.
-    pub fn partition_bytes(&self, reduce: u32, maps: &[Made]) -> u64 {
+    pub fn partition_bytes(&self, reduce: u32, maps: &[MapOutputId]) -> u64 {
         match &self.pieces {
             Pieces::Even(bytes) => bytes * maps.len() as u64,
             Pieces::Table(rows) => maps.iter().map(|it| rows[it.task as usize][reduce as usize].0).sum(),
@@ -213,7 +214,7 @@ impl Job {
 
     /// Returns the file content that a reduce task writes after fetching the pieces `from`. `None` stands for
     /// one piece from every map task, with deterministic functions.
-    pub fn content(&self, reduce: u32, from: Option<&[Made]>) -> Content {
+    pub fn content(&self, reduce: u32, from: Option<&[MapOutputId]>) -> Content {
         match (&self.output, from) {
             (Output::Bytes(_), _) => Content::default(),
             (Output::Files { contents, .. }, None) => contents[reduce as usize].clone(),

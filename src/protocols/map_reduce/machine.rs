@@ -12,8 +12,8 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Time, Work};
 
 use super::config::{Config, Mutant};
-use super::hashed::{Kept, MapEventLog, Submitted};
-use super::job::{Job, Made};
+use super::hashed::{MapEventLog, StoredOutputs, Submitted};
+use super::job::{Job, MapOutputId};
 use super::message::{Attempt, AttemptId, Ended, Failure, Kind, Msg, Report, Tasks, Timer};
 use super::shuffle::Shuffle;
 use super::{Node, with_client};
@@ -66,7 +66,7 @@ pub struct LocalJob {
     /// The map attempts whose output is on the local disk.
     pub made: SortedSet<AttemptId>,
     /// The outputs that the coordinator has confirmed as winners. Only these are served to reduce tasks.
-    kept: Arc<Kept>,
+    kept: Arc<StoredOutputs>,
     /// The map events received from the coordinator.
     news: MapEventLog,
     /// Bytes read, fetched and written, excluding attempts that are still fetching or writing.
@@ -124,7 +124,7 @@ pub enum Stage {
 
 /// The map outputs from which a reduce task has fetched. `None` stands for one from every map task, with
 /// deterministic functions.
-pub type FetchedOutputs = Option<Arc<Vec<Made>>>;
+pub type FetchedOutputs = Option<Arc<Vec<MapOutputId>>>;
 
 impl Machine {
     /// Creates a machine that has not started yet.

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Chunked, NodeId, OpId, Reading, SortedMap, Storage};
 
-use super::coordinator::{Saved, Won};
-use super::hashed::{Kept, MapEventLog, Submitted};
-use super::job::{Job, Made};
+use super::coordinator::{Saved, WinningAttempt};
+use super::hashed::{MapEventLog, StoredOutputs, Submitted};
+use super::job::{Job, MapOutputId};
 use crate::gfs::{self, Reason};
 
 /// The ID of an attempt, which is unique across jobs and coordinator restarts.
@@ -65,7 +65,7 @@ pub enum Msg {
         /// The `from` of the request.
         from: u32,
         /// All winning map outputs on the machine.
-        kept: Arc<Kept>,
+        kept: Arc<StoredOutputs>,
         /// Size of the transferred pieces in bytes.
         bytes: u64,
         /// The coordinator incarnation that confirmed `kept`.
@@ -100,7 +100,7 @@ pub struct Ended {
     pub read: Vec<(NodeId, u64)>,
     /// The map outputs from which a reduce task fetched, or `None` for one from every map task, with
     /// deterministic functions.
-    pub from: Option<Arc<Vec<Made>>>,
+    pub from: Option<Arc<Vec<MapOutputId>>>,
 }
 
 /// The reason why an attempt or a job failed.
@@ -136,7 +136,7 @@ pub struct Tasks {
     /// The jobs that have ended, whose state the machine can discard.
     pub over: Vec<u32>,
     /// For each job: its number, the machine's winning map outputs, and the map event log if it has changed.
-    pub told: Vec<(u32, Arc<Kept>, Option<MapEventLog>)>,
+    pub told: Vec<(u32, Arc<StoredOutputs>, Option<MapEventLog>)>,
 }
 
 /// An event of the map phase, from which reduce tasks learn where to fetch.
@@ -216,7 +216,7 @@ pub struct Summary {
     /// All attempts, in the order in which they started.
     pub attempts: Chunked<Row>,
     /// For each reduce task: the number of its winning attempt, and that attempt's [`Ended::from`].
-    pub results: Vec<(u32, Option<Arc<Vec<Made>>>)>,
+    pub results: Vec<(u32, Option<Arc<Vec<MapOutputId>>>)>,
     /// The tasks whose counters were not added exactly once, as `(kind, task, times added)`.
     pub counted: Vec<(Kind, u32, u32)>,
     /// For each map task, the number of its winning attempt. Empty unless [`Job::exact`] is set.
@@ -287,7 +287,7 @@ pub struct Open {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Decided {
     /// The winning attempt.
-    pub won: Won,
+    pub won: WinningAttempt,
     /// The statistics of that attempt.
     pub row: Row,
 }

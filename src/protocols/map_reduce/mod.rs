@@ -54,12 +54,12 @@ mod old_names;
 mod shuffle;
 
 pub use config::{Config, Costs, Mutant};
-pub use coordinator::{Coordinator, JobState, LiveAttempt, MachineInfo, Phase, Saved, Task, Won};
+pub use coordinator::{Coordinator, JobState, LiveAttempt, MachineInfo, Phase, Saved, Task, WinningAttempt};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, Effect, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value};
-pub use hashed::{Holding, Kept, MapEventLog, Submitted};
+pub use hashed::{Holding, MapEventLog, StoredOutputs, Submitted};
 pub use invariants::Monitor;
-pub use job::{DRAFTS, Input, Job, Made, Output, Pieces, Split};
+pub use job::{DRAFTS, Input, Job, MapOutputId, Output, Pieces, Split};
 pub use machine::{FetchedOutputs, LocalJob, Machine, Running, Stage};
 pub use message::*;
 pub use shuffle::Shuffle;
@@ -67,6 +67,12 @@ pub use shuffle::Shuffle;
 use crate::gfs;
 
 // Former names, which keep working.
+#[doc(hidden)]
+pub use self::MapOutputId as Made;
+#[doc(hidden)]
+pub use self::StoredOutputs as Kept;
+#[doc(hidden)]
+pub use self::WinningAttempt as Won;
 #[doc(hidden)]
 pub use self::{
     AttemptStatus as How, FetchedOutputs as Had, JobState as Course, LiveAttempt as Live, LocalJob as Held,

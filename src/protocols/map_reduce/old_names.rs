@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use distlab_sim::{Reading, Time};
 
-use super::{Config, Holding, Job, Kept, LiveAttempt, Made, MapEvent, MapEventLog, Shuffle};
+use super::{Config, Holding, Job, LiveAttempt, MapEvent, MapEventLog, MapOutputId, Shuffle, StoredOutputs};
 
 #[doc(hidden)]
 impl Job {
@@ -11,7 +11,7 @@ impl Job {
         self.map_output_bytes(map)
     }
 
-    pub fn made_for(&self, reduce: u32, maps: &[Made]) -> u64 {
+    pub fn made_for(&self, reduce: u32, maps: &[MapOutputId]) -> u64 {
         self.partition_bytes(reduce, maps)
     }
 
@@ -41,7 +41,14 @@ impl Shuffle {
         self.expire_requests(now, beat);
     }
 
-    pub fn take(&mut self, config: &Config, source: (usize, bool), from: u32, kept: &Arc<Kept>, bytes: u64) {
+    pub fn take(
+        &mut self,
+        config: &Config,
+        source: (usize, bool),
+        from: u32,
+        kept: &Arc<StoredOutputs>,
+        bytes: u64,
+    ) {
         self.on_pieces(config, source, from, kept, bytes);
     }
 

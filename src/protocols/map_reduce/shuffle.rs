@@ -11,8 +11,8 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Reading, SortedMap};
 
 use super::config::{Config, Mutant};
-use super::hashed::{Holding, Kept, MapEventLog};
-use super::job::Made;
+use super::hashed::{Holding, MapEventLog, StoredOutputs};
+use super::job::MapOutputId;
 use super::message::MapEvent;
 
 /// Maximum number of outstanding fetch requests of one reduce task.
@@ -25,7 +25,7 @@ const FETCH_TIMEOUT_BEATS: u64 = 3;
 pub struct Shuffle {
     have: Fetched,
     /// Duplicate pieces. Only [`Mutant::CountPieces`] accepts them.
-    again: Vec<Made>,
+    again: Vec<MapOutputId>,
     /// Number of missing pieces.
     lacks: u32,
     /// Number of map events processed.
@@ -66,7 +66,7 @@ impl Fetched {
 
     /// Records a piece. Returns `false` if a piece of the same task was recorded before.
     #[inline]
-    fn insert(&mut self, Made { task, attempt }: Made) -> bool {
+    fn insert(&mut self, MapOutputId { task, attempt }: MapOutputId) -> bool {
         let (word, bit) = (&mut self.tasks[task as usize / 64], 1 << (task % 64));
         let is_new = *word & bit == 0;
         if is_new && attempt != 1 {
@@ -80,9 +80,9 @@ impl Fetched {
         self.tasks.iter().map(|it| it.count_ones()).sum::<u32>() == self.maps
     }
 
-    fn iter(&self) -> impl Iterator<Item = Made> {
+    fn iter(&self) -> impl Iterator<Item = MapOutputId> {
         let has = |task: &u32| self.tasks[*task as usize / 64] >> (task % 64) & 1 != 0;
-        let made = |task| Made { task, attempt: self.later.get(&task).copied().unwrap_or(1) };
+        let made = |task| MapOutputId { task, attempt: self.later.get(&task).copied().unwrap_or(1) };
         (0..self.maps).filter(has).map(made)
     }
 }
@@ -92,7 +92,7 @@ impl From<Vec<u32>> for Fetched {
     fn from(attempts: Vec<u32>) -> Self {
         let mut all = Self::new(attempts.len() as u32);
         for (task, attempt) in (0..).zip(attempts).filter(|it| it.1 > 0) {
-            all.insert(Made { task, attempt });
+            all.insert(MapOutputId { task, attempt });
         }
         all
     }
@@ -154,8 +154,8 @@ impl Shuffle {
     }
 
     /// Returns all fetched pieces, sorted by map task.
-    pub fn pieces(&self) -> Vec<Made> {
-        let mut all: Vec<Made> = self.have.iter().chain(self.again.clone()).collect();
+    pub fn pieces(&self) -> Vec<MapOutputId> {
+        let mut all: Vec<MapOutputId> = self.have.iter().chain(self.again.clone()).collect();
         all.sort_unstable();
         all
     }
@@ -239,7 +239,7 @@ impl Shuffle {
         config: &Config,
         (machine, agree): (usize, bool),
         from: u32,
-        kept: &Arc<Kept>,
+        kept: &Arc<StoredOutputs>,
         bytes: u64,
     ) {
         let machine = machine as u32;
@@ -291,9 +291,9 @@ mod tests {
         let attempts: Vec<u32> = (0..150).map(|task| [0, 1, 1, 7][task % 4]).collect();
         let mut fetched = Fetched::from(attempts.clone());
         assert_eq!(Vec::from(fetched.clone()), attempts);
-        assert!(!fetched.is_complete() && !fetched.insert(Made { task: 3, attempt: 1 }));
-        assert!((0..150).step_by(4).all(|task| fetched.insert(Made { task, attempt: 2 })));
+        assert!(!fetched.is_complete() && !fetched.insert(MapOutputId { task: 3, attempt: 1 }));
+        assert!((0..150).step_by(4).all(|task| fetched.insert(MapOutputId { task, attempt: 2 })));
         assert!(fetched.is_complete());
-        assert_eq!(fetched.iter().nth(3), Some(Made { task: 3, attempt: 7 }));
+        assert_eq!(fetched.iter().nth(3), Some(MapOutputId { task: 3, attempt: 7 }));
     }
 }

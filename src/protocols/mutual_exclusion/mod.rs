@@ -151,7 +151,7 @@ impl Protocol for Node {
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
         let refuse = |reason: &'static str| Reply::Refused { reason: reason.into() };
         if self.forgotten {
-            return cx.reply_at_once(op, refuse("it was down, and has forgotten whom it has let pass"));
+            return cx.reply_at_once(op, refuse("it restarted and lost its permissions"));
         }
         match (call, self.phase) {
             (Call::Release, Phase::Inside { stamp, hold: None, .. }) => {

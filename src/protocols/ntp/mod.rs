@@ -63,7 +63,7 @@ use std::sync::Arc;
 pub use config::{Config, Mutant};
 use distlab_components::clocks::{Interval, Software, truechimers};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{TimeEstimate, Cx, NodeId, Protocol, Reading, SortedMap, Status, Time};
+use distlab_sim::{Cx, NodeId, Protocol, Reading, SortedMap, Status, Time, TimeEstimate};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Msg, Timer};
 pub use stage::Stage;
@@ -237,10 +237,10 @@ impl Node {
     fn on_response(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, sent: Reading, at: Reading, claim: Claim) {
         let config = self.config.clone();
         let Some(upstream) = self.upstreams.get_mut(&from) else {
-            return cx.note("answer of a stranger", 0);
+            return cx.note("reply from unknown node", 0);
         };
         if !upstream.on_response(cx.now(), sent, at, claim, &config) {
-            return cx.note("answer to no question", 0);
+            return cx.note("unexpected response", 0);
         }
         self.select(cx);
     }

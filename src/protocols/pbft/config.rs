@@ -31,7 +31,7 @@ pub struct Config {
     pub checkpoint: u64,
     /// If set, the first primary is Byzantine and equivocates in this way.
     #[serde(default)]
-    pub two_faced: Option<Faces>,
+    pub two_faced: Option<Equivocation>,
     /// A deliberate bug in all nodes, for mutation testing.
     #[serde(default)]
     pub mutant: Option<Mutant>,
@@ -41,7 +41,8 @@ pub struct Config {
 /// first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Faces {
+#[serde(rename = "Faces")]
+pub enum Equivocation {
     /// A random subset. The model checker tries every subset.
     Any,
     /// These backups.

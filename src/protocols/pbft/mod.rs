@@ -42,7 +42,7 @@ mod replica;
 mod views;
 
 pub use client::Client;
-pub use config::{Config, Faces, Mutant};
+pub use config::{Config, Equivocation, Mutant};
 pub use disk::{Disk, Slot, View, Write};
 use distlab_components::store::{MachineKind, Op};
 use distlab_data::{Deserialize, Serialize};
@@ -55,6 +55,8 @@ pub use proof::{Proof, Proofs, Statement};
 pub use replica::{Replica, Votes};
 
 // Former names, which keep working.
+#[doc(hidden)]
+pub use self::Equivocation as Faces;
 #[doc(hidden)]
 pub use self::Statement as Said;
 

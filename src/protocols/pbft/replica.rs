@@ -9,7 +9,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, SortedSet, Span, Status};
 
 use super::Node;
-use super::config::{Config, Faces, Mutant};
+use super::config::{Config, Equivocation, Mutant};
 use super::disk::{Slot, View, Write};
 use super::message::{Certificate, Msg, NewView, Proposal, Request, Timer, ViewChange, digest};
 use super::proof::{Proof, Statement, prove};
@@ -278,7 +278,7 @@ impl Replica {
 
     fn on_request(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, request: Arc<Request>) {
         if !request.is_genuine() {
-            return cx.note("nobody has asked that", 0);
+            return cx.note("unauthenticated request", 0);
         }
         let session = request.command.session;
         if self.is_two_faced(cx.id) {
@@ -359,7 +359,7 @@ impl Replica {
         }
         let genuine = proposal.as_ref().is_none_or(|it| it.is_genuine());
         if !genuine && !self.config.breaks(Mutant::TrustPrimary) {
-            return cx.note("nobody has asked that", number);
+            return cx.note("unauthenticated request", number);
         }
         // A new view starts after a checkpoint that may not be stable here yet. The numbers up to it are taken.
         let checkpointed = self.checkpoints.get(&cx.id).is_some_and(|it| number <= it.0);
@@ -516,7 +516,7 @@ impl Replica {
         let (both, own) = ([one.clone(), other.clone()], cx.id);
         for to in config.replicas.iter().filter(|it| **it != own) {
             let second = match &config.two_faced {
-                Some(Faces::Second(nodes)) => nodes.contains(to),
+                Some(Equivocation::Second(nodes)) => nodes.contains(to),
                 _ => cx.choose(2) == 1,
             };
             let proposal = Some(both[usize::from(second)].clone());

@@ -35,7 +35,7 @@ use super::{Command, Disk, Entry, Node, Role, Server, Write};
 /// The state of the invariant checker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    nodes: Vec<Seen>,
+    nodes: Vec<ServerSummary>,
     prefixes: Prefixes,
     /// The committed entries, at `index - 1`.
     committed: Chunked<Committed>,
@@ -53,7 +53,8 @@ pub struct Monitor {
 
 /// The state of a server after its last step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Seen {
+#[serde(rename = "Seen")]
+struct ServerSummary {
     incarnation: u32,
     term: u64,
     voted_for: Option<NodeId>,
@@ -106,7 +107,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
             None => None,
         };
         if self.nodes.len() < view.len as usize {
-            self.nodes.resize_with(view.len as usize, Seen::default);
+            self.nodes.resize_with(view.len as usize, ServerSummary::default);
         }
         if self.nodes[step.node.index()].incarnation != node.incarnation {
             let seen = &mut self.nodes[step.node.index()];
@@ -469,12 +470,13 @@ fn incomplete(leader: NodeId, term: u64, index: u64) -> Broken {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Prefixes {
     /// The entries seen at each index (at `index - 1`), sorted by term and hash. Usually there is one.
-    known: Chunked<SmallVec<[Known; 1]>>,
+    known: Chunked<SmallVec<[ObservedEntry; 1]>>,
 }
 
 /// A log entry, with the hashes of the prefixes that end at it and before it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Known {
+#[serde(rename = "Known")]
+struct ObservedEntry {
     prefix: Prefix,
     before: Prefix,
     term: u64,
@@ -488,7 +490,7 @@ impl Prefixes {
         let at = (index - 1) as usize;
         let known = self.known.get(at).map_or(&[][..], |it| it);
         // Comparing pointers first avoids comparing the contents of shared commands.
-        let same = |it: &&Known| {
+        let same = |it: &&ObservedEntry| {
             let equal = Arc::ptr_eq(&it.command, &entry.command) || it.command == entry.command;
             it.term == entry.term && it.before == before && equal
         };
@@ -498,7 +500,7 @@ impl Prefixes {
         let first_of_term = known.iter().all(|it| it.term != entry.term);
         let prefix = Fingerprint::of(&(before, entry.term, &entry.command)).max(1);
         let position = known.partition_point(|it| (it.term, it.prefix) < (entry.term, prefix));
-        let new = Known { prefix, before, term: entry.term, command: entry.command.clone() };
+        let new = ObservedEntry { prefix, before, term: entry.term, command: entry.command.clone() };
         while self.known.len() <= at {
             self.known.push(SmallVec::new());
         }

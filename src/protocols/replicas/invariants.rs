@@ -16,7 +16,7 @@
 use distlab_components::answered::Session;
 use distlab_components::configuration::Member;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, Broken, NodeId, SortedMap, SortedSet, Step, StepKind, View};
+use distlab_sim::{Broken, Ghost, NodeId, SortedMap, SortedSet, Step, StepKind, View};
 
 use super::disk::NEVER;
 use super::{Client, Disk, Log, Node, PersistentState, Server, Write};
@@ -32,7 +32,7 @@ pub struct Monitor {
     /// The log index and identifier of the acknowledged request with the highest index.
     answered: Option<(u64, Session)>,
     /// A summary of each server's replica.
-    copies: SortedMap<NodeId, Seen>,
+    copies: SortedMap<NodeId, ReplicaSummary>,
     #[serde(skip)]
     index: Ghost<Index>,
 }
@@ -101,7 +101,8 @@ impl Index {
 
 /// A summary of a server's replica after its last step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Seen {
+#[serde(rename = "Seen")]
+struct ReplicaSummary {
     /// The index of the last applied request.
     applied: u64,
     /// Number of requests executed.
@@ -171,7 +172,7 @@ impl Monitor {
         let (applied, count) = (server.applied, server.replica.count);
         let seen = self.copies.entry(step.node).or_default();
         if replaced || applied < seen.applied {
-            *seen = Seen { applied, count, whole: applied == 0, lanes: SortedMap::new() };
+            *seen = ReplicaSummary { applied, count, whole: applied == 0, lanes: SortedMap::new() };
             return;
         }
         let (mut new, mut unsure) = (0, 0);

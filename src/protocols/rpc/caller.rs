@@ -47,7 +47,7 @@ pub struct Caller {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Open {
     /// The originator of the call, which receives its result.
-    pub asker: Asker,
+    pub asker: Originator,
     /// The server.
     pub to: NodeId,
     /// The encoded request.
@@ -73,7 +73,8 @@ pub struct Open {
 /// The originator of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Asker {
+#[serde(rename = "Asker")]
+pub enum Originator {
     /// An operation submitted by the application.
     Op(OpId),
     /// A method running on this node, by its id.
@@ -179,7 +180,7 @@ impl Node {
     pub(super) fn start_call(
         &mut self,
         cx: &mut Cx<'_, Self>,
-        asker: Asker,
+        asker: Originator,
         first: u64,
         spec: &CallSpec<'_>,
     ) {
@@ -322,7 +323,7 @@ impl Node {
 
     /// Cancels the call of an operation that the application has abandoned.
     pub(super) fn on_abandon(&mut self, cx: &mut Cx<'_, Self>, op: OpId) {
-        let of = |(first, open): (&u64, &Open)| (open.asker == Asker::Op(op)).then_some(*first);
+        let of = |(first, open): (&u64, &Open)| (open.asker == Originator::Op(op)).then_some(*first);
         let found = self.caller.open.iter().find_map(of);
         if let Some(first) = found {
             self.cancel(cx, first, "cancelled");
@@ -416,8 +417,8 @@ impl Node {
         self.stop_keep_alive_if_idle(cx, open.to);
         self.caller.ended.push((first, answer.outcome()));
         match open.asker {
-            Asker::Op(op) => cx.reply(op, answer.reply(open.attempts)),
-            Asker::Work(work) => self.on_nested_result(cx, work, answer),
+            Originator::Op(op) => cx.reply(op, answer.reply(open.attempts)),
+            Originator::Work(work) => self.on_nested_result(cx, work, answer),
         }
     }
 }

@@ -7,7 +7,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Reading, SortedMap, Storage};
 
 use super::message::Head;
-use super::reply_cache::{Amendment, ClientRecord, Reply, ReplyCache};
+use super::reply_cache::{ClientRecord, RecordUpdate, Reply, ReplyCache};
 use super::service::Service;
 
 /// Identifies a call at the server.
@@ -120,7 +120,7 @@ pub struct Changed {
     /// Replaces the client's entry in the reply cache. `Some(None)` removes it.
     pub known: Option<Option<ClientRecord>>,
     /// An incremental update of the client's existing entry in the reply cache.
-    pub amended: Option<Amendment>,
+    pub amended: Option<RecordUpdate>,
     /// Replaces the record of the method's nested calls. It is `None`, except in an undo record.
     pub asked: Option<Box<UnfinishedMethod>>,
 }
@@ -136,7 +136,7 @@ struct Saved {
     service: Option<Service>,
     known: Option<Option<ClientRecord>>,
     #[serde(default)]
-    amended: Option<Amendment>,
+    amended: Option<RecordUpdate>,
     asked: Option<Box<UnfinishedMethod>>,
 }
 

@@ -56,13 +56,13 @@ mod transport;
 use std::sync::{Arc, OnceLock};
 
 pub use caller::Caller;
-use caller::{Asker, CallSpec};
+use caller::{CallSpec, Originator};
 pub use config::{Budget, Codec, Config, Mutant, Retry, Semantics, Transport};
 pub use disk::{Disk, Write};
 use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, Ghost, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
+    Access, Cx, Ghost, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
 };
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Kind, Msg, Packet, Reply, Timer};
@@ -72,7 +72,7 @@ pub use server::ServerState;
 pub use service::Service;
 pub use shape::Shape;
 
-use crate::tcp::{self, Listens};
+use crate::tcp::{self, ListenMode};
 
 /// An RPC node. With a service it is a server, and otherwise a client. A server may also call other servers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -127,7 +127,7 @@ impl Protocol for Node {
         cx.write(Write::Life(cx.boots().max(cx.disk().life + 1)));
         self.host = tcp::Host::new(self.config.tcp.clone());
         if self.service.is_some() {
-            self.host.listen(Listens::Always);
+            self.host.listen(ListenMode::Always);
             self.start_service(cx);
         }
     }
@@ -164,7 +164,7 @@ impl Protocol for Node {
         let session = self.session_of(cx.disk());
         cx.remark("call", message::Head { first, session, ..message::Head::default() }.name(cx.id));
         let spec = CallSpec { method: &method, params: &params, deadline, attempt, life: None, shape: wants };
-        self.start_call(cx, Asker::Op(op), first, &spec);
+        self.start_call(cx, Originator::Op(op), first, &spec);
     }
 
     fn status(&self, disk: &Disk) -> Status {

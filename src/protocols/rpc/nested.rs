@@ -15,7 +15,7 @@ use std::hash::{Hash, Hasher};
 use distlab_sim::{Cx, Fingerprint, NodeId, Time};
 
 use super::Node;
-use super::caller::{Answer, Asker, CallSpec};
+use super::caller::{Answer, CallSpec, Originator};
 use super::config::Semantics;
 use super::disk::{Key, NestedCallId, UnfinishedMethod, Write};
 use super::message::{Head, Kind};
@@ -24,8 +24,8 @@ use super::service::{MethodResult, NestedCall, Service};
 
 impl ServerState {
     /// Returns the value of [`Head::chain`] for a request that `asker` sends from node `own`.
-    pub(super) fn chain(&self, asker: Asker, own: NodeId) -> u16 {
-        let Asker::Work(id) = asker else { return 0 };
+    pub(super) fn chain(&self, asker: Originator, own: NodeId) -> u16 {
+        let Originator::Work(id) = asker else { return 0 };
         let Some(work) = self.works.get(&id) else { return 1 };
         let above = Head::of_packed(work.head).chain.max(1);
         let here = u16::try_from(own.0).unwrap_or(u16::MAX).saturating_add(2);
@@ -116,7 +116,7 @@ impl Node {
         self.desk.works.insert(id, work);
         let life = Some(life);
         let spec = CallSpec { method: &method, params: &params, deadline, attempt, life, shape: None };
-        self.start_call(cx, Asker::Work(id), number, &spec);
+        self.start_call(cx, Originator::Work(id), number, &spec);
     }
 
     /// Returns the call number and target incarnation of a nested call, reusing those of an earlier execution

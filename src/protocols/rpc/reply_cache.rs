@@ -26,7 +26,8 @@ pub struct ClientRecord {
 
 /// An incremental update of a [`ClientRecord`]. Its size does not depend on the number of cached replies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Amendment {
+#[serde(rename = "Amendment")]
+pub struct RecordUpdate {
     session: u32,
     below: u64,
     /// The call numbers of the replies to evict. `comes` holds the replies to insert.
@@ -90,14 +91,14 @@ impl ClientRecord {
     }
 
     /// Returns the update that has the same effect as [`Self::remember`].
-    pub fn amendment(&self, head: &Head, reply: Packet, early: bool) -> Amendment {
+    pub fn amendment(&self, head: &Head, reply: Packet, early: bool) -> RecordUpdate {
         if head.session < self.session {
-            return Amendment { session: self.session, below: self.below, ..Amendment::default() };
+            return RecordUpdate { session: self.session, below: self.below, ..RecordUpdate::default() };
         }
         let (below, evicted) = self.eviction(head, early);
         let (gone, kept) = self.replies.split_at(evicted);
         let is_new = kept.binary_search_by_key(&head.number, |(number, _)| *number).is_err();
-        Amendment {
+        RecordUpdate {
             session: head.session,
             below,
             goes: gone.iter().map(|(number, _)| *number).collect(),
@@ -106,7 +107,7 @@ impl ClientRecord {
     }
 
     /// Applies an update, and replaces it by its inverse.
-    pub fn amend(&mut self, it: &mut Amendment) {
+    pub fn amend(&mut self, it: &mut RecordUpdate) {
         std::mem::swap(&mut self.session, &mut it.session);
         std::mem::swap(&mut self.below, &mut it.below);
         let (goes, comes) = (std::mem::take(&mut it.goes), std::mem::take(&mut it.comes));

@@ -1,7 +1,7 @@
 //! Tests under loss, duplication, reordering, crashes and slow disks. A counter shows how often calls
 //! execute. A till, whose method raises an error if the balance is too low, shows that only calls without an
 //! effect are reported as failed.
-use distlab_components::store::custom::{Behavior, Made, Factory, set_factory};
+use distlab_components::store::custom::{Behavior, Factory, NewMachine, set_factory};
 use distlab_sim::{
     Config as Setup, DiskModel, Distribution, Error, Fault, Invariants, Network, Probability, Span, Time,
     World,
@@ -53,7 +53,7 @@ impl Behavior for Till {
     }
 }
 
-fn till(_: &str, state: Option<&[u8]>) -> Made {
+fn till(_: &str, state: Option<&[u8]>) -> NewMachine {
     let cash = state.and_then(|it| std::str::from_utf8(it).ok()?.parse().ok());
     Some(Arc::new(Till(cash.unwrap_or(0))))
 }

@@ -15,7 +15,7 @@ use super::config::Kind;
 use super::history::ProgramOp;
 use super::log::Event;
 use super::machine::{Machine, Phase, Provided};
-use super::message::{Arrival, Departure, Interval, Msg, News, Tag};
+use super::message::{Arrival, Departure, Interval, IntervalUpdate, Msg, Tag};
 use super::requests::RequestKind;
 
 /// The machine that manages the barrier.
@@ -56,8 +56,10 @@ impl Machine {
             self.memory.log.push(Event::Arrive);
             self.note(cx, ProgramOp::Arrive, 0);
         }
-        let news =
-            News { vector: self.knows.vector.clone(), intervals: self.knows.own_since_barrier(self.me) };
+        let news = IntervalUpdate {
+            vector: self.knows.vector.clone(),
+            intervals: self.knows.own_since_barrier(self.me),
+        };
         let full = self.phase == Phase::Told && self.config.causal && self.kept > self.config.collect_above;
         let tag = self.begin_request(cx, RequestKind::Barrier, SortedSet::new());
         self.send_for_request(cx, MANAGER, Msg::Arrive(tag, Arc::new(Arrival { news, full })));
@@ -84,7 +86,7 @@ impl Machine {
                 it.machine == machine || (self.config.causal && of.is_some_and(|known| *known >= it.number))
             };
             let intervals = intervals.iter().filter(|it| !known(it)).cloned().collect();
-            let news = News { vector: vector.clone(), intervals };
+            let news = IntervalUpdate { vector: vector.clone(), intervals };
             self.send_for_request(cx, machine, Msg::Depart(tag, Arc::new(Departure { news, collect })));
         }
     }

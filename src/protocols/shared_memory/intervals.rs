@@ -16,7 +16,7 @@ use distlab_sim::NodeId;
 use super::config::{Kind, Mutant};
 use super::machine::Machine;
 use super::memory::{Access, Open};
-use super::message::{Interval, News};
+use super::message::{Interval, IntervalUpdate};
 
 /// The intervals of all machines that one machine has seen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -100,11 +100,11 @@ impl Machine {
 
     /// Returns the intervals that this machine has seen, and that a machine with the vector timestamp
     /// `other_vector` has not.
-    pub(super) fn news_for(&self, other_vector: &[u32]) -> News {
+    pub(super) fn news_for(&self, other_vector: &[u32]) -> IntervalUpdate {
         if self.config.protocol != Kind::Treadmarks {
-            return News::default();
+            return IntervalUpdate::default();
         }
-        let mut news = News { vector: self.knows.vector.clone(), intervals: Vec::new() };
+        let mut news = IntervalUpdate { vector: self.knows.vector.clone(), intervals: Vec::new() };
         if !self.config.causal {
             return news;
         }
@@ -120,7 +120,7 @@ impl Machine {
     }
 
     /// Merges received intervals and their vector timestamp, and applies their write notices.
-    pub(super) fn merge_intervals(&mut self, news: &News) {
+    pub(super) fn merge_intervals(&mut self, news: &IntervalUpdate) {
         for interval in &news.intervals {
             if interval.number == self.knows.vector[interval.machine.index()] + 1 {
                 self.knows.add(interval.clone());

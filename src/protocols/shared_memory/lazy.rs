@@ -17,7 +17,7 @@ use distlab_sim::{Cx, NodeId, SortedMap};
 use super::config::{Kind, Mutant};
 use super::machine::{Machine, Provided};
 use super::memory::{Access, Frame, Writer};
-use super::message::{Found, Msg, Tag, TimestampedDiff, Want};
+use super::message::{DiffRequest, Found, Msg, Tag, TimestampedDiff};
 use super::requests::RequestKind;
 
 /// The requested diffs as `(writer, after, up_to)`, for the writer's intervals in `after + 1..=up_to`.
@@ -41,7 +41,11 @@ impl Machine {
             sources.keys().copied().collect(),
         );
         for (machine, diffs) in sources {
-            self.send_for_request(cx, machine, Msg::Want(tag, Arc::new(Want { page: number, whole, diffs })));
+            self.send_for_request(
+                cx,
+                machine,
+                Msg::Want(tag, Arc::new(DiffRequest { page: number, whole, diffs })),
+            );
             whole = false;
         }
         Provided::Awaited
@@ -98,7 +102,7 @@ impl Machine {
     }
 
     /// Responds to a request for diffs.
-    pub(super) fn on_want(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, want: &Want) {
+    pub(super) fn on_want(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, want: &DiffRequest) {
         let (number, all) = (want.page, self.config.breaks(Mutant::Unasked));
         let is_lazy = self.config.protocol == Kind::Treadmarks;
         let twin = self.memory.pages[number as usize].twin.as_ref().map(|it| it.interval);

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, Cx, NodeId, OpId, SortedMap, SortedSet, Span, Status, Time, Value};
+use distlab_sim::{Cx, Ghost, NodeId, OpId, SortedMap, SortedSet, Span, Status, Time, Value};
 
 use super::HEADER;
 use super::barrier::BarrierArrivals;
@@ -24,7 +24,7 @@ use super::locks::Lock;
 use super::memory::Memory;
 use super::message::{Call, Msg, Reason, Reply, Timer, TimestampedDiff};
 use super::owned::Managed;
-use super::programs::{Here, Next, Program};
+use super::programs::{MachineInfo, Next, Program};
 use super::requests::{Pending, Served};
 
 /// Delay until the other machines detect a crash, in nanoseconds.
@@ -467,7 +467,7 @@ impl Machine {
     fn run_job(&mut self, cx: &mut Cx<'_, Self>) {
         let Some(mut job) = self.job.take() else { return };
         let is_blind = self.config.protocol == Kind::Treadmarks;
-        let here = Here { machine: self.me, machines: self.config.machines, is_blind };
+        let here = MachineInfo { machine: self.me, machines: self.config.machines, is_blind };
         let fault = |at, len, write| Next::Fault { at, len, write };
         let done = match &mut job.task {
             Task::Plain => Ok(Reply::Done),
@@ -590,7 +590,7 @@ impl Machine {
     fn handle_fault(&mut self, cx: &mut Cx<'_, Self>, at: u64, len: u64, write: bool) -> Provided {
         let (first, end) = self.memory.pages_of(at, len);
         if end as usize > self.memory.pages.len() {
-            return Provided::Refused(Reason::Unknown, "a place outside of the memory".into());
+            return Provided::Refused(Reason::Unknown, "an address outside of the memory".into());
         }
         let Some(page) = (first..end).find(|it| !self.memory.allows(*it, write)) else {
             return Provided::Here;

@@ -5,6 +5,10 @@ use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, OpId, Value};
 
+#[doc(hidden)]
+pub use self::DiffRequest as Want;
+#[doc(hidden)]
+pub use self::IntervalUpdate as News;
 use super::diff::Diff;
 use super::programs::Program;
 
@@ -41,8 +45,8 @@ pub enum Msg {
     /// From the barrier manager: all machines have arrived.
     Depart(Tag, Arc<Departure>),
     /// A request for the diffs of a page.
-    Want(Tag, Arc<Want>),
-    /// The response to `Want`.
+    Want(Tag, Arc<DiffRequest>),
+    /// The response to `DiffRequest`.
     Diffs(Tag, Arc<Found>),
     /// To the manager of a page: a request for read or write access.
     Ask(Tag, PageRequest),
@@ -112,14 +116,15 @@ pub struct Grant {
     /// never held.
     pub released: Option<(NodeId, u32)>,
     /// The intervals that the last holder has seen and the requester has not.
-    pub news: News,
+    pub news: IntervalUpdate,
     /// Without `Config::causal`: the write notices of the writes made under this lock.
     pub under: Vec<Notice>,
 }
 
 /// A vector timestamp, with the intervals that the receiver lacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct News {
+#[serde(rename = "News")]
+pub struct IntervalUpdate {
     /// The sender's vector timestamp.
     pub vector: Vec<u32>,
     /// The missing intervals. Those of each machine are in ascending order.
@@ -154,7 +159,7 @@ pub struct Notice {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Arrival {
     /// Its vector timestamp, and its own intervals since the last barrier.
-    pub news: News,
+    pub news: IntervalUpdate,
     /// Whether its stored diffs exceed `Config::collect_above`.
     pub full: bool,
 }
@@ -163,14 +168,15 @@ pub struct Arrival {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Departure {
     /// The join of all vector timestamps, and the intervals that the receiver lacks.
-    pub news: News,
+    pub news: IntervalUpdate,
     /// Whether garbage collection must run before the machines continue.
     pub collect: bool,
 }
 
 /// A request for the diffs of a page.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Want {
+#[serde(rename = "Want")]
+pub struct DiffRequest {
     /// The page number.
     pub page: u32,
     /// Whether the requester has no copy, and needs the whole page.
@@ -307,7 +313,7 @@ impl Msg {
 
     /// Returns the number of bytes of vector timestamps and write notices in the message.
     pub fn notices(&self) -> u64 {
-        let news = |it: &News| {
+        let news = |it: &IntervalUpdate| {
             let words = |it: &Arc<Interval>| 2 + it.vector.len() + 2 * it.pages.len();
             4 * (it.vector.len() + it.intervals.iter().map(words).sum::<usize>()) as u64
         };

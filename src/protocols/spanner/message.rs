@@ -8,7 +8,7 @@ use distlab_components::store::tablet::{End, Move, Owner, Stamp, Taken, Version,
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Label, NodeId, Time, Value};
 
-use super::rules::{Question, Said};
+use super::rules::{RuleInput, RuleOutput};
 use crate::raft;
 use crate::truetime;
 
@@ -52,7 +52,8 @@ pub struct Share {
 
 /// The response to a locking read: the value, and the token for the lock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Held {
+#[serde(rename = "Held")]
+pub struct LockedRead {
     /// The reading transaction.
     pub txn: Txn,
     /// The sequence number of the read within the attempt.
@@ -80,7 +81,8 @@ pub struct Query {
 
 /// The response to a [`Query`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Seen {
+#[serde(rename = "Seen")]
+pub struct QueryResponse {
     /// The client's ID for the read.
     pub number: u64,
     /// The responding group.
@@ -123,7 +125,7 @@ pub enum Msg {
         key: Arc<str>,
     },
     /// Leader to client: the lock is granted.
-    Held(Arc<Held>),
+    Held(Arc<LockedRead>),
     /// Leader to client: the transaction holds no locks in this group and must abort.
     Refused {
         /// The transaction that must abort.
@@ -205,7 +207,7 @@ pub enum Msg {
         query: Arc<Query>,
     },
     /// Server to client: the result of a lock-free read.
-    Seen(Arc<Seen>),
+    Seen(Arc<QueryResponse>),
     /// Server to client: the read's timestamp is so old that its versions were garbage collected.
     Gone {
         /// The client's ID for the read.
@@ -272,7 +274,7 @@ pub enum Call {
         /// The keys to read.
         keys: Vec<Arc<str>>,
         /// The timestamp of the snapshot.
-        at: When,
+        at: ReadTimestamp,
     },
     /// On a client: begins an interactive transaction, which the user drives call by call.
     Begin,
@@ -323,13 +325,14 @@ pub enum Call {
     /// On a server: evaluates one of the protocol's rules on hypothetical input.
     Consider {
         /// The rule and its input.
-        question: Question,
+        question: RuleInput,
     },
 }
 
 /// The state of a replica, as returned by [`Call::Look`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Look {
+#[serde(rename = "Look")]
+pub struct ReplicaState {
     /// The safe time: no further write can get a timestamp at or below it.
     pub safe: Stamp,
     /// The granted locks. Empty on a follower.
@@ -363,7 +366,8 @@ pub struct InDoubt {
 /// The timestamp of a snapshot read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum When {
+#[serde(rename = "When")]
+pub enum ReadTimestamp {
     /// An absolute timestamp.
     Stamp(Stamp),
     /// This many nanoseconds before the client's `TT.now().latest`.
@@ -418,11 +422,11 @@ pub enum Reply {
     /// The call has completed.
     Done,
     /// The result of [`Call::Look`].
-    Looked(Box<Look>),
+    Looked(Box<ReplicaState>),
     /// The result of [`Call::Consider`].
     Considered {
         /// The rule's result.
-        said: Said,
+        said: RuleOutput,
     },
     /// The call is invalid or could not be executed.
     Refused {

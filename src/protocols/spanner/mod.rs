@@ -63,17 +63,37 @@ pub use disk::{Disk, Write};
 use distlab_components::program::Op;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, TimeEstimate, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, Status, Value,
+    Access, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, Status, TimeEstimate,
+    Value,
 };
 pub use invariants::Monitor;
-pub use message::{Call, Held, InDoubt, Keys, Look, Msg, Query, Reply, Seen, Share, Ticket, Timer, When};
+pub use message::{
+    Call, InDoubt, Keys, LockedRead, Msg, Query, QueryResponse, ReadTimestamp, ReplicaState, Reply, Share,
+    Ticket, Timer,
+};
 #[doc(hidden)]
 pub use rules::inquiry_action as asked;
-pub use rules::{Asked, LockStep, Question, Said, commit_stamp, inquiry_action};
-pub use server::{Group, LeaderState, Server, Shown, Stage, TxnState, Votes};
+pub use rules::{InquiryAction, LockStep, RuleInput, RuleOutput, commit_stamp, inquiry_action};
+pub use server::{Group, LeaderState, ServedRead, Server, Stage, TxnState, Votes};
 #[doc(hidden)]
 pub use server::{LeaderState as Office, TxnState as Member};
 
+#[doc(hidden)]
+pub use self::InquiryAction as Asked;
+#[doc(hidden)]
+pub use self::LockedRead as Held;
+#[doc(hidden)]
+pub use self::QueryResponse as Seen;
+#[doc(hidden)]
+pub use self::ReadTimestamp as When;
+#[doc(hidden)]
+pub use self::ReplicaState as Look;
+#[doc(hidden)]
+pub use self::RuleInput as Question;
+#[doc(hidden)]
+pub use self::RuleOutput as Said;
+#[doc(hidden)]
+pub use self::ServedRead as Shown;
 use crate::truetime;
 
 /// A node of a Spanner cluster.

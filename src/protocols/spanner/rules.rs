@@ -1,6 +1,6 @@
 //! The protocol's pure rules: the choice of a commit timestamp, and the response to a query for an outcome.
 //!
-//! Servers use these functions. A [`Question`] evaluates them, and the rules for safe time and locks, on
+//! Servers use these functions. A [`RuleInput`] evaluates them, and the rules for safe time and locks, on
 //! hypothetical input.
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,8 @@ pub fn commit_stamp(latest: Stamp, prepared: impl IntoIterator<Item = Stamp>, la
 /// The coordinator's reaction to a query for the outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Asked {
+#[serde(rename = "Asked")]
+pub enum InquiryAction {
     /// Reports the logged outcome, for a commit once its timestamp has passed.
     Ended(End),
     /// Waits, because the transaction is still being decided.
@@ -31,18 +32,19 @@ pub enum Asked {
 
 /// Returns the coordinator's reaction to a query, given the logged `outcome` and whether it is still
 /// `deciding`.
-pub fn inquiry_action(outcome: Option<End>, deciding: bool) -> Asked {
+pub fn inquiry_action(outcome: Option<End>, deciding: bool) -> InquiryAction {
     match outcome {
-        Some(end) => Asked::Ended(end),
-        None if deciding => Asked::Wait,
-        None => Asked::WriteAbort,
+        Some(end) => InquiryAction::Ended(end),
+        None if deciding => InquiryAction::Wait,
+        None => InquiryAction::WriteAbort,
     }
 }
 
 /// A hypothetical situation on which a rule is evaluated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-pub enum Question {
+#[serde(rename = "Question")]
+pub enum RuleInput {
     /// Computes a commit timestamp.
     Stamp {
         /// `TT.now().latest` when the commit request arrives.
@@ -102,10 +104,11 @@ pub enum LockStep {
     },
 }
 
-/// The answer to a [`Question`].
+/// The answer to a [`RuleInput`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Said {
+#[serde(rename = "Said")]
+pub enum RuleOutput {
     /// The commit timestamp.
     Stamp(Stamp),
     /// Whether the replica can serve the read.
@@ -127,12 +130,12 @@ pub enum Said {
         wounded: Vec<i64>,
     },
     /// The coordinator's reaction.
-    Outcome(Asked),
+    Outcome(InquiryAction),
 }
 
-impl Question {
+impl RuleInput {
     /// Evaluates the rule.
-    pub fn answer(&self) -> Said {
+    pub fn answer(&self) -> RuleOutput {
         let tablet = |records: &[Record]| {
             let mut tablet = Tablet::default();
             records.iter().for_each(|it| tablet.write(it));
@@ -140,23 +143,23 @@ impl Question {
         };
         match self {
             Self::Stamp { latest, prepared, last } => {
-                Said::Stamp(commit_stamp(*latest, prepared.iter().copied(), *last))
+                RuleOutput::Stamp(commit_stamp(*latest, prepared.iter().copied(), *last))
             }
             Self::Safe { applied, at, key } => {
                 let it = tablet(applied);
                 let (answers, by_key) = (*at <= it.safe_time(), *at <= it.safe_time_of(key));
-                Said::Safe { safe: it.safe_time(), answers, by_key }
+                RuleOutput::Safe { safe: it.safe_time(), answers, by_key }
             }
             Self::Locks { steps } => locks(steps),
             Self::Outcome { log, txn, deciding } => {
-                Said::Outcome(inquiry_action(tablet(log).outcome(*txn), *deciding))
+                RuleOutput::Outcome(inquiry_action(tablet(log).outcome(*txn), *deciding))
             }
         }
     }
 }
 
 /// Applies `steps` to an empty lock table, and returns its final state.
-fn locks(steps: &[LockStep]) -> Said {
+fn locks(steps: &[LockStep]) -> RuleOutput {
     let mut table: LockTable<i64> = LockTable::default();
     let mut wounded = Vec::new();
     for step in steps {
@@ -176,5 +179,5 @@ fn locks(steps: &[LockStep]) -> Said {
     let held = table.holders().flat_map(each).collect();
     let mut waiting: Vec<i64> = table.waits().into_iter().map(|(waiter, _)| waiter).collect();
     waiting.dedup();
-    Said::Locks { held, waiting, wounded }
+    RuleOutput::Locks { held, waiting, wounded }
 }

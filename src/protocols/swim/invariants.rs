@@ -8,8 +8,8 @@
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, NodeId, SortedMap, Step, StepKind, View};
 
-use super::message::{Incarnation, Standing};
-use super::{Known, Node};
+use super::message::{Incarnation, MemberStatus};
+use super::{MemberEntry, Node};
 
 /// The names of the invariants.
 pub const INVARIANTS: &[&str] = &["NobodyAhead", "KnowledgeGrows"];
@@ -18,7 +18,7 @@ pub const INVARIANTS: &[&str] = &["NobodyAhead", "KnowledgeGrows"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// Each member's list after its last step, since it last started.
-    knew: SortedMap<NodeId, SortedMap<NodeId, (Incarnation, Standing)>>,
+    knew: SortedMap<NodeId, SortedMap<NodeId, (Incarnation, MemberStatus)>>,
 }
 
 impl distlab_sim::Monitor<Node> for Monitor {
@@ -31,7 +31,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
         };
         let is_known = step.kind == StepKind::Handler && self.knew.contains_key(&step.node);
         let knew = self.knew.entry(step.node).or_default();
-        let mut check = |(about, Known { incarnation, standing, .. }): (&NodeId, &Known)| {
+        let mut check = |(about, MemberEntry { incarnation, standing, .. }): (&NodeId, &MemberEntry)| {
             let before = knew.insert(*about, (*incarnation, *standing));
             if before == Some((*incarnation, *standing)) {
                 return;

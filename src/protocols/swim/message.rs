@@ -15,7 +15,8 @@ impl Incarnation {
 /// The status of a member. Within one incarnation, `Dead` overrides `Suspect`, which overrides `Alive`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Standing {
+#[serde(rename = "Standing")]
+pub enum MemberStatus {
     /// The member is considered to be up.
     #[default]
     Alive,
@@ -27,13 +28,14 @@ pub enum Standing {
 
 /// A membership update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Rumour {
+#[serde(rename = "Rumour")]
+pub struct MemberUpdate {
     /// The member that the update describes.
     pub about: NodeId,
     /// The incarnation of that member.
     pub incarnation: Incarnation,
     /// Its status.
-    pub standing: Standing,
+    pub standing: MemberStatus,
     /// For a suspicion, the member that confirmed it last. Otherwise the sender.
     pub by: NodeId,
 }
@@ -47,14 +49,14 @@ pub enum Msg {
         /// The sender's probe number.
         number: u32,
         /// Piggybacked updates.
-        news: Vec<Rumour>,
+        news: Vec<MemberUpdate>,
     },
     /// The acknowledgment of a probe, from its target or relayed by a helper.
     Ack {
         /// The receiver's probe number.
         number: u32,
         /// Piggybacked updates.
-        news: Vec<Rumour>,
+        news: Vec<MemberUpdate>,
     },
     /// Prober to helper: a request for an indirect probe.
     PingReq {
@@ -63,7 +65,7 @@ pub enum Msg {
         /// The member to probe.
         target: NodeId,
         /// Piggybacked updates.
-        news: Vec<Rumour>,
+        news: Vec<MemberUpdate>,
     },
     /// Helper to target: an indirect probe.
     PingFor {
@@ -72,7 +74,7 @@ pub enum Msg {
         /// The original prober's probe number.
         number: u32,
         /// Piggybacked updates.
-        news: Vec<Rumour>,
+        news: Vec<MemberUpdate>,
     },
     /// Target to helper: the acknowledgment of an indirect probe.
     AckFor {
@@ -81,13 +83,13 @@ pub enum Msg {
         /// The original prober's probe number.
         number: u32,
         /// Piggybacked updates.
-        news: Vec<Rumour>,
+        news: Vec<MemberUpdate>,
     },
 }
 
 impl Msg {
     /// Returns the piggybacked updates.
-    pub(super) fn news(&self) -> &[Rumour] {
+    pub(super) fn news(&self) -> &[MemberUpdate] {
         match self {
             Self::Ping { news, .. }
             | Self::Ack { news, .. }

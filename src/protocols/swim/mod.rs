@@ -46,11 +46,17 @@ mod updates;
 
 use std::sync::Arc;
 
+#[doc(hidden)]
+pub use self::MemberEntry as Known;
+#[doc(hidden)]
+pub use self::MemberStatus as Standing;
+#[doc(hidden)]
+pub use self::MemberUpdate as Rumour;
 pub use config::{Config, Mutant, Targets};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
+use distlab_sim::{Cx, Ghost, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
 pub use invariants::{INVARIANTS, Monitor};
-pub use message::{Incarnation, Msg, Rumour, Standing, Timer};
+pub use message::{Incarnation, MemberStatus, MemberUpdate, Msg, Timer};
 use smallvec::SmallVec;
 
 /// A member. All fields except `config` are volatile; the disk stores the number of starts.
@@ -64,7 +70,7 @@ pub struct Node {
     pub incarnation: Incarnation,
     /// The member list: an entry for each other member.
     #[serde(default)]
-    pub members: SortedMap<NodeId, Known>,
+    pub members: SortedMap<NodeId, MemberEntry>,
     /// The members that are suspect or dead.
     #[serde(default)]
     unwell: SortedSet<NodeId>,
@@ -91,11 +97,12 @@ pub struct Node {
 
 /// An entry of the member list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Known {
+#[serde(rename = "Known")]
+pub struct MemberEntry {
     /// The highest incarnation received for the member.
     pub incarnation: Incarnation,
     /// The member's status in that incarnation.
-    pub standing: Standing,
+    pub standing: MemberStatus,
     /// The members that suspect it, up to the number at which the suspicion timeout is shortest.
     #[serde(default)]
     pub accusers: Vec<NodeId>,
@@ -126,7 +133,7 @@ impl Protocol for Node {
         cx.write(lives);
         *self.changed = None;
         self.incarnation = Incarnation(lives, 0);
-        let first = Known { incarnation: Incarnation::FIRST, ..Known::default() };
+        let first = MemberEntry { incarnation: Incarnation::FIRST, ..MemberEntry::default() };
         let others = self.config.members.iter().filter(|it| **it != cx.id);
         self.members = others.map(|it| (*it, first.clone())).collect();
         if lives > 1 || !self.config.members.contains(&cx.id) {
@@ -182,7 +189,7 @@ impl Protocol for Node {
     }
 
     fn status(&self, _: &Whole<u32>) -> Status {
-        let dead = self.count(Standing::Dead);
+        let dead = self.count(MemberStatus::Dead);
         let facts = [
             ("alive", self.members.len() - self.unwell.len()),
             ("suspected", self.unwell.len() - dead),
@@ -210,17 +217,17 @@ impl Node {
         }
     }
 
-    fn count(&self, standing: Standing) -> usize {
+    fn count(&self, standing: MemberStatus) -> usize {
         self.unwell.iter().filter(|it| self.is(**it, standing)).count()
     }
 
-    fn is(&self, node: NodeId, standing: Standing) -> bool {
+    fn is(&self, node: NodeId, standing: MemberStatus) -> bool {
         self.members.get(&node).is_some_and(|it| it.standing == standing)
     }
 
     /// Iterates over the other members that are not considered dead.
     fn others(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.members.iter().filter(|(_, it)| it.standing != Standing::Dead).map(|(node, _)| *node)
+        self.members.iter().filter(|(_, it)| it.standing != MemberStatus::Dead).map(|(node, _)| *node)
     }
 
     /// Scales a duration by the local health multiplier.
@@ -241,12 +248,12 @@ impl Node {
 
     fn next_target(&mut self, cx: &mut Cx<'_, Self>) -> Option<NodeId> {
         if self.config.targets == Targets::Random {
-            let at = cx.choose((self.members.len() - self.count(Standing::Dead)) as u32) as usize;
+            let at = cx.choose((self.members.len() - self.count(MemberStatus::Dead)) as u32) as usize;
             return self.others().nth(at);
         }
         for _ in 0..2 {
             while let Some(next) = self.round.pop() {
-                if self.unwell.is_empty() || !self.is(next, Standing::Dead) {
+                if self.unwell.is_empty() || !self.is(next, MemberStatus::Dead) {
                     return Some(next);
                 }
             }
@@ -277,11 +284,11 @@ impl Node {
         let Some(target) = self.probe.unanswered.take() else { return };
         cx.note("no answer", target.0.into());
         self.misses = (self.misses + 1).min(self.config.patience);
-        let Some(known) = self.members.get(&target).filter(|it| it.standing != Standing::Dead) else {
+        let Some(known) = self.members.get(&target).filter(|it| it.standing != MemberStatus::Dead) else {
             return;
         };
-        let (incarnation, standing) = (known.incarnation, Standing::Suspect);
-        self.apply_update(cx, Rumour { about: target, incarnation, standing, by: cx.id });
+        let (incarnation, standing) = (known.incarnation, MemberStatus::Suspect);
+        self.apply_update(cx, MemberUpdate { about: target, incarnation, standing, by: cx.id });
     }
 
     fn probe_dead_member(&mut self, cx: &mut Cx<'_, Self>) {
@@ -293,7 +300,7 @@ impl Node {
             return;
         }
         let dead: Vec<NodeId> =
-            self.unwell.iter().copied().filter(|it| self.is(*it, Standing::Dead)).collect();
+            self.unwell.iter().copied().filter(|it| self.is(*it, MemberStatus::Dead)).collect();
         if !dead.is_empty() {
             self.left_alone = 0;
             let one = dead[cx.choose(dead.len() as u32) as usize];

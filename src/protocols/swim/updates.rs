@@ -2,16 +2,16 @@
 use distlab_sim::{Cx, NodeId, Span};
 
 use super::config::Mutant;
-use super::message::{Incarnation, Rumour, Standing, Timer};
-use super::{Known, Node};
+use super::message::{Incarnation, MemberStatus, MemberUpdate, Timer};
+use super::{MemberEntry, Node};
 
 /// Maximum number of updates in a message, not counting an update about its receiver.
 const MAX_PIGGYBACKED: usize = 6;
 
 impl Node {
     /// Applies a membership update, if it has higher precedence than the current entry.
-    pub(super) fn apply_update(&mut self, cx: &mut Cx<'_, Self>, rumour: Rumour) {
-        let Rumour { about, incarnation, standing, by } = rumour;
+    pub(super) fn apply_update(&mut self, cx: &mut Cx<'_, Self>, rumour: MemberUpdate) {
+        let MemberUpdate { about, incarnation, standing, by } = rumour;
         if about == cx.id {
             return self.refute(cx, incarnation, standing);
         }
@@ -25,16 +25,16 @@ impl Node {
         if received < before && !self.config.breaks(Mutant::BelieveTheLast) {
             return;
         }
-        *known = Known { incarnation, standing, accusers: Vec::new(), enough: 0 };
+        *known = MemberEntry { incarnation, standing, accusers: Vec::new(), enough: 0 };
         self.news.insert(about, 0);
         match standing {
-            Standing::Alive => {
+            MemberStatus::Alive => {
                 if self.unwell.remove(&about) {
                     cx.note("trusts", about.0.into());
                 }
                 cx.disarm(Timer::Suspicion(about));
             }
-            Standing::Suspect => {
+            MemberStatus::Suspect => {
                 known.accusers.push(by);
                 known.enough = self.config.max_confirmations() as u32;
                 self.unwell.insert(about);
@@ -42,7 +42,7 @@ impl Node {
                 let soonest = self.config.suspicion.last().copied().unwrap_or(0);
                 cx.arm(Timer::Suspicion(about), Span::exactly(soonest));
             }
-            Standing::Dead => self.mark_dead(cx, about),
+            MemberStatus::Dead => self.mark_dead(cx, about),
         }
     }
 
@@ -57,7 +57,7 @@ impl Node {
     fn confirm(&mut self, cx: &mut Cx<'_, Self>, node: NodeId, by: NodeId) {
         let wanted = self.config.max_confirmations();
         let Some(known) = self.members.get_mut(&node) else { return };
-        let counts = known.standing == Standing::Suspect && known.accusers.len() <= wanted;
+        let counts = known.standing == MemberStatus::Suspect && known.accusers.len() <= wanted;
         if !counts || known.accusers.contains(&by) {
             return;
         }
@@ -71,7 +71,8 @@ impl Node {
     /// Handles the expiry of the timeout for `enough` confirmations. Declares the suspect dead if it has that
     /// many, and otherwise waits for the next longer timeout.
     pub(super) fn on_suspicion(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
-        let Some(known) = self.members.get_mut(&node).filter(|it| it.standing == Standing::Suspect) else {
+        let Some(known) = self.members.get_mut(&node).filter(|it| it.standing == MemberStatus::Suspect)
+        else {
             return;
         };
         if known.accusers.len() as u32 > known.enough {
@@ -85,15 +86,15 @@ impl Node {
 
     fn declare_dead(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
         let Some(known) = self.members.get(&node) else { return };
-        let (incarnation, standing) = (known.incarnation, Standing::Dead);
-        self.apply_update(cx, Rumour { about: node, incarnation, standing, by: cx.id });
+        let (incarnation, standing) = (known.incarnation, MemberStatus::Dead);
+        self.apply_update(cx, MemberUpdate { about: node, incarnation, standing, by: cx.id });
     }
 
     /// Handles an update about this member itself. A suspicion or a declaration of death is refuted with a
     /// higher incarnation.
-    fn refute(&mut self, cx: &mut Cx<'_, Self>, claimed: Incarnation, standing: Standing) {
+    fn refute(&mut self, cx: &mut Cx<'_, Self>, claimed: Incarnation, standing: MemberStatus) {
         let own = self.incarnation;
-        if standing == Standing::Alive || claimed.0 > own.0 {
+        if standing == MemberStatus::Alive || claimed.0 > own.0 {
             return;
         }
         if claimed < own {
@@ -113,7 +114,7 @@ impl Node {
 
     /// Returns the updates to piggyback on a message: first any suspicion of the receiver itself, then the
     /// updates sent least often.
-    pub(super) fn piggyback(&mut self, id: NodeId, to: NodeId) -> Vec<Rumour> {
+    pub(super) fn piggyback(&mut self, id: NodeId, to: NodeId) -> Vec<MemberUpdate> {
         let mut updates = Vec::new();
         if self.unwell.contains(&to) {
             updates.extend(self.rumour(id, to));
@@ -140,12 +141,17 @@ impl Node {
     }
 
     /// Returns the update that describes a member's current entry, or this member as alive.
-    fn rumour(&self, id: NodeId, about: NodeId) -> Option<Rumour> {
+    fn rumour(&self, id: NodeId, about: NodeId) -> Option<MemberUpdate> {
         if about == id {
-            return Some(Rumour { about, incarnation: self.incarnation, standing: Standing::Alive, by: id });
+            return Some(MemberUpdate {
+                about,
+                incarnation: self.incarnation,
+                standing: MemberStatus::Alive,
+                by: id,
+            });
         }
-        let Known { incarnation, standing, accusers, .. } = self.members.get(&about)?;
+        let MemberEntry { incarnation, standing, accusers, .. } = self.members.get(&about)?;
         let by = accusers.last().copied().unwrap_or(id);
-        Some(Rumour { about, incarnation: *incarnation, standing: *standing, by })
+        Some(MemberUpdate { about, incarnation: *incarnation, standing: *standing, by })
     }
 }

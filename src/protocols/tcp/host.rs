@@ -21,7 +21,7 @@ pub struct Host {
     /// The configuration.
     pub config: Arc<Config>,
     /// Whether incoming connections are accepted.
-    listens: Listens,
+    listens: ListenMode,
     connections: SortedMap<Socket, Connection>,
     /// Number of connections since the host started.
     count: u32,
@@ -32,7 +32,8 @@ pub struct Host {
 /// The listening mode of a host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Listens {
+#[serde(rename = "Listens")]
+pub enum ListenMode {
     /// No connection is accepted.
     #[default]
     No,
@@ -49,7 +50,7 @@ impl Host {
     }
 
     /// Sets the listening mode.
-    pub fn listen(&mut self, listens: Listens) {
+    pub fn listen(&mut self, listens: ListenMode) {
         (self.listens, self.accepted) = (listens, None);
     }
 
@@ -121,12 +122,12 @@ impl Host {
         let known = self.connections.get(&socket).is_some_and(|it| it.state != State::Closed);
         if known {
             self.with(socket, |connection, at| connection.on_segment(cx, at, kind, segment));
-        } else if kind == Kind::Syn && self.listens != Listens::No {
+        } else if kind == Kind::Syn && self.listens != ListenMode::No {
             let isn = self.next_isn(cx);
             self.connections.insert(socket, Connection::new(&self.config, isn, true));
             self.accepted = Some(socket);
-            if self.listens == Listens::Once {
-                self.listens = Listens::No;
+            if self.listens == ListenMode::Once {
+                self.listens = ListenMode::No;
             }
             self.with(socket, |connection, at| connection.accept(cx, at, &segment));
         } else if !kind.is_reset() {
@@ -172,8 +173,8 @@ impl Host {
             State::Listen => {
                 self.connections.remove(&socket);
                 self.accepted = None;
-                if self.listens == Listens::No {
-                    self.listens = Listens::Once;
+                if self.listens == ListenMode::No {
+                    self.listens = ListenMode::Once;
                 }
             }
             State::Closed if connection.broken.is_none() => drop(self.connections.remove(&socket)),

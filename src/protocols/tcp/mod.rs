@@ -47,11 +47,13 @@ mod tests;
 
 use std::sync::Arc;
 
+#[doc(hidden)]
+pub use self::ListenMode as Listens;
 pub use config::{Config, Congestion, Counts, KeepAlive, Mutant};
 pub use connection::{Connection, Failure, State};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Status, Value, label};
-pub use host::{Host, Listens};
+pub use host::{Host, ListenMode};
 pub use incoming::Incoming;
 pub use invariants::{INVARIANTS, Monitor, check};
 pub use message::{Call, Reply, Socket, Timer};

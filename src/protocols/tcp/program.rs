@@ -6,7 +6,7 @@ use distlab_sim::{Cx, OpId, Span};
 
 use super::Node;
 use super::connection::Failure;
-use super::host::{Host, Listens};
+use super::host::{Host, ListenMode};
 use super::message::{Call, Reply, Socket, Timer};
 use super::segment::Payload;
 
@@ -85,7 +85,7 @@ impl Program {
                 return None;
             }
             Call::Listen => {
-                host.listen(Listens::Once);
+                host.listen(ListenMode::Once);
                 (self.socket, self.broken) = (None, None);
                 cx.note("LISTEN", 0);
                 return Some(Reply::Done);

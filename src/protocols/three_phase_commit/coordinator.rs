@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use distlab_components::commitment::{
-    Answers, Collecting, Decision, Open, Participants, Record, Settled, Txn, Values, Write,
+    Answers, Collecting, Decision, Open, Participants, Record, RecordedOutcome, Txn, Values, Write,
 };
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, SortedSet, Status};
@@ -140,7 +140,7 @@ impl Coordinator {
             return;
         };
         if !collecting.participants.contains(&from) {
-            return cx.note("vote of a stranger", txn.number());
+            return cx.note("vote from unknown node", txn.number());
         }
         if !yes {
             return self.decide(cx, txn, Decision::Abort, Some(from));
@@ -190,10 +190,11 @@ impl Coordinator {
         let recipients: Participants =
             collecting.participants.iter().copied().filter(|it| Some(*it) != informed).collect();
         let settled = match decision {
-            Decision::Commit => {
-                Settled::Committed { answers: collecting.answers(), participants: collecting.participants }
-            }
-            Decision::Abort => Settled::Aborted,
+            Decision::Commit => RecordedOutcome::Committed {
+                answers: collecting.answers(),
+                participants: collecting.participants,
+            },
+            Decision::Abort => RecordedOutcome::Aborted,
         };
         let awaited = self.config.acks && !recipients.is_empty();
         let open = awaited.then(|| Open::Announcing { decision, participants: recipients.clone() });
@@ -247,7 +248,7 @@ impl Coordinator {
         }
         if !cx.disk().settled.contains_key(&txn) {
             cx.note("no record", txn.number());
-            write(cx, txn, None, Some(Settled::Aborted));
+            write(cx, txn, None, Some(RecordedOutcome::Aborted));
         }
         if let Some(decision) = cx.disk().decision(txn) {
             cx.send(from, decision_message(txn, decision));
@@ -261,8 +262,8 @@ impl Coordinator {
 
 fn send_result(cx: &mut Cx<'_, Node>, txn: Txn) {
     let (decision, answers) = match cx.disk().settled.get(&txn) {
-        Some(Settled::Committed { answers, .. }) => (Decision::Commit, answers.clone()),
-        Some(Settled::Aborted) | None => (Decision::Abort, Answers::default()),
+        Some(RecordedOutcome::Committed { answers, .. }) => (Decision::Commit, answers.clone()),
+        Some(RecordedOutcome::Aborted) | None => (Decision::Abort, Answers::default()),
     };
     // This coordinator has a record of every transaction that it began, so clients need not know its
     // incarnation.
@@ -270,7 +271,7 @@ fn send_result(cx: &mut Cx<'_, Node>, txn: Txn) {
     cx.send(txn.client, Msg::Client(result));
 }
 
-fn write(cx: &mut Cx<'_, Node>, txn: Txn, open: Option<Open>, settled: Option<Settled>) {
+fn write(cx: &mut Cx<'_, Node>, txn: Txn, open: Option<Open>, settled: Option<RecordedOutcome>) {
     cx.write(Write::Record(Box::new(Record { txn, open, settled, values: Values::new() })));
 }
 

@@ -61,13 +61,14 @@ pub enum Msg {
         /// The transaction.
         txn: Txn,
         /// The participant's state.
-        standing: Standing,
+        standing: InDoubtState,
     },
 }
 
 /// The state of an in-doubt participant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Standing {
+#[serde(rename = "Standing")]
+pub struct InDoubtState {
     /// Whether the participant has received the pre-commit.
     pub precommitted: bool,
     /// Whether the participant has crashed since it voted, so that others may have decided without it.

@@ -61,9 +61,11 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
     Broken, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, Status, Step, View,
 };
-pub use message::{Msg, Standing, Timer};
+pub use message::{InDoubtState, Msg, Timer};
 pub use participant::Participant;
 
+#[doc(hidden)]
+pub use self::InDoubtState as Standing;
 use super::two_phase_commit as two_phase;
 pub use super::two_phase_commit::{Call, Client, ClientConfig, Reply};
 

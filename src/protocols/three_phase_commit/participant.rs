@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use distlab_components::commitment::{
-    Answers, Decision, Locks, Op, Open, Participants, Record, Settled, Txn, Values, Write, stage,
+    Answers, Decision, Locks, Op, Open, Participants, Record, RecordedOutcome, Txn, Values, Write, stage,
 };
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, Status};
@@ -160,7 +160,7 @@ impl Participant {
         let able = staged.filter(|_| !cx.chance(self.config.no_per_million));
         let Some(staged) = able.filter(|staged| self.locks.take(txn, &staged.keys)) else {
             cx.note("voted no", txn.number());
-            write(cx, txn, None, Some(Settled::Aborted), Values::new());
+            write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
             return cx.send(coordinator, Msg::Vote { txn, yes: false, answers: Answers::default() });
         };
         let yes = Msg::Vote { txn, yes: true, answers: staged.answers.clone() };
@@ -181,7 +181,7 @@ impl Participant {
     fn give_up(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(working) = self.working.remove(&txn) else { return };
         cx.note("gave up", txn.number());
-        write(cx, txn, None, Some(Settled::Aborted), Values::new());
+        write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
         if let Some((coordinator, _)) = working.asked {
             cx.send(coordinator, Msg::Vote { txn, yes: false, answers: Answers::default() });
         }
@@ -195,7 +195,7 @@ impl Participant {
         };
         let known = cx.disk().open.contains_key(&txn) || cx.disk().settled.contains_key(&txn);
         if decision == Decision::Commit && !known {
-            return cx.note("commit of a stranger", txn.number());
+            return cx.note("commit from unknown node", txn.number());
         }
         if cx.disk().decision(txn).is_none() {
             self.settle(cx, txn, decision);
@@ -211,14 +211,14 @@ impl Participant {
             cx.disarm(Timer::Prepare(txn));
         }
         let Some(Open::Prepared { participants, staged, .. }) = cx.disk().open.get(&txn).cloned() else {
-            return write(cx, txn, None, Some(Settled::Aborted), Values::new());
+            return write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
         };
         let (settled, values, note) = match decision {
             Decision::Commit => {
-                let settled = Settled::Committed { participants, answers: Answers::default() };
+                let settled = RecordedOutcome::Committed { participants, answers: Answers::default() };
                 (settled, staged.writes.clone(), "committed")
             }
-            Decision::Abort => (Settled::Aborted, Values::new(), "aborted"),
+            Decision::Abort => (RecordedOutcome::Aborted, Values::new(), "aborted"),
         };
         write(cx, txn, None, Some(settled), values);
         self.locks.release(txn, &staged.keys);
@@ -237,7 +237,7 @@ pub(super) fn write(
     cx: &mut Cx<'_, Node>,
     txn: Txn,
     open: Option<Open>,
-    settled: Option<Settled>,
+    settled: Option<RecordedOutcome>,
     values: Values,
 ) {
     cx.write(Write::Record(Box::new(Record { txn, open, settled, values })));

@@ -24,7 +24,7 @@ use distlab_sim::{Cx, NodeId, SortedMap, SortedSet};
 use super::Node;
 use super::config::Mutant;
 use super::coordinator::decision_message;
-use super::message::{Msg, Standing, Timer};
+use super::message::{InDoubtState, Msg, Timer};
 use super::participant::{Participant, write};
 
 /// An in-doubt transaction: the participant has voted YES and does not know the decision.
@@ -42,7 +42,7 @@ pub(super) enum Stage {
     /// Waits for a pre-commit or a decision.
     Waiting,
     /// Has polled all nodes; holds the replies so far.
-    Polling(SortedMap<NodeId, Standing>),
+    Polling(SortedMap<NodeId, InDoubtState>),
     /// Has sent the pre-commit as backup coordinator; holds the participants that have not acknowledged it.
     Precommitting(SortedSet<NodeId>),
 }
@@ -54,7 +54,7 @@ impl Participant {
             return cx.send(from, decision_message(txn, decision));
         }
         let Some(doubt) = self.doubts.get_mut(&txn) else {
-            return cx.note("pre-commit of a stranger", txn.number());
+            return cx.note("pre-commit from unknown node", txn.number());
         };
         doubt.stage = Stage::Waiting; // another node is coordinating
         cx.disarm(Timer::Round(txn));
@@ -98,7 +98,7 @@ impl Participant {
         }
     }
 
-    pub(super) fn on_state(&mut self, from: NodeId, txn: Txn, standing: Standing) {
+    pub(super) fn on_state(&mut self, from: NodeId, txn: Txn, standing: InDoubtState) {
         if let Some(Doubt { stage: Stage::Polling(replies), .. }) = self.doubts.get_mut(&txn) {
             replies.insert(from, standing);
         }
@@ -120,7 +120,7 @@ impl Participant {
 
     /// Elects the backup coordinator among the live in-doubt participants in `standings`, which include this
     /// one.
-    fn on_standings(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, standings: SortedMap<NodeId, Standing>) {
+    fn on_standings(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, standings: SortedMap<NodeId, InDoubtState>) {
         let all_replied = standings.len() == participants(cx, txn).len();
         let mut counted = standings.clone();
         if !self.breaks(Mutant::CountRecovered) {
@@ -140,13 +140,13 @@ impl Participant {
 
     /// Decides as backup coordinator. Aborts if no counted participant has the pre-commit. Otherwise sends it
     /// to those that lack it, and then commits.
-    fn resolve(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, counted: &SortedMap<NodeId, Standing>) {
+    fn resolve(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, counted: &SortedMap<NodeId, InDoubtState>) {
         cx.note("resolve", txn.number());
         if counted.values().all(|it| !it.precommitted) {
             return self.decide(cx, txn, Decision::Abort);
         }
         let this = cx.id;
-        let lacking = |(id, it): (&NodeId, &Standing)| (!it.precommitted && *id != this).then_some(*id);
+        let lacking = |(id, it): (&NodeId, &InDoubtState)| (!it.precommitted && *id != this).then_some(*id);
         let waiting: SortedSet<NodeId> = counted.iter().filter_map(lacking).collect();
         if waiting.is_empty() || self.breaks(Mutant::SkipPrecommit) {
             return self.decide(cx, txn, Decision::Commit);
@@ -186,11 +186,11 @@ impl Participant {
         self.settle(cx, txn, if precommitted { Decision::Commit } else { Decision::Abort });
     }
 
-    fn standing(&self, cx: &Cx<'_, Node>, txn: Txn) -> Option<Standing> {
+    fn standing(&self, cx: &Cx<'_, Node>, txn: Txn) -> Option<InDoubtState> {
         let recovered = self.doubts.get(&txn)?.recovered;
         match cx.disk().open.get(&txn) {
             Some(Open::Prepared { precommitted, .. }) => {
-                Some(Standing { precommitted: *precommitted, recovered })
+                Some(InDoubtState { precommitted: *precommitted, recovered })
             }
             _ => None,
         }

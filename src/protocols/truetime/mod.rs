@@ -9,7 +9,7 @@
 //!
 //! They hold because:
 //! - A master's response is at most one round trip old (1: `on_response`).
-//! - The interval widens with the maximum drift of the hardware (1: `Known::age`).
+//! - The interval widens with the maximum drift of the hardware (1: `OffsetBounds::age`).
 //! - A minority of faulty masters is outvoted (1: `finish_round`).
 //! - A node whose own interval contradicts the masters is evicted, and reports no time (1: `finish_round`).
 //! - A commit takes `latest` as its timestamp, and waits until that has definitely passed (2: `on_wait`).
@@ -43,11 +43,13 @@ mod message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+#[doc(hidden)]
+pub use self::OffsetBounds as Known;
 pub use config::{Config, Kind, Mutant};
 use distlab_components::clocks::{Interval, marzullo};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Ghost, TimeEstimate, Cx, NodeId, OpId, Outcome, Protocol, Reading, Request, Span, Status, Time,
+    Cx, Ghost, NodeId, OpId, Outcome, Protocol, Reading, Request, Span, Status, Time, TimeEstimate,
 };
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Msg, Reply, Timer};
@@ -59,13 +61,13 @@ pub struct Node {
     /// The node's configuration.
     pub config: Arc<Config>,
     /// The result of the last synchronization, or `None` before the first.
-    pub known: Option<Known>,
+    pub known: Option<OffsetBounds>,
     /// Whether the node has found its own clock to be faulty.
     evicted: bool,
     /// The hardware reading at the start of the current poll, or `None` between polls.
     asked: Option<Reading>,
     /// The responses to the current poll, by master.
-    answers: BTreeMap<NodeId, Known>,
+    answers: BTreeMap<NodeId, OffsetBounds>,
     /// The masters that contradicted the majority in the last poll (the paper's "liars").
     liars: Vec<NodeId>,
     /// The commit waits in progress, by call.
@@ -77,14 +79,15 @@ pub struct Node {
 
 /// Bounds on the offset of the true time from the hardware clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Known {
+#[serde(rename = "Known")]
+pub struct OffsetBounds {
     /// The interval that contained the true time minus the hardware reading at `at`.
     pub ahead: Interval,
     /// The hardware reading when the bounds were measured.
     pub at: Reading,
 }
 
-impl Known {
+impl OffsetBounds {
     /// Returns the bounds at the later reading `now`, widened by the maximum drift.
     fn age(&self, now: Reading, config: &Config) -> Interval {
         let drift = config.drift(self.at, now);
@@ -114,7 +117,8 @@ impl Protocol for Node {
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
         if self.config.kind != Kind::Daemon {
             let epsilon = i64::try_from(self.config.epsilon).unwrap_or(i64::MAX);
-            self.known = Interval::new(-epsilon, epsilon).ok().map(|ahead| Known { ahead, at: cx.now() });
+            self.known =
+                Interval::new(-epsilon, epsilon).ok().map(|ahead| OffsetBounds { ahead, at: cx.now() });
         }
         self.poll(cx);
     }
@@ -131,7 +135,7 @@ impl Protocol for Node {
             Msg::Tell { sent, time, epsilon } if self.asked == Some(sent) => {
                 self.on_response(cx, from, sent, time, epsilon);
             }
-            Msg::Tell { .. } => cx.note("answer to no question", 0),
+            Msg::Tell { .. } => cx.note("unexpected response", 0),
         }
     }
 
@@ -263,7 +267,7 @@ impl Node {
         );
         let Ok(ahead) = Interval::new(earliest, latest) else { return };
         if self.config.sources.contains(&from) {
-            self.answers.insert(from, Known { ahead, at: now });
+            self.answers.insert(from, OffsetBounds { ahead, at: now });
         }
         if self.answers.len() == self.config.sources.len() {
             self.finish_round(cx);
@@ -301,7 +305,7 @@ impl Node {
             return self.fail_waits(cx);
         }
         if self.config.kind != Kind::Gps {
-            self.known = Some(Known { ahead: found, at: now });
+            self.known = Some(OffsetBounds { ahead: found, at: now });
         }
     }
 

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use distlab_components::commitment::{
-    Answers, Collecting, Decision, Open, Participants, Record, Settled, Txn, Values, Write,
+    Answers, Collecting, Decision, Open, Participants, Record, RecordedOutcome, Txn, Values, Write,
 };
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, SortedSet, Status};
@@ -125,7 +125,7 @@ impl Coordinator {
     fn on_vote(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, txn: Txn, yes: bool, answers: Answers) {
         let Some(collecting) = self.collecting.get_mut(&txn) else { return }; // already decided
         if !collecting.participants.contains(&from) {
-            return cx.note("vote of a stranger", txn.number());
+            return cx.note("vote from unknown node", txn.number());
         }
         if !yes {
             return self.decide(cx, txn, Decision::Abort, Some(from));
@@ -151,11 +151,11 @@ impl Coordinator {
             self.aborted.insert(txn);
         } else {
             let settled = match decision {
-                Decision::Commit => Settled::Committed {
+                Decision::Commit => RecordedOutcome::Committed {
                     answers: collecting.answers(),
                     participants: collecting.participants,
                 },
-                Decision::Abort => Settled::Aborted,
+                Decision::Abort => RecordedOutcome::Aborted,
             };
             let awaited = self.config.acks && !recipients.is_empty();
             let open = awaited.then(|| Open::Announcing { decision, participants: recipients.clone() });
@@ -178,8 +178,8 @@ impl Coordinator {
 
     fn send_result(&self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let (decision, answers) = match cx.disk().settled.get(&txn) {
-            Some(Settled::Committed { answers, .. }) => (Decision::Commit, answers.clone()),
-            Some(Settled::Aborted) | None => (Decision::Abort, Answers::default()),
+            Some(RecordedOutcome::Committed { answers, .. }) => (Decision::Commit, answers.clone()),
+            Some(RecordedOutcome::Aborted) | None => (Decision::Abort, Answers::default()),
         };
         let epoch = cx.disk().incarnation;
         cx.send(txn.client, Msg::Result { txn, decision, answers, epoch });
@@ -217,7 +217,7 @@ impl Coordinator {
             Decision::Abort
         });
         if !self.config.presumed_abort && !cx.disk().settled.contains_key(&txn) {
-            write(cx, txn, None, Some(Settled::Aborted)); // a late `Start` must not reverse this reply
+            write(cx, txn, None, Some(RecordedOutcome::Aborted)); // a late `Start` must not reverse this reply
         }
         cx.send(from, decision_message(txn, decision));
     }
@@ -227,7 +227,7 @@ impl Coordinator {
     }
 }
 
-fn write(cx: &mut Cx<'_, Node>, txn: Txn, open: Option<Open>, settled: Option<Settled>) {
+fn write(cx: &mut Cx<'_, Node>, txn: Txn, open: Option<Open>, settled: Option<RecordedOutcome>) {
     cx.write(Write::Record(Box::new(Record { txn, open, settled, values: Values::new() })));
 }
 

@@ -12,7 +12,7 @@
 //! A decision counts even before it is durable. If a crash loses it, no other node has seen it.
 
 use distlab_components::commitment::{
-    Decision, Key, Ledger, Locks, Open, Participants, Record, Settled, Txn, Write,
+    Decision, Key, Ledger, Locks, Open, Participants, Record, RecordedOutcome, Txn, Write,
 };
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, NodeId, Protocol, SortedSet, Step, StepKind, View};
@@ -101,10 +101,10 @@ pub(crate) fn check_with_clients<P: Protocol<Disk = Ledger>>(
 }
 
 /// Returns all participants of a transaction, if these records of one node name them.
-fn listed<'a>(open: Option<&'a Open>, settled: Option<&'a Settled>) -> Option<&'a Participants> {
+fn listed<'a>(open: Option<&'a Open>, settled: Option<&'a RecordedOutcome>) -> Option<&'a Participants> {
     match (open, settled) {
         (Some(Open::Prepared { participants, .. }), _)
-        | (_, Some(Settled::Committed { participants, .. })) => Some(participants),
+        | (_, Some(RecordedOutcome::Committed { participants, .. })) => Some(participants),
         (Some(Open::Collecting(collecting)), _) => Some(&collecting.participants),
         _ => None,
     }
@@ -142,8 +142,8 @@ fn check_decisions<P: Protocol<Disk = Ledger>>(
     let (mut committed, mut aborted) = (None, None);
     for (id, node) in nodes() {
         match node.disk.settled.get(&txn) {
-            Some(Settled::Committed { participants, .. }) => committed = Some((id, participants)),
-            Some(Settled::Aborted) => aborted = Some(id),
+            Some(RecordedOutcome::Committed { participants, .. }) => committed = Some((id, participants)),
+            Some(RecordedOutcome::Aborted) => aborted = Some(id),
             None => {}
         }
     }
@@ -180,10 +180,10 @@ fn check_stable<P: Protocol<Disk = Ledger>>(
     step: &Step<'_, P>,
     ledger: &Ledger,
     txn: Txn,
-    before: Option<&Settled>,
+    before: Option<&RecordedOutcome>,
     report: &mut Vec<Broken>,
 ) {
-    let (before, now) = (before.map(Settled::decision), ledger.decision(txn));
+    let (before, now) = (before.map(RecordedOutcome::decision), ledger.decision(txn));
     if before.is_some() && now != before {
         let [before, now] = [before, now].map(|it| match it {
             Some(Decision::Commit) => "committed",

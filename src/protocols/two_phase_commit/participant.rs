@@ -2,7 +2,8 @@
 use std::sync::Arc;
 
 use distlab_components::commitment::{
-    Answers, Decision, Locks, Op, Open, Participants, Record, Settled, Staged, Txn, Values, Write, stage,
+    Answers, Decision, Locks, Op, Open, Participants, Record, RecordedOutcome, Staged, Txn, Values, Write,
+    stage,
 };
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, Status};
@@ -156,7 +157,7 @@ impl Participant {
         let able = staged.filter(|_| !cx.chance(self.config.no_per_million));
         let Some(staged) = able.filter(|staged| self.locks.take(txn, &staged.keys)) else {
             cx.note("voted no", txn.number());
-            write(cx, txn, None, Some(Settled::Aborted), Values::new());
+            write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
             return cx.send(coordinator, Msg::Vote { txn, yes: false, answers: Answers::default() });
         };
         if self.breaks(Mutant::UnlockEarly) {
@@ -179,7 +180,7 @@ impl Participant {
     fn give_up(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(working) = self.working.remove(&txn) else { return };
         cx.note("gave up", txn.number());
-        write(cx, txn, None, Some(Settled::Aborted), Values::new());
+        write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
         if let Some((coordinator, _)) = working.asked {
             cx.send(coordinator, Msg::Vote { txn, yes: false, answers: Answers::default() });
         }
@@ -191,10 +192,10 @@ impl Participant {
         else {
             return match cx.disk().decision(txn) {
                 Some(_) => self.acknowledge(cx, from, txn, Decision::Commit), // duplicate decision
-                None => cx.note("commit of a stranger", txn.number()),
+                None => cx.note("commit from unknown node", txn.number()),
             };
         };
-        let settled = Settled::Committed { participants, answers: Answers::default() };
+        let settled = RecordedOutcome::Committed { participants, answers: Answers::default() };
         write(cx, txn, None, Some(settled), staged.writes.clone());
         self.finish(cx, txn, &staged, "committed");
         self.acknowledge(cx, coordinator, txn, Decision::Commit);
@@ -213,7 +214,7 @@ impl Participant {
 
     fn abort(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let staged = cx.disk().staged(txn).cloned();
-        write(cx, txn, None, Some(Settled::Aborted), Values::new());
+        write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
         if self.working.remove(&txn).is_some() {
             cx.disarm(Timer::Prepare(txn));
         }
@@ -279,6 +280,12 @@ fn has_record(cx: &Cx<'_, Node>, txn: Txn) -> bool {
     cx.disk().open.contains_key(&txn) || cx.disk().settled.contains_key(&txn)
 }
 
-fn write(cx: &mut Cx<'_, Node>, txn: Txn, open: Option<Open>, settled: Option<Settled>, values: Values) {
+fn write(
+    cx: &mut Cx<'_, Node>,
+    txn: Txn,
+    open: Option<Open>,
+    settled: Option<RecordedOutcome>,
+    values: Values,
+) {
     cx.write(Write::Record(Box::new(Record { txn, open, settled, values })));
 }

@@ -347,7 +347,7 @@ fn convert_message<R>(convert: impl FnOnce(Python<'_>, &HandlerEnv) -> PyResult<
     let missing =
         || Err(HandlerError::new_err("built-in and Python nodes can communicate only in a Cluster"));
     let converted = Python::attach(|py| with_env(|it| convert(py, it)).unwrap_or_else(missing));
-    converted.map_err(|error| fault::keep(None, error)).ok()
+    converted.map_err(|error| fault::store(None, error)).ok()
 }
 
 /// Checks the invariants of the built-in protocols. Python nodes are hidden from it.

@@ -22,9 +22,9 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<context::Context>()?;
     m.add_function(wrap_pyfunction!(watchdog::running_handlers, m)?)?;
     m.add_function(wrap_pyfunction!(watchdog::reset_watchdog, m)?)?;
-    m.add_class::<plans::PyOrdeal>()?;
+    m.add_class::<plans::PyFaultRun>()?;
     m.add_function(wrap_pyfunction!(plans::paired_faults, m)?)?;
-    m.add_function(wrap_pyfunction!(plans::smallest_plan, m)?)?;
+    m.add_function(wrap_pyfunction!(plans::shrink_plan, m)?)?;
     m.add_class::<explore::view::PyView>()?;
     m.add_class::<program::Request>()?;
     distlab_components::foreign::register(program::ORIGIN);

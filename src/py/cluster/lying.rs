@@ -32,7 +32,7 @@ pub fn slight(msg: &Plain) -> Vec<Plain> {
         lies.cast::<PyList>()?.iter().map(|it| Plain::encode(&it, "message")).collect()
     });
     lies.unwrap_or_else(|error| {
-        fault::keep(None, error);
+        fault::store(None, error);
         Vec::new()
     })
 }
@@ -40,7 +40,7 @@ pub fn slight(msg: &Plain) -> Vec<Plain> {
 /// Applies the user's function `number` to a message addressed to `to`. If the function returns `None`, the
 /// message is unchanged.
 pub fn apply_function(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
-    if fault::waits() {
+    if fault::is_pending() {
         return None;
     }
     let falsified = Python::attach(|py| {
@@ -57,7 +57,7 @@ pub fn apply_function(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
         })
     });
     falsified.unwrap_or(Ok(None)).unwrap_or_else(|error| {
-        fault::keep(None, error);
+        fault::store(None, error);
         None
     })
 }

@@ -9,7 +9,7 @@
 //! instead of those four methods. Its state is always its attributes.
 use std::sync::{Arc, OnceLock};
 
-use distlab_components::store::custom::{Behavior, Made, Factory};
+use distlab_components::store::custom::{Behavior, Factory, NewMachine};
 use distlab_py_convert::bridge::from_python;
 use distlab_py_convert::errors::class::{MachineError, ParameterTypeError, SerializationError};
 use distlab_py_convert::fault;
@@ -149,16 +149,16 @@ fn attributes<'py>(object: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyDict>> {
 
 /// Calls a user's method and returns its result, or null if an exception is pending or the call raises one.
 fn call_user(body: impl FnOnce(Python<'_>) -> PyResult<Value>) -> Value {
-    if fault::waits() { Value::Null } else { or_halt(body).unwrap_or_default() }
+    if fault::is_pending() { Value::Null } else { or_halt(body).unwrap_or_default() }
 }
 
 /// Runs `body` with the interpreter attached. An exception is deferred to the end of the event, and halts the
 /// world.
 fn or_halt<T>(body: impl FnOnce(Python<'_>) -> PyResult<T>) -> Option<T> {
-    Python::attach(body).map_err(fault::keep_and_halt).ok()
+    Python::attach(body).map_err(fault::store_and_halt).ok()
 }
 
-fn make(kind: &str, state: Option<&[u8]>) -> Made {
+fn make(kind: &str, state: Option<&[u8]>) -> NewMachine {
     or_halt(|py| {
         let class = class_of_kind(kind).ok_or_else(|| {
             let problem = format!(

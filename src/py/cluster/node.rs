@@ -161,7 +161,7 @@ impl PyNode {
     /// Encodes the node for callers that cannot fail. An exception is deferred to the end of the event.
     fn plain(&self) -> Plain {
         Python::attach(|py| self.encode(py)).unwrap_or_else(|error| {
-            fault::keep(None, error);
+            fault::store(None, error);
             Plain::default()
         })
     }
@@ -188,7 +188,7 @@ impl PyNode {
         handler: &'static str,
         args: impl for<'py> FnOnce(Python<'py>, &HandlerEnv, Bound<'py, Context>) -> PyResult<Bound<'py, PyTuple>>,
     ) {
-        if fault::waits() {
+        if fault::is_pending() {
             return;
         }
         let node = cx.id;
@@ -208,7 +208,7 @@ impl PyNode {
             }
             self.dict.as_ref().map_or(Ok(()), |dict| order::sort_sets(dict.bind(py), false))
         });
-        called.unwrap_or_else(|error| fault::keep(Some(node), error));
+        called.unwrap_or_else(|error| fault::store(Some(node), error));
     }
 
     /// Defers an error for an input that the class has no handler for.
@@ -217,7 +217,7 @@ impl PyNode {
             let class = self.object.bind(py).get_type().name().map(|it| it.to_string()).unwrap_or_default();
             HandlerError::new_err(format!("a {class} node got a {what}, but {class} defines no {handler}"))
         });
-        fault::keep(Some(cx.id), error);
+        fault::store(Some(cx.id), error);
     }
 }
 
@@ -275,7 +275,7 @@ impl Protocol for PyNode {
 
     fn status(&self, _disk: &Self::Disk) -> Status {
         Python::attach(|py| self.facts(py)).unwrap_or_else(|error| {
-            fault::keep(None, error);
+            fault::store(None, error);
             Status::new()
         })
     }
@@ -375,7 +375,7 @@ impl Clone for PyNode {
         Python::attach(|py| {
             deepcopy(self.object.bind(py)).and_then(|it| Self::of(it, self.handlers)).unwrap_or_else(
                 |error| {
-                    fault::keep(None, error);
+                    fault::store(None, error);
                     let dict = self.dict.as_ref().map(|it| it.clone_ref(py));
                     Self {
                         object: self.object.clone_ref(py),
@@ -430,7 +430,7 @@ impl<'de> Deserialize<'de> for PyNode {
         let state = Plain::deserialize(deserializer)?;
         Python::attach(|py| Self::from_plain(py, &state)).map_err(|error| {
             let message = D::Error::custom(&error);
-            fault::keep(None, error);
+            fault::store(None, error);
             message
         })
     }

@@ -1,5 +1,5 @@
 //! Bindings for fault plans: running a world through a plan, and shrinking a failing plan.
-use distlab_check::plans::{RecoveryFailure, Effort, FaultRun, Plan, Episode, episodes, shrink};
+use distlab_check::plans::{Effort, Episode, FaultRun, Plan, RecoveryFailure, episodes, shrink};
 use distlab_py_convert::bridge::{Names, from_python, to_python};
 use distlab_sim::{Fault, Time};
 use parking_lot::Mutex;
@@ -25,11 +25,11 @@ pub fn show<'py>(py: Python<'py>, names: &Names, plan: &[(Time, Fault)]) -> PyRe
 }
 
 /// The state of a fault run: a world's progress through a fault plan.
-#[pyclass(frozen, module = "distlab._core", name = "Ordeal")]
-pub struct PyOrdeal(pub Mutex<FaultRun>);
+#[pyclass(frozen, module = "distlab._core", name = "FaultRun")]
+pub struct PyFaultRun(pub Mutex<FaultRun>);
 
 #[pymethods]
-impl PyOrdeal {
+impl PyFaultRun {
     #[getter]
     fn over(&self) -> bool {
         self.0.lock().is_over()
@@ -75,7 +75,7 @@ fn named(py: Python<'_>, nodes: &[String]) -> Names {
 /// Shrinks a plan while `fails` stays true. Returns the result and the number of calls of `fails`, or `None`
 /// if the original plan does not fail.
 #[pyfunction]
-pub fn smallest_plan<'py>(
+pub fn shrink_plan<'py>(
     py: Python<'py>,
     plan: Planned<'py>,
     nodes: Vec<String>,

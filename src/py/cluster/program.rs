@@ -2,7 +2,7 @@
 //! results.
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use distlab_components::foreign::{Behavior, Here, Next, Origin, Shared};
+use distlab_components::foreign::{Behavior, MachineInfo, Next, Origin, Shared};
 use distlab_py_convert::errors::class::{ParameterError, ProgramError};
 use distlab_py_convert::fault;
 use distlab_sim::{NodeId, Time, Value};
@@ -70,7 +70,7 @@ enum LastRequest {
 struct Generator {
     send: Py<PyAny>,
     last: LastRequest,
-    here: Here,
+    here: MachineInfo,
     spin: SpinDetector,
 }
 
@@ -99,7 +99,7 @@ struct SpinDetector {
 
 impl SpinDetector {
     /// Records a request. Returns the time to pause before executing it, if the program is spinning.
-    fn step(&mut self, request: &Request, here: Here) -> PyResult<Option<Time>> {
+    fn step(&mut self, request: &Request, here: MachineInfo) -> PyResult<Option<Time>> {
         let last = (request.kind, request.at, request.number);
         self.steps += 1;
         self.ago += 1;
@@ -136,7 +136,7 @@ impl SpinDetector {
     }
 
     /// Resets the detector if `next` lets simulated time pass.
-    fn observe(&mut self, next: &Next, here: Here) {
+    fn observe(&mut self, next: &Next, here: MachineInfo) {
         let time_passes = match next {
             Next::Work(time) => *time > 0,
             Next::Barrier => here.machines > 1,
@@ -151,12 +151,12 @@ impl SpinDetector {
 impl Behavior for Generator {
     fn run(&mut self, memory: &mut dyn Shared) -> Next {
         let waits = Next::Work(1);
-        if fault::waits() {
+        if fault::is_pending() {
             return waits;
         }
         Python::attach(|py| self.advance(py, memory)).unwrap_or_else(|error| {
             let why = error.to_string();
-            fault::keep(Some(self.here.machine), error);
+            fault::store(Some(self.here.machine), error);
             Next::Fail(why.into())
         })
     }
@@ -265,7 +265,7 @@ fn serve(py: Python<'_>, request: &Request, memory: &mut dyn Shared) -> PyResult
     })
 }
 
-fn make(kind: &str, given: &str, here: Here) -> Option<Box<dyn Behavior>> {
+fn make(kind: &str, given: &str, here: MachineInfo) -> Option<Box<dyn Behavior>> {
     let made = Python::attach(|py| {
         let programs = py.import(intern!(py, "distlab.cluster.programs"))?;
         let arguments = (kind, given, here.machine.0, here.machines);
@@ -277,7 +277,7 @@ fn make(kind: &str, given: &str, here: Here) -> Option<Box<dyn Behavior>> {
             spin: SpinDetector::default(),
         })
     });
-    made.map_err(|error| fault::keep(Some(NodeId(here.machine.0)), error))
+    made.map_err(|error| fault::store(Some(NodeId(here.machine.0)), error))
         .ok()
         .map(|it| Box::new(it) as Box<dyn Behavior>)
 }
@@ -286,7 +286,7 @@ fn refuse(kind: &str, limit: u64) {
     let allowed = format!(
         "more than the {limit} bytes that other machines have changed while {kind} ran: a copy of the program must replay all of them"
     );
-    fault::keep(None, ParameterError::new_err(("replay_limit", limit, allowed)));
+    fault::store(None, ParameterError::new_err(("replay_limit", limit, allowed)));
 }
 
 /// The constructor of Python programs, which `distlab_components::foreign` calls when it clones or

@@ -26,24 +26,24 @@ static PENDING: AtomicUsize = AtomicUsize::new(0);
 thread_local! { static FAULT: RefCell<Option<Fault>> = const { RefCell::new(None) } }
 
 /// Defers an exception, unless an earlier one is pending.
-pub fn keep(node: Option<NodeId>, error: PyErr) {
+pub fn store(node: Option<NodeId>, error: PyErr) {
     put(Fault { node, error, halts: false });
 }
 
-/// Like [`keep`], for an exception after which the world must be halted.
-pub fn keep_and_halt(error: PyErr) {
+/// Like [`store`], for an exception after which the world must be halted.
+pub fn store_and_halt(error: PyErr) {
     put(Fault { node: None, error, halts: true });
 }
 
 fn put(fault: Fault) {
-    if !waits() {
+    if !is_pending() {
         FAULT.set(Some(fault));
         PENDING.fetch_add(1, Ordering::Relaxed);
     }
 }
 
 /// Returns `true` if an exception is pending on this thread.
-pub fn waits() -> bool {
+pub fn is_pending() -> bool {
     PENDING.load(Ordering::Relaxed) > 0 && FAULT.with_borrow(Option::is_some)
 }
 

@@ -1,7 +1,7 @@
 //! Executes the effects of handlers: the simulator's [`Backend`].
 use super::transit::Route;
 use super::{Core, Event};
-use crate::disk::Held;
+use crate::disk::HeldOutput;
 use crate::ghost::When;
 use crate::label::label;
 use crate::links::Fate;
@@ -61,7 +61,7 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
         match order {
             _ if !self.admit_effect() => {}
             Order::AfterWrites if !self.machine.disk.durable() => {
-                self.machine.disk.hold(Held::Reply(op, reply))
+                self.machine.disk.hold(HeldOutput::Reply(op, reply))
             }
             _ => self.core.answer(self.id, op, reply),
         }
@@ -137,7 +137,7 @@ impl<P: Protocol> Port<'_, P> {
         let now = self.core.now;
         let first = match order {
             Order::AfterWrites if !self.machine.disk.durable() => {
-                return self.machine.disk.hold(Held::Send(to, msg));
+                return self.machine.disk.hold(HeldOutput::Send(to, msg));
             }
             Order::AsItComes => now.saturating_sub(self.core.lasted),
             _ => now,
@@ -181,8 +181,8 @@ impl<P: Protocol> Port<'_, P> {
     pub(super) fn settle(&mut self) {
         while let Some(held) = self.machine.disk.release() {
             match held {
-                Held::Send(to, msg) => self.send_ordered(Order::AtOnce, to, msg),
-                Held::Reply(op, reply) => self.core.answer(self.id, op, reply),
+                HeldOutput::Send(to, msg) => self.send_ordered(Order::AtOnce, to, msg),
+                HeldOutput::Reply(op, reply) => self.core.answer(self.id, op, reply),
             }
         }
         if let Some(duration) = self.machine.disk.begin_sync(&self.core.disk_model, self.core.now) {

@@ -2,7 +2,7 @@
 //! recorded state.
 use super::port::Port;
 use super::{Event, World};
-use crate::disk::Held;
+use crate::disk::HeldOutput;
 use crate::error::Error;
 use crate::label::label;
 use crate::links::Channels;
@@ -56,7 +56,7 @@ impl<P: Protocol> World<P> {
         }
         for (index, node) in self.nodes.iter().enumerate() {
             for held in node.machine.disk.held() {
-                if let Held::Send(to, msg) = held {
+                if let HeldOutput::Send(to, msg) = held {
                     found.push((NodeId(index as u32), *to, msg));
                 }
             }

@@ -37,7 +37,7 @@ impl<P: Protocol> World<P> {
         match fault {
             Some(fault) => self.apply_fault(&fault),
             None => {
-                let label = format!("{}: nobody is {role}", label(inner));
+                let label = format!("{}: no node is {role}", label(inner));
                 self.core.summarize(RowKind::Fault, NO_NODE, 0, &label);
                 Ok(())
             }

@@ -1,7 +1,7 @@
 //! A snapshot of a world as plain data, which is the initial state for model checking.
 use super::invariants::Invariants;
 use super::{Event, World};
-use crate::disk::Held;
+use crate::disk::HeldOutput;
 use crate::error::Error;
 use crate::history::History;
 use crate::protocol::{Input, NodeId, OpId, Protocol, Reading, Storage, Time};
@@ -50,7 +50,7 @@ pub struct NodeSnapshot<P: Protocol> {
     /// sync.
     pub syncing: u32,
     /// The held messages and replies in order, each with the number of `unsynced` writes that it waits for.
-    pub held: Vec<(u32, Held<P>)>,
+    pub held: Vec<(u32, HeldOutput<P>)>,
     /// Whether writes are durable as soon as they are made.
     pub instant_disk: bool,
     /// The armed timers, sorted by name.
@@ -89,7 +89,7 @@ impl<P: Protocol> World<P> {
     pub fn snapshot(&self) -> Result<WorldSnapshot<P>, Error> {
         if self.core.links.has_weather() {
             let allowed =
-                "none while exploring: end the weather, and allow losses and duplicates by a budget";
+                "none while exploring: remove the link faults, and allow losses and duplicates by a budget";
             return Err(Error::parameter("weather", "active on some links", allowed));
         }
         if self.core.links.has_scripted_fates() {
@@ -173,16 +173,16 @@ impl<P: Protocol> World<P> {
         let machine = &node.machine;
         let why = match () {
             () if machine.paused => Some("it is paused: resume it before exploring"),
-            () if !machine.omissions.is_empty() => {
-                Some("it omits messages: end that before exploring, and allow losses by a budget")
-            }
+            () if !machine.omissions.is_empty() => Some(
+                "it omits messages: remove that fault before model checking, and allow losses with a budget",
+            ),
             () if !machine.lies.is_empty() => {
-                Some("it lies: end that before exploring, and allow lies by a budget")
+                Some("it is Byzantine: remove that fault before model checking, and allow lies with a budget")
             }
             () if machine.wander.every > 0 => {
-                Some("its clock wanders: end that before exploring, by a step of 0")
+                Some("its clock wanders: set the step to 0 before model checking")
             }
-            () if machine.clock.is_frozen() => Some("its clock stands still: unfreeze it before exploring"),
+            () if machine.clock.is_frozen() => Some("its clock is frozen: thaw it before exploring"),
             () => None,
         };
         if let Some(why) = why {

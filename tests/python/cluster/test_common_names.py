@@ -91,8 +91,8 @@ def test_old_spelling_gives_the_same_run(system, old, new):
     value = VALUES[new]
     before, now = run(system, **{old: value}), run(system, **{new: value})
     assert before.fingerprint == now.fingerprint != run(system).fingerprint
-    assert before._diary().replay == now._diary().replay
-    assert f"{new}={value!r}" in before._diary().replay
+    assert before._run_record().replay == now._run_record().replay
+    assert f"{new}={value!r}" in before._run_record().replay
     with pytest.raises(dl.ParameterTypeError, match=f"^{old}: is the old name of {new}, and both"):
         system(**{old: value, new: value})
     for name in (old, new):
@@ -167,7 +167,7 @@ def test_detector_shows_heartbeat_and_saves_every(kind, first):
     old, new = kind(first, every="2s"), kind(first, heartbeat="2s")
     assert old == new == kind(first, "2s") == pickle.loads(pickle.dumps(new)) == copy.copy(new) != kind(first)
     assert new.heartbeat == new.every == asdict(new)["every"] == "2s"
-    assert "heartbeat='2s'" in repr(old) and "heartbeat='2s'" in dl.Heartbeats(2, detector=old)._diary().replay
+    assert "heartbeat='2s'" in repr(old) and "heartbeat='2s'" in dl.Heartbeats(2, detector=old)._run_record().replay
     assert replace(old, every="3s") == replace(old, heartbeat="3s") == kind(first, "3s")
     with pytest.raises(dl.ParameterError, match=r"^detector\.every: "):
         kind(every=0)

@@ -53,8 +53,8 @@ def test_the_replay_is_the_same_run(seed):
             pass
     raft.run_for("100ms")
     again = {}
-    exec(raft._diary().replay, again)
-    assert again["cluster"].fingerprint == raft.fingerprint, raft._diary().replay
+    exec(raft._run_record().replay, again)
+    assert again["cluster"].fingerprint == raft.fingerprint, raft._run_record().replay
 
 
 @pytest.mark.parametrize("facade", [dl.TwoPhaseCommit, dl.ThreePhaseCommit, dl.Transactions, dl.Spanner])
@@ -93,7 +93,7 @@ def test_manual_steps_are_recorded():
     raft.manual = False
     raft.run_for("1s")
     again = {}
-    exec(raft._diary().replay, again)
+    exec(raft._run_record().replay, again)
     assert again["cluster"].fingerprint == raft.fingerprint
 
 
@@ -102,16 +102,16 @@ def test_rejected_calls_are_not_replayed():
     for wrong in (lambda: raft.crash("x"), lambda: raft.at("1s").slow("n0", factor=-1), lambda: raft.strike("crush")):
         with pytest.raises((dl.ParameterError, dl.UnknownNode)):
             wrong()
-    assert raft._diary().deeds == ()
+    assert raft._run_record().deeds == ()
 
 
 def test_replay_names_python_nodes_and_forks_have_separate_journals():
     cluster = dl.Cluster.of({"a": Pong(), "b": Pong()}, seed=4).inject("a", "b", 0)
     fork = cluster.fork().crash("a")
-    assert "Pong()" in cluster._diary().code() and "strike" not in cluster._diary().code()
-    assert "cluster.apply_fault({'crash': {'node': 'a'" in fork._diary().code()
+    assert "Pong()" in cluster._run_record().code() and "strike" not in cluster._run_record().code()
+    assert "cluster.apply_fault({'crash': {'node': 'a'" in fork._run_record().code()
     again = {"Pong": Pong}
-    exec(fork.run_for("1s")._diary().replay, again)
+    exec(fork.run_for("1s")._run_record().replay, again)
     assert again["cluster"].fingerprint == fork.fingerprint
 
 

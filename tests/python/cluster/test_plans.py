@@ -8,7 +8,7 @@ import random
 import pytest
 
 import distlab as dl
-from distlab.cluster.faults import STRIKES
+from distlab.cluster.faults import HAZARD_KINDS
 from support.tiers import scaled
 
 
@@ -40,7 +40,7 @@ def test_a_plan_reproduces_the_run_of_its_nemesis():
     assert again.run(until="10s").fingerprint == raft.run(until="10s").fingerprint
 
 
-@pytest.mark.parametrize("name", STRIKES)
+@pytest.mark.parametrize("name", HAZARD_KINDS)
 def test_every_kind_of_fault_round_trips_through_file_and_code(name, tmp_path):
     plan = plan_of(hazards=[name])
     assert len(plan) > 4
@@ -69,7 +69,7 @@ def test_a_file_of_a_newer_version_is_reported(tmp_path):
 def test_a_damaged_file_loads_or_raises_save_file_error(tmp_path):
     """Load files with random bytes changed, removed and inserted."""
     rng, path = random.Random(7), tmp_path / "plan.json"
-    whole = plan_of(hazards=list(STRIKES), until="4s").save(path).read_bytes()
+    whole = plan_of(hazards=list(HAZARD_KINDS), until="4s").save(path).read_bytes()
     opened, files = 0, scaled(400, 3_000)
     for _ in range(files):
         data = bytearray(whole)
@@ -120,7 +120,7 @@ def test_fault_methods_add_to_a_plan():
 
 
 def test_a_plan_can_be_plotted():
-    plan = plan_of(hazards=list(STRIKES))
+    plan = plan_of(hazards=list(HAZARD_KINDS))
     ax = plan.plot()
     assert [it.get_text() for it in ax.get_yticklabels()] == ["n0", "n1", "n2", "n3", "n4", "network"]
     assert "<table" in plan._repr_html_() and dl.Plan().plot() is not None

@@ -5,7 +5,7 @@ import random
 import pytest
 
 import distlab as dl
-from distlab.cluster.faults import STRIKES
+from distlab.cluster.faults import HAZARD_KINDS
 from distlab.cluster.plan import brief
 from support.tiers import scaled
 
@@ -53,7 +53,7 @@ def kinds(plan):
 @pytest.mark.parametrize("seed", range(scaled(10, 40)))
 def test_no_candidate_exceeds_a_random_plan(seed):
     rng = random.Random(seed)
-    names = [rng.choice(["crash", "torn_crash", "wipe", "pause", "lie"]), *rng.sample(sorted(STRIKES), 2)]
+    names = [rng.choice(["crash", "torn_crash", "wipe", "pause", "lie"]), *rng.sample(sorted(HAZARD_KINDS), 2)]
     hazards = [dl.Hazard(it, every=("50ms", "400ms"), lasts=("10ms", "300ms")) for it in names]
     plan = dl.Raft(5, seed=seed).nemesis(*hazards, start="1.05s", until="3s", most_down=rng.choice([1, 2]))
     down, byzantine = peaks(plan)

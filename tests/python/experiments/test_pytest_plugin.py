@@ -215,7 +215,7 @@ def test_a_failure_of_endure_is_shrunk_and_reported(pytester, run):
     result.assert_outcomes(failed=1)
     text = str(result.stdout)
     least = text[text.index("dl.Plan(") : text.index("artifacts saved in")]
-    assert 3 < least.count("\n") <= 12 and "ordeal.py" not in text
+    assert 3 < least.count("\n") <= 12 and "fault_run.py" not in text
     (folder,) = (pytester.path / "kept").iterdir()
     script = pytester.runpython(folder / "replay.py")
     assert script.ret == 1 and "InvariantViolation" in str(script.stderr)

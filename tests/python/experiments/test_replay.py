@@ -205,7 +205,7 @@ def test_a_replay_of_too_many_calls_does_not_run():
     for _ in range(1_001):
         raft.heal()
     with pytest.raises(RuntimeError, match="only the first 1,000 calls"):
-        exec(raft._diary().replay, {})
+        exec(raft._run_record().replay, {})
 
 
 class Forgets(dl.Node):

@@ -218,7 +218,7 @@ def test_a_scorecard_takes_python_nodes_and_does_not_credit_a_broken_original():
 def test_an_untested_fault_model_is_not_shown_as_holding():
     class Untested(dl.Raft):
         tolerance = dl.Tolerance()
-        _limit = type(dl.Raft._limit)()
+        _breaking_point = type(dl.Raft._breaking_point)()
 
     with pytest.warns(dl.VacuousWarning, match="Untested: no fault"):
         found = dl.promises(Untested, runs=1, until="1s")

@@ -147,7 +147,7 @@ def test_a_user_subclass_does_not_capture_other_saved_clusters():
     assert type(Mine.load_from(Mine().save())) is Mine
 
 
-class Diary(dl.Node):
+class RunRecord(dl.Node):
     """Writes the same data to its disk as a bank account does."""
 
     def on_start(self, cx):
@@ -155,5 +155,5 @@ class Diary(dl.Node):
 
 
 def test_a_user_node_may_store_data_that_looks_builtin():
-    cluster = dl.Cluster.of([Diary()]).run_for("1s")
-    assert type(dl.load(cluster.save(), [Diary])) is dl.Cluster
+    cluster = dl.Cluster.of([RunRecord()]).run_for("1s")
+    assert type(dl.load(cluster.save(), [RunRecord])) is dl.Cluster

@@ -131,7 +131,10 @@ BAD = {
     "groups: expected at least one": (ValueError, lambda: dl.plot.latency_steps({})),
     r"groups\['a'\]: expected a load": (TypeError, lambda: dl.plot.latency_steps({"a": ["x"]})),
     r"groups\['a'\]: expected a one-dimensional array": (ValueError, lambda: dl.plot.latency_steps({"a": [[1.0]]})),
-    r"groups\['a'\]: expected finite latencies of 0 or more": (ValueError, lambda: dl.plot.latency_steps({"a": [-1.0]})),
+    r"groups\['a'\]: expected finite latencies of 0 or more": (
+        ValueError,
+        lambda: dl.plot.latency_steps({"a": [-1.0]}),
+    ),
     "quantile: expected a number from 0 to 1": (ValueError, lambda: dl.plot.latency_steps({"a": [1.0]}, quantile=2)),
 }
 

@@ -18,7 +18,7 @@ FAULTS = [
 ]
 KINDS = ["start", "send", "deliver", "drop", "duplicate", "timer", "call", "reply", "write", "sync", "note",
          "crash", "pause", "resume", "fault"]  # fmt: skip
-NOBODY = 0xFFFF_FFFF
+NO_NODE = 0xFFFF_FFFF
 
 
 @pytest.fixture(autouse=True)
@@ -54,7 +54,7 @@ class TraceMaker:
         self.rows = []
         self.labels = []
 
-    def row(self, time, kind, node, peer=NOBODY, number=0, label=""):
+    def row(self, time, kind, node, peer=NO_NODE, number=0, label=""):
         if label not in self.labels:
             self.labels.append(label)
         self.rows.append((time, KINDS.index(kind), node, peer, number, 0, self.labels.index(label)))
@@ -118,7 +118,7 @@ def make_trace():
     made.row(0.480, "fault", 1, label="partition")
     exchange(0.490, 3, "append_entries", "append_reply", [1, 2, 4], lost=[1])
     made.row(0.520, "start", 0, label="start")
-    made.row(0.540, "fault", NOBODY, label="heal")
+    made.row(0.540, "fault", NO_NODE, label="heal")
     made.row(0.540, "note", 1, number=2, label="follower")
     made.message(next(number), 3, 0, "append_entries", 0.548, 0.560)
     made.row(0.560, "send", 3, 1, next(number), "append_entries")

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 import distlab as dl
-from distlab.cluster.base import _facades
+from distlab.cluster.base import _classes
 from distlab.systems import import_all
 
 import_all()
@@ -32,7 +32,7 @@ class Tally:
 def busy(kind, **options):
     """Return a cluster in the middle of its standard workload."""
     cluster = kind(seed=3, **options)
-    cluster._put_clients(0.0, 1.0)
+    cluster._start_fault_workload(0.0, 1.0)
     return cluster.run_for("300ms")
 
 
@@ -73,7 +73,7 @@ def raft():
 
 
 MADE = {
-    **{kind.__name__: (lambda kind=kind: busy(kind)) for kind in _facades.values()},
+    **{kind.__name__: (lambda kind=kind: busy(kind)) for kind in _classes.values()},
     "Dynamo": dynamo,
     "MapReduce": mapreduce,
     "Dsm": dsm,
@@ -92,7 +92,17 @@ WITHOUT = {
     *("fingerprint_of", "load_from", "unpack"),
 }
 
-BESIDE = {"_world", "_kin", "_made", "_deeds", "_planned", "_is_between", "_is_writing", "_is_inside", "_jobs"}
+BESIDE = {
+    "_world",
+    "_lineage",
+    "_made",
+    "_recorded_calls",
+    "_planned",
+    "_is_between",
+    "_is_recording",
+    "_is_inside",
+    "_jobs",
+}
 """Attributes that are specific to the process, or that a loaded cluster recreates."""
 
 
@@ -141,7 +151,7 @@ def test_a_loaded_cluster_equals_the_saved_one(make, down):
     assert loaded.run_for("1s").fingerprint == cluster.run_for("1s").fingerprint
 
 
-@pytest.mark.parametrize("kind", [it for it in _facades.values() if it.tolerance.hazards], ids=lambda it: it.__name__)
+@pytest.mark.parametrize("kind", [it for it in _classes.values() if it.tolerance.hazards], ids=lambda it: it.__name__)
 def test_a_loaded_cluster_runs_fault_plans_identically(kind):
     cluster = busy(kind)
     runs = [dl.endure(it, until="1s", invariants=False) for it in (dl.load(cluster.save()), cluster)]
@@ -176,7 +186,7 @@ class Scribe(dl.Node):
         cx.write({self.word: ["genesis"]})
 
 
-@pytest.mark.parametrize("word", _facades)
+@pytest.mark.parametrize("word", _classes)
 def test_user_nodes_load_as_a_plain_cluster(word):
     cluster = dl.Cluster.of([Scribe(word), Scribe(word)]).run_for("1s").crash("n0")
     for _ in range(2):
@@ -187,7 +197,7 @@ def test_user_nodes_load_as_a_plain_cluster(word):
 
 
 def test_another_systems_file_is_refused_by_name():
-    for word, kind in _facades.items():
+    for word, kind in _classes.items():
         other = dl.Bank if word != "bank" else dl.Raft
         with pytest.raises(dl.ParameterError, match=f"a saved {kind.__name__}"):
             kind.load_from(other(3).save())

@@ -27,7 +27,7 @@ FLAGS = [
 READY = "html[data-ready=yes]"
 
 #: The timeout for any wait, in seconds. It allows for a slow, busy machine.
-PATIENCE = 120
+TIMEOUT = 120
 TWO_FRAMES = "() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))"
 
 
@@ -70,7 +70,7 @@ def served(command, url, folder, **settings):
     with log.open("wb") as out:
         server = subprocess.Popen(command, cwd=folder, env=env, stdout=out, stderr=out, start_new_session=True)
         try:
-            end = time.monotonic() + PATIENCE
+            end = time.monotonic() + TIMEOUT
             while not answers(url):
                 assert server.poll() is None, log.read_text()
                 assert time.monotonic() < end, "the server does not respond"
@@ -94,7 +94,7 @@ def answers(url):
 
 def wait_until(holds):
     """Poll until ``holds()`` is true, and fail after the timeout."""
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while not holds():
         assert time.monotonic() < end
         time.sleep(0.2)

@@ -17,7 +17,7 @@ def test_a_memory_is_read_and_written_during_and_after_the_faults(protocol, vari
     assert min(it.invoked for it in reads) < 3 < max(it.invoked for it in reads)
     dsm.run_for("1min")
     assert not any(dsm.status(name)["holds"] for name in dsm.nodes)
-    assert dl.load(dsm.save()).history.check(dsm._promised()).ok
+    assert dl.load(dsm.save()).history.check(dsm._consistency_model()).ok
 
 
 def test_the_history_of_a_memory_is_checked():

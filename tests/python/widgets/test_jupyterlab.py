@@ -8,7 +8,7 @@ import urllib.request
 
 import pytest
 
-from support.pictures import PATIENCE, free_port, launched, needs, served, wait_until
+from support.pictures import TIMEOUT, free_port, launched, needs, served, wait_until
 
 pytestmark = [pytest.mark.slow, needs("jupyterlab", "ipykernel", "anywidget")]
 
@@ -61,7 +61,7 @@ class Lab:
 
         self.page, self.errors, self.too_late = page, [], TooLate
         self.token = url.rpartition("token=")[2]
-        page.set_default_timeout(PATIENCE * 1000)
+        page.set_default_timeout(TIMEOUT * 1000)
         page.on("pageerror", lambda it: self.errors.append(str(it)))
         page.goto(url)
         self.run()

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from support.pictures import PATIENCE, free_port, launched, needs, served
+from support.pictures import TIMEOUT, free_port, launched, needs, served
 
 pytestmark = [pytest.mark.slow, needs("marimo", "anywidget")]
 
@@ -53,7 +53,7 @@ def page(tmp_path_factory):
         context = browser.new_context(viewport={"width": 1200, "height": 1600})
         context.route("**/*", lambda it: it.continue_() if it.request.url.startswith(address) else it.abort())
         found = context.new_page()
-        found.set_default_timeout(PATIENCE * 1000)
+        found.set_default_timeout(TIMEOUT * 1000)
         found.goto(address)
         for title in ("played", "drawn"):
             found.locator(".dlst-title", has_text=title).wait_for()

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from support.paths import ROOT
-from support.pictures import PATIENCE, free_port, launched, needs, served, wait_until
+from support.pictures import TIMEOUT, free_port, launched, needs, served, wait_until
 
 pytestmark = [pytest.mark.slow, needs("playwright", "nbclient", "nbformat", "anywidget")]
 
@@ -71,7 +71,7 @@ class Editor:
 
     def __init__(self, browser, address, password, home):
         self.page = browser.new_context(viewport={"width": 1300, "height": 2600}).new_page()
-        self.page.set_default_timeout(PATIENCE * 1000)
+        self.page.set_default_timeout(TIMEOUT * 1000)
         self.page.goto(address)
         self.page.locator("input[name=password]").fill(password)
         self.page.keyboard.press("Enter")
@@ -109,7 +109,7 @@ def editor(tmp_path_factory):
     import nbformat
 
     notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(it) for it in CELLS])
-    nbclient.NotebookClient(notebook, kernel_name="python3", timeout=PATIENCE).execute()
+    nbclient.NotebookClient(notebook, kernel_name="python3", timeout=TIMEOUT).execute()
     nbformat.write(notebook, root / "saved.ipynb")
     running, address, password = vscode(root)
     with launched("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1") as browser, running:

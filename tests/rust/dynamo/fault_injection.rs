@@ -111,7 +111,7 @@ impl FaultRun {
     }
 
     fn call(&self, rng: &mut Rng, value: i64) -> Call {
-        let (key, manner) = (key(rng.below(self.keys)).into(), Manner::default());
+        let (key, manner) = (key(rng.below(self.keys)).into(), RequestOptions::default());
         match rng.below(8) {
             0..=2 => Call::Get { key, manner },
             3 => Call::Update { key, value: Some(value.into()), manner },
@@ -159,7 +159,7 @@ impl FaultRun {
         let may_lose = expired && (self.pw < self.w || self.changes);
         for op in ops.iter() {
             let (Call::Put { key, .. } | Call::Update { key, .. }) = &op.call else { continue };
-            let held = cluster.held(&Place::of(key.clone()));
+            let held = cluster.held(&RingKey::of(key.clone()));
             check_no_duplicates(key, &held)?;
             let Some((name, seen)) = op.reply().and_then(written).filter(|_| !may_lose) else { continue };
             let is_old = |it: &Version| seen.has(it.dot) || it.request.is_some_and(|it| seen.has(it));

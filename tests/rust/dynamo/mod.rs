@@ -9,8 +9,8 @@ use std::sync::Arc;
 use distlab::components::versions::{Siblings, Version};
 use distlab::protocols::dynamo::members::Change;
 use distlab::protocols::dynamo::{
-    Call, Client, Config, Coordinator, Hints, Manner, Member, Node, Place, Plan, Quorum, Repair, Reply, Ring,
-    Server,
+    Call, Client, Config, Coordinator, Hints, Member, Node, Plan, Quorum, Repair, Reply, RequestOptions,
+    Ring, RingKey, Server,
 };
 use distlab::sim::{self, Error, Invariants, NodeId, OpId, Time, World};
 
@@ -114,12 +114,12 @@ impl Cluster {
         self.servers.iter().filter(|id| ring.has(**id)).all(done).then(|| ring.clone())
     }
 
-    pub fn copy(&self, server: NodeId, place: &Place) -> Siblings {
+    pub fn copy(&self, server: NodeId, place: &RingKey) -> Siblings {
         self.world.node(server).disk().record(place).map(|it| it.siblings.clone()).unwrap_or_default()
     }
 
     /// Returns all keys of which any server has a replica.
-    pub fn places(&self) -> BTreeSet<Place> {
+    pub fn places(&self) -> BTreeSet<RingKey> {
         let copies = |id: &NodeId| self.world.node(*id).disk().copies.between(0, u64::MAX);
         self.servers.iter().flat_map(copies).map(|(place, _)| place.clone()).collect()
     }
@@ -134,7 +134,7 @@ impl Cluster {
             self.server(*id).is_some_and(|it| it.requests.is_empty())
                 && self.world.node(*id).disk().hints.is_empty()
         };
-        let alike = |place: &Place| {
+        let alike = |place: &RingKey| {
             let owners = ring.owners(ring.part(place.hash));
             owners.iter().all(|it| self.copy(*it, place) == self.copy(owners[0], place))
         };
@@ -142,7 +142,7 @@ impl Cluster {
     }
 
     /// Returns the versions of a key on all servers.
-    pub fn held(&self, place: &Place) -> Vec<Arc<Version>> {
+    pub fn held(&self, place: &RingKey) -> Vec<Arc<Version>> {
         self.servers.iter().flat_map(|it| self.copy(*it, place).versions().to_vec()).collect()
     }
 
@@ -156,13 +156,13 @@ impl Cluster {
 }
 
 pub fn get(key: &str) -> Call {
-    Call::Get { key: key.into(), manner: Manner::default() }
+    Call::Get { key: key.into(), manner: RequestOptions::default() }
 }
 
 /// Returns the request ID and the causal history of an acknowledged write.
 pub fn written(
     reply: &Reply,
-) -> Option<(distlab::components::versions::Dot, &distlab::components::versions::Seen)> {
+) -> Option<(distlab::components::versions::Dot, &distlab::components::versions::DotSet)> {
     match reply {
         Reply::Put { request: Some(name), context: Some(context), .. } => Some((*name, &context.seen)),
         _ => None,

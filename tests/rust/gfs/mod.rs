@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use distlab::components::content::Content;
 use distlab::protocols::gfs::{
-    Ack, Call, Client, Config, LogKind, Master, Mutant, Node, Place, Push, Reply, Server, Verb,
+    Ack, Call, Client, Config, LogKind, Master, Mutant, Node, NodeLocation, Push, Reply, Server, Verb,
 };
 use distlab::sim::{
     self, Distribution, Fault, Invariants, Network, NodeId, OpId, Protocol, Time, Value, World,
@@ -62,8 +62,8 @@ impl Cluster {
         let masters = config.masters.clone();
         let config = Arc::new(config);
         let first = masters.len() as u32;
-        let places: Vec<Place> =
-            (first..first + servers).map(|id| Place { node: NodeId(id), rack: 0 }).collect();
+        let places: Vec<NodeLocation> =
+            (first..first + servers).map(|id| NodeLocation { node: NodeId(id), rack: 0 }).collect();
         for id in &masters {
             let master = Master::new(config.clone(), places.clone());
             world.spawn(&format!("master{}", id.0), Node::Master(master)).unwrap();

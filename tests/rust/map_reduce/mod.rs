@@ -6,7 +6,7 @@ mod re_execution;
 use std::sync::Arc;
 
 use distlab::components::content::Content;
-use distlab::protocols::gfs::{self, Ack, Place, Push};
+use distlab::protocols::gfs::{self, Ack, NodeLocation, Push};
 use distlab::protocols::map_reduce::{
     AttemptStatus, Call, Config, Coordinator, Costs, DRAFTS, Input, Job, JobState, Kind, Machine, Mutant,
     Node, Output, Pieces, Reply, Split, Summary,
@@ -70,7 +70,7 @@ impl Cluster {
         });
         let mut world = World::new(world);
         let machines: Vec<NodeId> = (FIRST..FIRST + config.count).map(NodeId).collect();
-        let places = machines.iter().map(|node| Place { node: *node, rack: node.0 % 2 }).collect();
+        let places = machines.iter().map(|node| NodeLocation { node: *node, rack: node.0 % 2 }).collect();
         let client = || gfs::Node::Client(gfs::Client::new(files.clone(), 0));
         let server = || gfs::Node::Server(gfs::Server::new(files.clone()));
         let master = gfs::Node::Master(gfs::Master::new(files.clone(), places));

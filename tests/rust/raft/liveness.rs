@@ -181,7 +181,7 @@ fn a_transfer_that_times_out_keeps_the_leader() {
         other => panic!("{other:?}"),
     };
     assert_eq!(reason(&it, refused), "leadership is being handed over");
-    assert_eq!(reason(&it, again), "a transfer is under way");
+    assert_eq!(reason(&it, again), "a leadership transfer is in progress");
     assert_eq!((it.reply(op), it.reply(executed)), (None, None));
     it.run(60 * MS);
     assert_eq!(reason(&it, op), "the successor was not elected in time");
@@ -212,7 +212,7 @@ fn an_invalid_transfer_is_refused_with_a_reason() {
     assert_eq!(
         replies,
         [
-            refused("it leads already"),
+            refused("it is already the leader"),
             refused("the successor has no vote"),
             Reply::NotLeader { hint: Some(leader) },
             refused("it leads"),

@@ -148,7 +148,7 @@ fn a_change_is_refused_while_another_is_in_progress() {
         let second = change(&mut it, leader, &two, &[], Transition::Auto);
         it.run(SECOND);
         assert!(done(&it, first));
-        assert_eq!(reason(&it, second), "a change of the configuration is under way");
+        assert_eq!(reason(&it, second), "a configuration change is in progress");
         settles(&mut it, &one);
         let leader = it.elect();
         let again = change(&mut it, leader, &two, &[], Transition::Auto);
@@ -174,7 +174,7 @@ fn an_invalid_change_is_refused_with_a_reason() {
         ),
         (
             change(&mut it, leader, &all, &[NodeId(2)], Transition::Auto),
-            "nobody can be voter and learner at once",
+            "a server cannot be both a voter and a learner",
         ),
         (leave, "can't leave a non-joint config"),
     ];

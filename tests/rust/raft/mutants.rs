@@ -19,6 +19,8 @@ fn every_mutant_is_caught() {
     let usual = FaultRun::default();
     let three = FaultRun { servers: 3, ..usual };
     let reads = FaultRun { read_mode: ReadMode::ReadIndex, ..three };
+    let follower_reads = FaultRun { read_mode: ReadMode::Follower, ..three };
+    let session_reads = FaultRun { read_mode: ReadMode::Session, ..usual };
     let figure_8 = Figure8 { rounds: 100, unreliable: true, eager: false, mutant: None };
     let mutants = [
         (Mutant::VoteTwice, Scenario::FaultRun(usual, 10)),
@@ -41,10 +43,7 @@ fn every_mutant_is_caught() {
         (Mutant::SecondChange, Scenario::Membership(100)),
         (Mutant::NoRollback, Scenario::Membership(100)),
         (Mutant::LearnersCount, Scenario::Membership(100)),
-        (
-            Mutant::FollowerReadAtOnce,
-            Scenario::FaultRun(FaultRun { read_mode: ReadMode::Follower, ..three }, 20),
-        ),
+        (Mutant::FollowerReadAtOnce, Scenario::FaultRun(follower_reads, 20)),
     ];
     let compacted = FaultRun { compaction: true, ..usual };
     let of_compaction = [
@@ -54,17 +53,14 @@ fn every_mutant_is_caught() {
         (Mutant::InstallOlder, Scenario::FaultRun(compacted, 400)),
         (Mutant::KeepConflictingLog, Scenario::FaultRun(compacted, 400)),
         (Mutant::VoteWithHole, Scenario::FaultRun(FaultRun { corrupt: true, ..three }, 200)),
-        (
-            Mutant::SessionReadAtOnce,
-            Scenario::FaultRun(FaultRun { read_mode: ReadMode::Session, ..usual }, 20),
-        ),
+        (Mutant::SessionReadAtOnce, Scenario::FaultRun(session_reads, 20)),
         (Mutant::ExpiredIsNew, Scenario::FaultRun(FaultRun { session_limit: Some(2), ..usual }, 100)),
         (Mutant::ChunksInAnyOrder, Scenario::FaultRun(compacted, 1_000)),
     ];
     let mut missed = Vec::new();
-    for (mutant, hunt) in mutants.into_iter().chain(of_compaction) {
+    for (mutant, scenario) in mutants.into_iter().chain(of_compaction) {
         let mutant = Some(mutant);
-        let caught = match hunt {
+        let caught = match scenario {
             Scenario::FaultRun(fault_run, most) => (0..most).find_map(|seed| {
                 FaultRun { mutant, ..fault_run }.run_seed(seed).err().map(|why| (seed, why))
             }),
@@ -81,9 +77,7 @@ fn every_mutant_is_caught() {
                 .find_map(|seed| Figure8 { mutant, ..fault_run }.run_seed(seed).err().map(|why| (seed, why))),
         };
         match caught {
-            Some((seed, why)) => {
-                println!("{mutant:?}: seed {seed}: {}", why.lines().next().unwrap_or_default())
-            }
+            Some((seed, why)) => println!("{mutant:?}: seed {seed}: {}", why.lines().next().unwrap_or("")),
             None => missed.push(mutant),
         }
     }

@@ -10,7 +10,7 @@ use distlab::check::consistency::checker::{Objects, check_and_shrink};
 use distlab::check::consistency::{Budget, History, Model, Spec};
 use distlab::components::program::Op;
 use distlab::components::store::Tablet;
-use distlab::protocols::spanner::{Call, Client, Clock, Config, Node, Reply, Server, When};
+use distlab::protocols::spanner::{Call, Client, Clock, Config, Node, ReadTimestamp, Reply, Server};
 use distlab::sim::{
     self, DiskModel, Distribution, Fault, Invariants, Network, NodeId, OpId, Reading, Time, World,
 };
@@ -183,7 +183,7 @@ pub fn read(keys: &[&str]) -> Call {
     Call::Read { keys: keys.iter().map(|it| (*it).into()).collect() }
 }
 pub fn read_at(keys: &[&str], at: Reading) -> Call {
-    Call::Snapshot { keys: keys.iter().map(|it| (*it).into()).collect(), at: When::Stamp(at) }
+    Call::Snapshot { keys: keys.iter().map(|it| (*it).into()).collect(), at: ReadTimestamp::Stamp(at) }
 }
 
 /// Returns a configuration with two groups, whose key ranges start at "A" and "B".

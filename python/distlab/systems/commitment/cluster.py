@@ -16,13 +16,13 @@ from ...cluster import Cluster, Op
 from ...cluster.journal import journaled
 from ...cluster.network import Disk, Network
 from ...cluster.options import ClusterOptions
-from ...cluster.provocation import Provocation
+from ...cluster.scenarios import MutantScenario
 from ...cluster.tolerance import ALL, CRASHES, Amid, Tolerance
 from ...cluster.workload import Load
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
-from ..sizes import MOST_CLIENTS, client_names, limited_names, new_clients
+from ..sizes import MAX_CLIENTS, client_names, limited_names, new_clients
 from ..transactions import without_retries
 from .doubts import DECIDED, doubts
 
@@ -180,9 +180,9 @@ class AtomicCommit(Cluster):
     _protocol: ClassVar[str] = ""
     _counts_from_trace = True
     _roles = ("coordinator",)
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
-        name: Provocation({"disk": Disk(sync=("0ms", "8ms"))}) for name in ("vote_before_sync", "decide_before_sync")
-    } | {"guess_abort": Provocation({"cooperative": True})}
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        name: MutantScenario({"disk": Disk(sync=("0ms", "8ms"))}) for name in ("vote_before_sync", "decide_before_sync")
+    } | {"guess_abort": MutantScenario({"cooperative": True})}
 
     def _set_up(
         self,
@@ -192,7 +192,7 @@ class AtomicCommit(Cluster):
         **options: Unpack[ClusterOptions],
     ) -> None:
         """Create the world, with a coordinator and participants that share ``config``."""
-        names = limited_names(nodes, "nodes", "db", MOST_CLIENTS)
+        names = limited_names(nodes, "nodes", "db", MAX_CLIENTS)
         if "tc" in names:
             raise ParameterError("nodes", names, "names other than tc, which is the coordinator's")
         if config["mutant"] is not None:
@@ -212,7 +212,7 @@ class AtomicCommit(Cluster):
         if timeout is None:
             self.tolerance = without_retries(self.tolerance)
 
-    def _put_clients(self, start: float, until: float) -> None:
+    def _start_fault_workload(self, start: float, until: float) -> None:
         if self.tolerance.load is not None:
             load = {"width": min(2, len(self._participants)), **self.tolerance.load}
             self.workload(**load, start=start, until=until)
@@ -372,7 +372,7 @@ class AtomicCommit(Cluster):
 
     def _name_of(self, op: CommitOp) -> str | None:
         """Return the name of an operation's transaction. If it began only after a fork, look it up in this cluster."""
-        if op.txn is not None or op._cluster._kin is not self._kin:
+        if op.txn is not None or op._cluster._lineage is not self._lineage:
             return op.txn
         here = CommitOp(self, op.number)
         known = op.number < len(self._world.outcomes()["called_ns"])

@@ -12,7 +12,7 @@ from ..._aliases import aliases
 from ...cluster.network import Network
 from ...cluster.options import ClusterOptions
 from ...cluster.plan import Plan
-from ...cluster.provocation import Limit, Provocation
+from ...cluster.scenarios import Limit, MutantScenario
 from ...units import Duration
 from .cluster import AtomicCommit, parts_per_million
 
@@ -142,12 +142,14 @@ class ThreePhaseCommit(AtomicCommit):
         "recover_alone",
     )
     _protocol = "three_phase_commit"
-    _limit = Limit(("partition",))
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
-        **AtomicCommit._provoked,
-        "resolve_alone": Provocation({"network": Network(latency="5ms")}, ONE_CRASH, one_transaction, within=()),
-        "skip_precommit": Provocation({"network": Network(latency="5ms")}, THREE_CRASHES, one_transaction, within=()),
-        "count_recovered": Provocation(begin=crash_telling, within=()),
+    _breaking_point = Limit(("partition",))
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        **AtomicCommit._mutant_scenarios,
+        "resolve_alone": MutantScenario({"network": Network(latency="5ms")}, ONE_CRASH, one_transaction, within=()),
+        "skip_precommit": MutantScenario(
+            {"network": Network(latency="5ms")}, THREE_CRASHES, one_transaction, within=()
+        ),
+        "count_recovered": MutantScenario(begin=crash_telling, within=()),
     }
 
     @aliases(participants="nodes", retry="timeout")

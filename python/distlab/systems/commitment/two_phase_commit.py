@@ -9,7 +9,7 @@ from typing import ClassVar, Unpack
 from ... import units
 from ..._aliases import aliases
 from ...cluster.options import ClusterOptions
-from ...cluster.provocation import Limit
+from ...cluster.scenarios import Limit
 from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES
 from ...units import Duration
 from .cluster import AtomicCommit, parts_per_million
@@ -95,7 +95,7 @@ class TwoPhaseCommit(AtomicCommit):
         "forget_locks",
     )
     _protocol = "two_phase_commit"
-    _limit = Limit(("disk_lies",), within=("crash",))
+    _breaking_point = Limit(("disk_lies",), within=("crash",))
 
     @aliases(participants="nodes", retry="timeout")
     def __init__(

@@ -25,8 +25,8 @@ from ...cluster.network import Network
 from ...cluster.operation import Op
 from ...cluster.options import ClusterOptions
 from ...cluster.programs import preferring, remember
-from ...cluster.provocation import Limit, Provocation
 from ...cluster.running import PROGRAMS
+from ...cluster.scenarios import Limit, MutantScenario
 from ...cluster.tolerance import DELAYS, Tolerance
 from ...cluster.workload import Load, Workload, think_time
 from ...cluster.workload_options import Clients, WorkloadOptions, calling_nodes, workload_method, workload_of
@@ -140,7 +140,7 @@ class Dsm(Cluster):
     """
 
     _protocol = "shared_memory"
-    _limit = Limit(("crash",))
+    _breaking_point = Limit(("crash",))
     _kept = ("_arrays", "_config", "_declared", "_initial", "_locks", "_named", "_pages", "_places", "_runs")
     _programs: Mapping[str, Callable[..., Any]] = {}
     """The program functions that were passed to ``start`` or ``load``, by name. Forks share this mapping."""
@@ -152,8 +152,8 @@ class Dsm(Cluster):
         heals="1h",
         load={"rate": 40.0, "locked": True},
     )
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
-        name: Provocation(
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        name: MutantScenario(
             {
                 "nodes": 4,
                 "variables": {f"v{it}": (f"P{it % 2}", it) for it in range(6)},
@@ -315,9 +315,9 @@ class Dsm(Cluster):
         return dsm
 
     @contextmanager
-    def _explained(self) -> Iterator[None]:
+    def _annotating_violations(self) -> Iterator[None]:
         """Wrap every run of the world, because a copied program looks up its function only when it next runs."""
-        with preferring(self._programs), super()._explained():
+        with preferring(self._programs), super()._annotating_violations():
             yield
 
     def _call_now(self, node: str, call: Any) -> None:
@@ -457,8 +457,8 @@ class Dsm(Cluster):
         weak = self._config["protocol"] in WEAK
         done = self._program_records()
         variables = {at: name for name, at in self._places.items()}
-        history = self._told(build_history(raw, weak, self._initial, done, variables, self._locks))
-        history._lacks = self._missing_operations(done)
+        history = self._with_replay(build_history(raw, weak, self._initial, done, variables, self._locks))
+        history._missing_data = self._missing_operations(done)
         return history
 
     def _program_records(self) -> dict[int, Any]:
@@ -553,7 +553,7 @@ class Dsm(Cluster):
         limit = rounds * STEPS * machines
         return self.load(replace(workload, mix={"command": 1.0}, commands=list(commands), until=None, limit=limit))
 
-    def _put_clients(self, start: float, until: float) -> None:
+    def _start_fault_workload(self, start: float, until: float) -> None:
         load = with_new_names(self.workload, self.tolerance.load or {})
         if load.get("locked"):
             load.setdefault("clients", self.nodes[:: -(-len(self.nodes) // _LOADED_MACHINES)])
@@ -563,12 +563,12 @@ class Dsm(Cluster):
 
     def _is_used(self) -> bool:
         """Return True if a workload or an operation has been started, or a callback is scheduled."""
-        return bool(self._loaded or self._agenda or {*self._world.history()["kinds"]} - {*AT_ONCE})
+        return bool(self._loaded or self._scheduled or {*self._world.history()["kinds"]} - {*AT_ONCE})
 
     def _check_results(self) -> None:
         _check_no_pages_lost(self)  # no consistency model holds for a memory that has lost pages
 
-    def _promised(self) -> str | None:
+    def _consistency_model(self) -> str | None:
         if self.tolerance.consistent is not None:
             return self.tolerance.consistent
         if self._missing_operations(self._program_records()):
@@ -714,7 +714,7 @@ class Dsm(Cluster):
         if not isinstance(condition, Run):
             return super().run_until(condition, timeout)
         run, window = condition, units.SECOND
-        if run._cluster._kin is not self._kin:
+        if run._cluster._lineage is not self._lineage:
             raise ParameterError("condition", run, "a program of this cluster, or of one it was forked from")
         deadline = self._world.now + nanoseconds(timeout, "timeout")
         run = Run(self, run._index)
@@ -722,7 +722,7 @@ class Dsm(Cluster):
         while waiting := run._open:
             until = min(deadline, self._world.now + window)
             first = waiting[0]
-            if self._through_agenda(until, lambda time, op=first: self._world.run_op(op, time)):  # type: ignore[misc]
+            if self._run_with_callbacks(until, lambda time, op=first: self._world.run_op(op, time)):  # type: ignore[misc]
                 continue
             if why := self._deadlock():
                 self._stop(run, why)
@@ -840,7 +840,7 @@ def speed_up(
 def _check_no_pages_lost(dsm: Dsm) -> None:
     """Raise an error if a machine has lost its pages in a crash."""
     if lost := [name for name in dsm.nodes if dsm.status(name)["lost"] == dsm.nodes.index(name)]:
-        raise dsm._complained("the memory is complete", f"the pages of {', '.join(lost)} are gone")
+        raise dsm._violation("the memory is complete", f"the pages of {', '.join(lost)} are gone")
 
 
 def _share_variables(dsm: Dsm) -> None:

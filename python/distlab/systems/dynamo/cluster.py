@@ -17,7 +17,7 @@ from ...cluster import Cluster
 from ...cluster.journal import journaled
 from ...cluster.options import ClusterOptions
 from ...cluster.portrait import Portrait, plain_portrait
-from ...cluster.provocation import Limit
+from ...cluster.scenarios import Limit
 from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration, Rate
@@ -174,8 +174,8 @@ class Dynamo(ClientCluster):
     )
     _protocol = "dynamo"
     _request_kinds = frozenset(REQUESTS)
-    _limit = Limit(("disk_lies",), within=("crash",))
-    _provoked = MappingProxyType(PROVOKED)
+    _breaking_point = Limit(("disk_lies",), within=("crash",))
+    _mutant_scenarios = MappingProxyType(PROVOKED)
     _kept = ("_changes", "_client_config", "_members", "_servers")
 
     def __init__(
@@ -530,13 +530,13 @@ class Dynamo(ClientCluster):
     def _spec(self) -> str | type | None:
         return "siblings"
 
-    def _promised(self) -> str | None:
+    def _consistency_model(self) -> str | None:
         """Return the guaranteed consistency model. It needs read repair, and vector clocks that are not truncated."""
         rule = self._client_config["versions"]
         truncates = isinstance(rule, Mapping) and rule["vector"]["limit"] is not None
         return None if truncates or self._client_config["repair"] == "off" else self.tolerance.consistent
 
-    def _settled(self) -> History:
+    def _final_history(self) -> History:
         """Return the history plus final reads by all clients. A first round repairs replicas; later ones must agree."""
         config, copy = self._client_config, self.fork()
         pause = max(2 * units.SECOND, 2 * (config["probe"] or 0), 10 * config["timeout"])
@@ -544,7 +544,7 @@ class Dynamo(ClientCluster):
         history = copy.history
         # Earlier reads may precede convergence, so leave them out.
         late = [row for row, it in enumerate(history) if it.kind != "read" or it.invoked >= since]
-        return self._told(history.select(late))
+        return self._with_replay(history.select(late))
 
     @property
     def history(self) -> History:
@@ -554,7 +554,7 @@ class Dynamo(ClientCluster):
         replaced.
         """
         raw = self._world.history()
-        return self._told(History._of(raw, self._client_operations(raw), self._spec))
+        return self._with_replay(History._of(raw, self._client_operations(raw), self._spec))
 
     def _client_operations(self, raw: Mapping[str, Any]) -> Any:
         """Return a mask of the client operations in a raw history."""

@@ -6,7 +6,7 @@ from typing import Any
 
 from ...cluster.network import Disk
 from ...cluster.plan import Plan
-from ...cluster.provocation import Provocation
+from ...cluster.scenarios import MutantScenario
 
 __all__ = ["MUTANTS", "PROVOKED"]
 
@@ -43,12 +43,12 @@ def _join(shop: Any) -> None:
 _SHORT = {"hint_window": "0.1s", "grace": "0.3s", "anti_entropy": None}
 
 PROVOKED = {
-    "reap_early": Provocation({"nodes": 3, **_SHORT}, begin=_delete_while_an_owner_is_down, within=()),
-    "same_actor": Provocation({"nodes": 3, **_SHORT}, begin=_delete_and_write_again, within=()),
-    "count_twice": Provocation({"nodes": 3, "w": 3}, Plan([(1.0, {"crash": {"node": "n0"}})]), within=()),
-    "one_clock": Provocation({"nodes": 3}),
-    "hasty_ring": Provocation({"nodes": 4}, begin=_join, within=()),
-    "drop_hint": Provocation({"nodes": 5}, within=("crash", "partition")),
-    "unmarked": Provocation({"nodes": 3, "anti_entropy": "0.2s"}, within=()),
-    "ack_before_sync": Provocation({"nodes": 3, "w": 3, "disk": Disk(sync="20ms")}, within=("crash",)),
+    "reap_early": MutantScenario({"nodes": 3, **_SHORT}, begin=_delete_while_an_owner_is_down, within=()),
+    "same_actor": MutantScenario({"nodes": 3, **_SHORT}, begin=_delete_and_write_again, within=()),
+    "count_twice": MutantScenario({"nodes": 3, "w": 3}, Plan([(1.0, {"crash": {"node": "n0"}})]), within=()),
+    "one_clock": MutantScenario({"nodes": 3}),
+    "hasty_ring": MutantScenario({"nodes": 4}, begin=_join, within=()),
+    "drop_hint": MutantScenario({"nodes": 5}, within=("crash", "partition")),
+    "unmarked": MutantScenario({"nodes": 3, "anti_entropy": "0.2s"}, within=()),
+    "ack_before_sync": MutantScenario({"nodes": 3, "w": 3, "disk": Disk(sync="20ms")}, within=("crash",)),
 }

@@ -16,7 +16,7 @@ from ...cluster import Cluster
 from ...cluster.journal import journaled
 from ...cluster.network import Disk, Network
 from ...cluster.options import ClusterOptions
-from ...cluster.provocation import Limit, Provocation
+from ...cluster.scenarios import Limit, MutantScenario
 from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.workload import Load
 from ...cluster.workload_options import KEY_OPTIONS, Clients, WorkloadOptions, workload_method, workload_of
@@ -165,7 +165,7 @@ class Gfs(Cluster):
 
     _protocol = "gfs"
     _request_kinds = REQUEST_KINDS
-    _limit = Limit(("wipe",))
+    _breaking_point = Limit(("wipe",))
     _within: ClassVar[tuple[str, ...]] = ("gfs",)  # the keys above the GFS data in states, calls and replies
     _prefix: ClassVar[str] = "c"  # the prefix of the chunkservers' names
     _others: ClassVar[tuple[str, ...]] = ()  # nodes other than masters, chunkservers and clients
@@ -185,23 +185,23 @@ class Gfs(Cluster):
         load={"clients": 3, "rate": 20.0},
     )
 
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
-        **dict.fromkeys(mutants, Provocation(FAST_OPTIONS)),
-        "late_lease": Provocation(
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        **dict.fromkeys(mutants, MutantScenario(FAST_OPTIONS)),
+        "late_lease": MutantScenario(
             {**FAST_OPTIONS, "timeout": "0.6s", "network": Network(latency=("20ms", "60ms"))},
             begin=lambda gfs: _pause_primary(gfs),
             within=(),
         ),
-        "any_version": Provocation(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
-        "as_it_comes": Provocation(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
-        "snapshot_under_lease": Provocation(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
-        "unchecked_blocks": Provocation(FAST_OPTIONS, begin=lambda gfs: _flip_bits(gfs), within=()),
-        "answer_first": Provocation(
+        "any_version": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
+        "as_it_comes": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
+        "snapshot_under_lease": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
+        "unchecked_blocks": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _flip_bits(gfs), within=()),
+        "answer_first": MutantScenario(
             {**FAST_OPTIONS, "disk": Disk(sync=("5ms", "20ms"))},
             begin=lambda gfs: _create_during_crashes(gfs),
             within=(),
         ),
-        "former_master": Provocation(
+        "former_master": MutantScenario(
             {**FAST_OPTIONS, "shadows": 2, "log": "raft"}, begin=lambda gfs: _depose(gfs), within=()
         ),
     }
@@ -514,7 +514,7 @@ class Gfs(Cluster):
         about = np.array([kind in self._administration for kind in raw["kinds"]], dtype=bool)
         chosen = ~about[raw["kind"]]
         chosen[: self._asked_before] = False
-        return self._told(History._of(raw, chosen, self._spec))
+        return self._with_replay(History._of(raw, chosen, self._spec))
 
     def plot_layout(self, ax: Any = None, **options: Any) -> Any:
         """Plot the placement of chunks on chunkservers: :func:`distlab.plot.chunk_layout`."""

@@ -15,7 +15,7 @@ from ..._core import Content
 from ...cluster.contents import Generated
 from ...cluster.journal import journaled
 from ...cluster.network import Disk, Network
-from ...cluster.provocation import Limit, Provocation
+from ...cluster.scenarios import Limit, MutantScenario
 from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...errors import ParameterError, ParameterTypeError
 from ...mapreduce import Job
@@ -100,7 +100,7 @@ class MapReduce(Gfs):
     """
 
     _protocol = "map_reduce"
-    _limit = Limit(("wipe",))
+    _breaking_point = Limit(("wipe",))
     _within = ("map_reduce", "files")
     _prefix = "m"
     _others = ("coordinator",)
@@ -114,7 +114,7 @@ class MapReduce(Gfs):
         idle=("lacking", "outstanding", "jobs"),
         load={"clients": 2, "rate": 5.0},
     )
-    _provoked: ClassVar[Mapping[str, Provocation]] = {}
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {}
 
     @aliases(machines="nodes", retry="timeout")
     def __init__(
@@ -185,7 +185,7 @@ class MapReduce(Gfs):
         factor = (speed or 1) / (slow or 1)
         for place in range(slow_count):
             self.disk_slow(self._servers[(2 * place + 1) * count // (2 * slow_count)], factor=factor)
-        self._deeds.clear()
+        self._recorded_calls.clear()
 
     def _restore(self) -> None:
         super()._restore()
@@ -198,8 +198,8 @@ class MapReduce(Gfs):
         tasks = 60 * (costs["launch"] + 10 * costs["record"])  # all jobs of a fault run, on one machine
         return int(super()._recovery_ns() + tasks + 2 * costs["startup"])
 
-    def _put_clients(self, start: float, until: float) -> None:
-        super()._put_clients(start, until)
+    def _start_fault_workload(self, start: float, until: float) -> None:
+        super()._start_fault_workload(start, until)
         plan_jobs(self, start, until)
 
     def _submit_planned(self, saved: Mapping[str, Any], spec: Any) -> None:
@@ -302,7 +302,7 @@ class MapReduce(Gfs):
             input, after = None, input  # noqa: A001
         if after is not None:
             units.instance(after, "after", JobOp)
-            if after.number not in self._saved_jobs or after._cluster._kin is not self._kin:
+            if after.number not in self._saved_jobs or after._cluster._lineage is not self._lineage:
                 raise ParameterError("after", after, "a job of this cluster")
             if output is None and isinstance(input, str):
                 input, output = None, input  # noqa: A001
@@ -628,4 +628,4 @@ def _count_words(mr: MapReduce) -> None:
     mr.install(_BOOKS).submit(Job("word_count", reduces=4, backups=0.3), "/in/*", "/out")
 
 
-MapReduce._provoked = dict.fromkeys(MapReduce.mutants, Provocation(_FAST_OPTIONS, begin=_count_words))
+MapReduce._mutant_scenarios = dict.fromkeys(MapReduce.mutants, MutantScenario(_FAST_OPTIONS, begin=_count_words))

@@ -59,7 +59,7 @@ def check_jobs(mr: MapReduce) -> None:
             _check_output(mr, job, folder)
         elif folder.endswith(".last") or not _is_lost_with_coordinator(mr, job):
             reason = job.reason or "it has no response"
-            raise mr._complained("jobs complete", f"the job that writes {folder} has not succeeded: {reason}")
+            raise mr._violation("jobs complete", f"the job that writes {folder} has not succeeded: {reason}")
 
 
 def _is_lost_with_coordinator(mr: MapReduce, job: JobOp) -> bool:
@@ -71,11 +71,11 @@ def _check_output(mr: MapReduce, job: JobOp, folder: str) -> None:
     output = job.output or []
     found, expected = sorted(pair for part in output for pair in part), sorted(Counter(" ".join(TEXTS).split()).items())
     if found != expected:
-        raise mr._complained("correct output", f"the job that writes {folder} counted {found}, not {expected}")
+        raise mr._violation("correct output", f"the job that writes {folder} counted {found}, not {expected}")
     for number, pairs in enumerate(output):
         path = f"{folder}/part-{number:05}"
         if (stored := _stored(mr, path)) != encode_pairs(pairs):
-            raise mr._complained("correct output", f"{path} contains {stored!r}, not {encode_pairs(pairs)!r}")
+            raise mr._violation("correct output", f"{path} contains {stored!r}, not {encode_pairs(pairs)!r}")
 
 
 def _stored(mr: MapReduce, path: str) -> bytes | None:

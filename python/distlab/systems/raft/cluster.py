@@ -15,7 +15,7 @@ from ...cluster.journal import journaled
 from ...cluster.network import Disk
 from ...cluster.options import ClusterOptions
 from ...cluster.portrait import LogPortrait, Portrait
-from ...cluster.provocation import Limit
+from ...cluster.scenarios import Limit
 from ...errors import ParameterError, UnknownNode
 from ...units import Duration
 from .._limits import allow_recovery, narrow
@@ -139,8 +139,8 @@ class Raft(StoreCluster):
     _protocol = "raft"
     tolerance = TOLERANCE
     _roles = ("leader",)
-    _provoked = PROVOKED
-    _limit = Limit(("disk_lies",), within=("crash",))
+    _mutant_scenarios = PROVOKED
+    _breaking_point = Limit(("disk_lies",), within=("crash",))
     _verbs = VERBS
     _kept = ("_client_config", "_server_config", "_ticks")
 
@@ -468,13 +468,13 @@ class Raft(StoreCluster):
         sessions = [number for number, name in enumerate(raw["nodes"]) if MARK in name and name not in self._servers]
         for row in np.flatnonzero(np.isin(raw["node"], sessions)).tolist():
             chosen[row] = not retried(self._world.op(row)["call"])
-        return self._told(History._of(raw, chosen, self._spec))
+        return self._with_replay(History._of(raw, chosen, self._spec))
 
     @property
     def _spec(self) -> str | type | None:
         return machine_spec(self._server_config.get("machine"))
 
-    def _promised(self) -> str | None:
+    def _consistency_model(self) -> str | None:
         return CONSISTENCY.get(self._client_config["read_mode"]) if self._server_config.get("sessions") else None
 
     # -- leadership and membership --------------------------------------------------------------------
@@ -765,7 +765,7 @@ class Raft(StoreCluster):
             voted_for = self._server(voted_for)
         edit_disk(disk["raft"], server["config"]["machine"], term, voted_for, log, snapshot)
         fresh = follower(server, disk["raft"], commit, leader)
-        with self._explained():
+        with self._annotating_violations():
             self._world.edit(node, {"raft": {"server": fresh}}, disk)
         if isinstance(server["role"], dict):  # a former leader needs an election timer
             timeout = server["config"]["election_timeout"]

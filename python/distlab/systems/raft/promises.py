@@ -10,7 +10,7 @@ from typing import Any
 
 from ...cluster.network import Disk, Network
 from ...cluster.plan import Plan
-from ...cluster.provocation import Provocation
+from ...cluster.scenarios import MutantScenario
 from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance, under_leases
 from .compaction import Compaction
 
@@ -132,11 +132,11 @@ def change_apart(raft: Any) -> None:
 CHANGING = replace(TOLERANCE, alike=())
 """The fault model during membership changes. Removed servers need not converge with the others."""
 
-PROVOKED: Mapping[str, Provocation] = {
-    "vote_before_sync": Provocation({**_SOON, "nodes": 3, "disk": Disk(sync=("0ms", "30ms"))}, begin=crash_leaders),
-    "count_before_sync": Provocation(_SYNCS),
+PROVOKED: Mapping[str, MutantScenario] = {
+    "vote_before_sync": MutantScenario({**_SOON, "nodes": 3, "disk": Disk(sync=("0ms", "30ms"))}, begin=crash_leaders),
+    "count_before_sync": MutantScenario(_SYNCS),
     # One follower is isolated, and the other loses entries that it has acknowledged.
-    "ack_before_sync": Provocation(
+    "ack_before_sync": MutantScenario(
         {"nodes": 3, "disk": Disk(sync=("0ms", "30ms"))},
         Plan(
             [(0.5, {"isolate": {"node": "n0"}})]
@@ -145,30 +145,30 @@ PROVOKED: Mapping[str, Provocation] = {
         ),
         within=(),
     ),
-    "commit_old_term": Provocation(
+    "commit_old_term": MutantScenario(
         {**_OFTEN, "max_entries": 1, "network": Network(latency=("0.5ms", "8ms"), loss=0.2)}, begin=crash_leaders
     ),
-    "no_dedup": Provocation({"machine": "list"}),
-    "read_without_round": Provocation({"read_mode": "read_index"}),
-    "follower_read_at_once": Provocation({"read_mode": "follower"}),
-    "session_read_at_once": Provocation({"read_mode": "session"}),
-    "lease_without_bound": Provocation(_LEASES, begin=cut_off_leaders, within=()),
-    "pre_vote_counts": Provocation({"prevote": True}),
-    "pre_vote_binds": Provocation({"prevote": True}),
-    "snapshot_without_sessions": Provocation({**_SNAPSHOTS, "machine": "list"}),
-    "snapshot_without_members": Provocation({**_SNAPSHOTS, **_MEMBERS}, begin=change_members),
-    "compact_before_snapshot": Provocation({**_SNAPSHOTS, **_SYNCS}),
-    "install_older": Provocation({"compaction": Compaction(entries=5, keep=1, chunk=64), **_LATE}),
-    "keep_conflicting_log": Provocation(_SNAPSHOTS),
-    "chunks_in_any_order": Provocation(_SNAPSHOTS),
-    "expired_is_new": Provocation({"session_limit": 2, "machine": "list"}),
-    "vote_with_hole": Provocation(
+    "no_dedup": MutantScenario({"machine": "list"}),
+    "read_without_round": MutantScenario({"read_mode": "read_index"}),
+    "follower_read_at_once": MutantScenario({"read_mode": "follower"}),
+    "session_read_at_once": MutantScenario({"read_mode": "session"}),
+    "lease_without_bound": MutantScenario(_LEASES, begin=cut_off_leaders, within=()),
+    "pre_vote_counts": MutantScenario({"prevote": True}),
+    "pre_vote_binds": MutantScenario({"prevote": True}),
+    "snapshot_without_sessions": MutantScenario({**_SNAPSHOTS, "machine": "list"}),
+    "snapshot_without_members": MutantScenario({**_SNAPSHOTS, **_MEMBERS}, begin=change_members),
+    "compact_before_snapshot": MutantScenario({**_SNAPSHOTS, **_SYNCS}),
+    "install_older": MutantScenario({"compaction": Compaction(entries=5, keep=1, chunk=64), **_LATE}),
+    "keep_conflicting_log": MutantScenario(_SNAPSHOTS),
+    "chunks_in_any_order": MutantScenario(_SNAPSHOTS),
+    "expired_is_new": MutantScenario({"session_limit": 2, "machine": "list"}),
+    "vote_with_hole": MutantScenario(
         {"nodes": 3}, Plan([(2, {"crash": {"node": "n0", "corrupt": True}}), (2.3, {"recover": {"node": "n0"}})])
     ),
-    "change_before_commit": Provocation({**_MEMBERS, "nodes": 4}, begin=change_apart, within=()),
+    "change_before_commit": MutantScenario({**_MEMBERS, "nodes": 4}, begin=change_apart, within=()),
     **dict.fromkeys(
         ("direct_switch", "new_majority_only", "second_change", "no_rollback", "learners_count"),
-        Provocation(_MEMBERS, begin=change_members),
+        MutantScenario(_MEMBERS, begin=change_members),
     ),
 }
 """Scenarios for the mutants that default fault runs do not expose."""

@@ -80,7 +80,7 @@ class Chain(ReplicatedCluster):
     """
 
     mutants = (*COMMON_MUTANTS, "forget_promise", "lease_ignored", "tail_stays", "forget_sent")
-    _provoked = AUTHORITY
+    _mutant_scenarios = AUTHORITY
     _protocol = "chain"
     _scheme = "chain"
     _roles = ("head", "tail")

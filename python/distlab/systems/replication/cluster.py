@@ -82,10 +82,10 @@ class ReplicatedCluster(StoreCluster):
     _kept = ("_client_config", "_servers")
     tolerance = TOLERANCE
     _roles_taken: ClassVar[tuple[str, ...]] = (LEFT_OUT, JOINING, *SERVING)  # the first is a server's initial role
-    _limit = LIMIT
+    _breaking_point = LIMIT
     _request_kinds = frozenset(REQUEST_MESSAGES)
     mutants: ClassVar[tuple[str, ...]] = COMMON_MUTANTS
-    _provoked = PROVOKED
+    _mutant_scenarios = PROVOKED
 
     def _set_up(
         self,
@@ -373,9 +373,9 @@ class ReplicatedCluster(StoreCluster):
         administrative = np.array([kind in ADMINISTRATION for kind in raw["kinds"]], dtype=bool)
         chosen = ~administrative[raw["kind"]]
         chosen[: self._asked_before] = False
-        return self._told(History._of(raw, chosen, self._spec))
+        return self._with_replay(History._of(raw, chosen, self._spec))
 
-    def _promised(self) -> str | None:
+    def _consistency_model(self) -> str | None:
         """Return the guaranteed consistency model. ``reads="trust"`` is linearizable only with a perfect detector."""
         config = self._client_config
         unsafe = config.get("readers") == "weak" or config.get("acks") == "early" or not config.get("ordered", True)

@@ -90,7 +90,7 @@ class PrimaryBackup(ReplicatedCluster):
         "lease_ignored",
         "forget_sent",
     )
-    _provoked = AUTHORITY
+    _mutant_scenarios = AUTHORITY
     _protocol = "primary_backup"
     _scheme = "primary_backup"
     _roles = ("primary",)

@@ -7,7 +7,7 @@ from typing import Any
 
 from ...cluster.network import Disk
 from ...cluster.plan import Plan
-from ...cluster.provocation import Limit, Provocation
+from ...cluster.scenarios import Limit, MutantScenario
 from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance, under_leases
 from ..detectors import Timeout
 
@@ -79,21 +79,21 @@ def _power_cuts() -> Plan:
     return plan
 
 
-PROVOKED: Mapping[str, Provocation] = {
-    "ack_before_sync": Provocation({"nodes": 2, "disk": Disk(sync=("0ms", "30ms"))}, _power_cuts(), within=()),
+PROVOKED: Mapping[str, MutantScenario] = {
+    "ack_before_sync": MutantScenario({"nodes": 2, "disk": Disk(sync=("0ms", "30ms"))}, _power_cuts(), within=()),
     # The first server to restart was removed before the last requests, or has lost its disk.
-    "outsider_returns": Provocation({"nodes": 3}, _all_down((2, {"recover": {"node": "n2"}})), within=()),
-    "blank_returns": Provocation(
+    "outsider_returns": MutantScenario({"nodes": 3}, _all_down((2, {"recover": {"node": "n2"}})), within=()),
+    "blank_returns": MutantScenario(
         {"nodes": 3}, _all_down((1.5, {"wipe": {"node": "n0"}}), (2, {"recover": {"node": "n0"}})), within=()
     ),
-    "no_fencing": Provocation(begin=depose, within=()),
+    "no_fencing": MutantScenario(begin=depose, within=()),
 }
 """Scenarios for the mutants that default fault runs do not expose."""
 
-AUTHORITY: Mapping[str, Provocation] = {
+AUTHORITY: Mapping[str, MutantScenario] = {
     **PROVOKED,
-    "no_fencing": Provocation({"reads": "confirm"}, begin=depose, within=()),
-    "forget_promise": Provocation({"nodes": 2, "reads": "confirm"}, begin=depose_and_forget, within=()),
-    "lease_ignored": Provocation({"nodes": 2, "reads": "lease"}, begin=depose, within=()),
+    "no_fencing": MutantScenario({"reads": "confirm"}, begin=depose, within=()),
+    "forget_promise": MutantScenario({"nodes": 2, "reads": "confirm"}, begin=depose_and_forget, within=()),
+    "lease_ignored": MutantScenario({"nodes": 2, "reads": "lease"}, begin=depose, within=()),
 }
 """The scenarios for primary-backup and chain replication, in which one server serves a read alone."""

@@ -15,7 +15,7 @@ from ...cluster.journal import journaled
 from ...cluster.network import Disk, Network
 from ...cluster.options import ClusterOptions
 from ...cluster.plan import Plan
-from ...cluster.provocation import Limit, Provocation
+from ...cluster.scenarios import Limit, MutantScenario
 from ...cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.workload import Load
 from ...cluster.workload_options import KEY_OPTIONS, Clients, WorkloadOptions, workload_method, workload_of
@@ -256,7 +256,7 @@ class Rpc(Cluster):
 
     _protocol = "rpc"
     _counts_from_trace = True
-    _limit = Limit(("wipe",), within=("lossy",), options={"services": "counter", "clients": 3})
+    _breaking_point = Limit(("wipe",), within=("lossy",), options={"services": "counter", "clients": 3})
     _kept = ("_config", "_costs", "_usual", "_faults_until")
     _faults_until = 0  # the time of the last planned fault, in nanoseconds
     _usual: list[Any] | None = None  # the default method and arguments of workloads
@@ -271,12 +271,12 @@ class Rpc(Cluster):
         *("forget_replies", "two_writes", "new_number", "forget_early", "ignore_lives", "assume_done"),
         "assume_failed",
     )
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
-        "two_writes": Provocation({"disk": Disk(sync=("0ms", "30ms"))}),
-        "ignore_lives": Provocation({"semantics": "at-most-once"}),
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        "two_writes": MutantScenario({"disk": Disk(sync=("0ms", "30ms"))}),
+        "ignore_lives": MutantScenario({"semantics": "at-most-once"}),
         **dict.fromkeys(
             ("assume_done", "assume_failed"),
-            Provocation({"semantics": "at-most-once", "retry": Retry("50ms", tries=2)}),
+            MutantScenario({"semantics": "at-most-once", "retry": Retry("50ms", tries=2)}),
         ),
     }
 
@@ -382,7 +382,7 @@ class Rpc(Cluster):
         """
         units.flag(progress, "progress")
         if until is None and self._config["semantics"] in INSISTING:
-            with self._explained():
+            with self._annotating_violations():
                 if self._faults_until > self._world.now:
                     self._world.run_until(self._faults_until)
                 waiting = Waiting(self._world)
@@ -433,14 +433,14 @@ class Rpc(Cluster):
         self._usual = [method, *args]
         return self.load(workload_of(self, names, options, mix={"command": 1.0}, commands=[command]))
 
-    def _put_clients(self, start: float, until: float) -> None:
+    def _start_fault_workload(self, start: float, until: float) -> None:
         load = self.tolerance.load
         if load is None or "method" in load:
-            return super()._put_clients(start, until)
+            return super()._start_fault_workload(start, until)
         if self._usual is not None:
             method, *args = self._usual
             self.workload(method, *args, **load, start=start, until=until)
-        elif not self._agenda and not len(self.history):
+        elif not self._scheduled and not len(self.history):
             raise ParameterError("workload", None, "a workload or a call, to specify which method the clients call")
         return None
 

@@ -9,7 +9,7 @@ from ... import units
 from ..._aliases import renamed
 from ..._core import nanoseconds
 from ...errors import ParameterError, ParameterTypeError
-from ..sizes import MOST_PEERS
+from ..sizes import MAX_PEERS
 from ..timekeeping.cluster import interval, tolerance
 
 __all__ = ["masters"]
@@ -43,8 +43,8 @@ def masters(options: Mapping[str, Any], zones: Sequence[str]) -> tuple[dict[str,
     atomic = units.count(given["atomic"], "truetime['atomic']", least=0, most=1_000)
     if gps + atomic == 0:
         raise ParameterError("truetime['gps']", gps, "at least one master, gps or atomic")
-    if (gps + atomic) * len(zones) > MOST_PEERS:
-        raise ParameterError("truetime", dict(options), f"at most {MOST_PEERS:,} masters in total")
+    if (gps + atomic) * len(zones) > MAX_PEERS:
+        raise ParameterError("truetime", dict(options), f"at most {MAX_PEERS:,} masters in total")
     common = {
         "poll": interval(given["poll"], "truetime['poll']"),
         "patience": interval(given["timeout"], f"truetime[{spelled!r}]"),

@@ -18,7 +18,7 @@ from ...cluster import Cluster, Op
 from ...cluster.journal import journaled
 from ...cluster.network import Network
 from ...cluster.options import ClusterOptions
-from ...cluster.provocation import Limit
+from ...cluster.scenarios import Limit
 from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ...cluster.workload import YCSB, Load
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
@@ -26,8 +26,8 @@ from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration
 from ..sizes import (
     KEY_ENTRIES,
-    MOST_CLIENTS,
-    MOST_ENTRIES,
+    MAX_CLIENTS,
+    MAX_ENTRIES,
     check_placement,
     check_width,
     client_names,
@@ -195,9 +195,9 @@ class Spanner(Cluster):
         amid={"with transactions prepared": Amid("prepared"), "with reads that wait": Amid("reads")},
     )
     _protocol = "spanner"
-    _limit = Limit(("clock_jump",))
+    _breaking_point = Limit(("clock_jump",))
     _roles = ("leader",)
-    _provoked = MappingProxyType(PROVOKED)
+    _mutant_scenarios = MappingProxyType(PROVOKED)
     _kept = ("_clocks", "_config", "_groups", "_has_moves", "_places", "_servers", "_skewed")
     _has_moves = False
 
@@ -230,7 +230,7 @@ class Spanner(Cluster):
                 raise ParameterError(
                     parameter, given, "None when truetime is given, because the masters determine the error bound"
                 )
-        self._groups = limited_names(groups, "groups", "g", MOST_CLIENTS)
+        self._groups = limited_names(groups, "groups", "g", MAX_CLIENTS)
         copies = units.count(replicas, "replicas", most=1_000)
         places = limited_names(copies if zones is None else zones, "zones", "z", MAX_ZONES)
         first = None if home is None else places.index(units.choice(home, "home", places))
@@ -294,7 +294,7 @@ class Spanner(Cluster):
             if self._skewed == "all" or (self._skewed == "clients" and name not in servers):
                 ahead = random.Random(f"clock {self.seed} {name}").randint(-bound, bound)
                 self._world.apply({"clock_jump": {"node": name, "by": ahead}})
-        with self._explained():
+        with self._annotating_violations():
             self._world.start_nodes()
 
     # -- nodes ----------------------------------------------------------------------------------------
@@ -636,9 +636,9 @@ class Spanner(Cluster):
         history = History._of(raw, chosen)
         history._past = is_past[raw["kind"]][chosen] if len(past) else None
         history._stamps = raw["stamp"][chosen]
-        return self._told(history)
+        return self._with_replay(history)
 
-    def _promised(self) -> str | None:
+    def _consistency_model(self) -> str | None:
         return self.tolerance.consistent if self._config["commit_wait"] else "serializable"
 
     def aborts(self) -> dict[str, int]:
@@ -705,9 +705,9 @@ def _layout(
     if count < least:
         allowed = f"at least {least}: each of {len(zones)} zones has up to {per_zone} of the replicas of a group"
         raise ParameterError(parameter, count, allowed)
-    if groups * replicas > (limit := min(MAX_REPLICAS, MOST_ENTRIES // (100 * replicas))):
+    if groups * replicas > (limit := min(MAX_REPLICAS, MAX_ENTRIES // (100 * replicas))):
         raise ParameterError("groups", groups, f"at most {limit // replicas:,}, with {replicas:,} replicas each")
-    if total * _entries(groups, replicas, total) > MOST_ENTRIES:
+    if total * _entries(groups, replicas, total) > MAX_ENTRIES:
         allowed = f"fewer servers or groups: each of {total:,} servers has a list of all servers and replicas"
         raise ParameterError(parameter, count, allowed)
     each, more = divmod(total, len(zones))

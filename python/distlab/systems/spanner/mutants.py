@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ...cluster.network import Disk, Network
-from ...cluster.provocation import Provocation
+from ...cluster.scenarios import MutantScenario
 
 __all__ = ["MUTANTS", "PROVOKED"]
 
@@ -66,18 +66,18 @@ def _next_leader(bank: Any) -> None:
 
 
 PROVOKED = {
-    "ignore_votes": Provocation(_CLOCKS, begin=_busy(3), within=()),
-    "keep_last": Provocation(_CLOCKS, begin=_busy(3), within=()),
-    "answer_early": Provocation(_CLOCKS, begin=_busy(3), within=()),
-    "show_early": Provocation(_CLOCKS, begin=_busy(3), within=()),
-    "unsafe_time": Provocation(_SHORT, begin=_busy(3), within=()),
-    "ignore_lease": Provocation(_SHORT, begin=_busy(3), within=("isolate", "partition")),
-    "leave_early": Provocation(_CLOCKS, begin=_busy(3, transfers=True), within=()),
-    "forget_prepared": Provocation(_SHORT, begin=_busy(3, transfers=True), within=("crash",)),
-    "ignore_term": Provocation(_SHORT, begin=_busy(2, transfers=True), within=("crash",)),
-    "wound_prepared": Provocation(_SHORT, begin=_busy(2), within=("slow",)),
-    "abort_unwritten": Provocation(_SHORT, begin=_busy(3, transfers=True), within=("lossy", "crash")),
-    "last_outcome_counts": Provocation(
+    "ignore_votes": MutantScenario(_CLOCKS, begin=_busy(3), within=()),
+    "keep_last": MutantScenario(_CLOCKS, begin=_busy(3), within=()),
+    "answer_early": MutantScenario(_CLOCKS, begin=_busy(3), within=()),
+    "show_early": MutantScenario(_CLOCKS, begin=_busy(3), within=()),
+    "unsafe_time": MutantScenario(_SHORT, begin=_busy(3), within=()),
+    "ignore_lease": MutantScenario(_SHORT, begin=_busy(3), within=("isolate", "partition")),
+    "leave_early": MutantScenario(_CLOCKS, begin=_busy(3, transfers=True), within=()),
+    "forget_prepared": MutantScenario(_SHORT, begin=_busy(3, transfers=True), within=("crash",)),
+    "ignore_term": MutantScenario(_SHORT, begin=_busy(2, transfers=True), within=("crash",)),
+    "wound_prepared": MutantScenario(_SHORT, begin=_busy(2), within=("slow",)),
+    "abort_unwritten": MutantScenario(_SHORT, begin=_busy(3, transfers=True), within=("lossy", "crash")),
+    "last_outcome_counts": MutantScenario(
         {
             "lease": "1s",
             "placement": {"A": "g0", "B": "g1"},

@@ -12,7 +12,7 @@ from ...cluster.options import ClusterOptions
 from ...cluster.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
-from .._limits import MOST_NODES
+from .._limits import MAX_NODES
 from .accuracy import ClockReading
 
 __all__ = ["ClockCluster"]
@@ -72,7 +72,7 @@ class ClockCluster(Cluster):
         for node, skew in self._skews:
             self.skew(node, **skew)
         self._skews = []
-        with self._explained():
+        with self._annotating_violations():
             self._world.start_nodes()
 
     def _restore(self) -> None:
@@ -103,8 +103,8 @@ class ClockCluster(Cluster):
 
 def check_size(parameter: str, value: Any, nodes: int, links: int) -> None:
     """Refuse a topology that would not fit into memory. A link is a pair of a node and a time source that it polls."""
-    if nodes > MOST_NODES or links > MAX_LINKS:
-        allowed = f"at most {MOST_NODES:,} nodes that poll {MAX_LINKS:,} sources in total, not {nodes:,} and {links:,}"
+    if nodes > MAX_NODES or links > MAX_LINKS:
+        allowed = f"at most {MAX_NODES:,} nodes that poll {MAX_LINKS:,} sources in total, not {nodes:,} and {links:,}"
         raise ParameterError(parameter, value, allowed)
 
 

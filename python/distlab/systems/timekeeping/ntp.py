@@ -10,7 +10,7 @@ from typing import Any, ClassVar, Unpack
 from ... import units
 from ..._aliases import aliases
 from ..._core import nanoseconds
-from ...cluster.provocation import Limit
+from ...cluster.scenarios import Limit
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
 from .._limits import identical, limited_names
@@ -85,7 +85,7 @@ class Ntp(ClockCluster):
 
     mutants: ClassVar[tuple[str, ...]] = ("always_step", "no_dispersion", "forget_root", "trust_stratum")
     _protocol = "ntp"
-    _limit = Limit(("clock_jump",))
+    _breaking_point = Limit(("clock_jump",))
 
     @aliases(upstreams="nodes")
     def __init__(
@@ -209,7 +209,7 @@ class Cristian(ClockCluster):
     """
 
     _protocol = "cristian"
-    _limit = Limit(("clock_jump",), options={"poll": "1s"})
+    _breaking_point = Limit(("clock_jump",), options={"poll": "1s"})
 
     @aliases(clients="nodes", most_delay="max_delay", least_way="min_delay")
     def __init__(
@@ -291,7 +291,7 @@ class Berkeley(ClockCluster):
     """
 
     _protocol = "berkeley"
-    _limit = Limit()  # it guarantees no error bound, and the next round corrects any fault
+    _breaking_point = Limit()  # it guarantees no error bound, and the next round corrects any fault
 
     @aliases(members="nodes", patience="timeout")
     def __init__(

@@ -13,7 +13,7 @@ from ...clocks import Interval
 from ...cluster import Op
 from ...cluster.network import Network
 from ...cluster.plan import Plan
-from ...cluster.provocation import Limit, Provocation
+from ...cluster.scenarios import Limit, MutantScenario
 from ...cluster.workload import Load, think_time
 from ...cluster.workload_options import (
     KEY_OPTIONS,
@@ -116,12 +116,12 @@ class TrueTime(ClockCluster):
 
     mutants: ClassVar[tuple[str, ...]] = ("half_wait", "no_wait", "no_drift", "no_delay", "believe_all")
     _protocol = "truetime"
-    _limit = Limit(("clock_jump",))
+    _breaking_point = Limit(("clock_jump",))
     tolerance = replace(ClockCluster.tolerance, load={"rate": 40.0}, heals="300s")
-    _provoked: ClassVar[Mapping[str, Provocation]] = {
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
         **dict.fromkeys(
             ("half_wait", "no_wait", "no_drift", "no_delay"),
-            Provocation(
+            MutantScenario(
                 {
                     "poll": "9s",
                     "network": Network(latency=("0.5ms", "1.5ms")),
@@ -130,7 +130,7 @@ class TrueTime(ClockCluster):
             ),
         ),
         # The first master in a daemon's list sends a wrong time to that daemon only.
-        "believe_all": Provocation(
+        "believe_all": MutantScenario(
             faults=Plan([(0, {"lie": {"node": "dc0.gps0", "how": {"set": {"time": 10**10}}, "peer": "dc0.d0"}})]),
             within=(),
         ),

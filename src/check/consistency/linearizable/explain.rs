@@ -1,7 +1,7 @@
 //! Explains why no linearization exists.
 use distlab_sim::{Outcome, Value};
 
-use super::search::Stuck;
+use super::search::DeadEnd;
 use super::timeline::Timeline;
 use crate::consistency::history::{History, Kind, NULL, number};
 use crate::consistency::spec::Object;
@@ -14,7 +14,13 @@ const MAX_CULPRITS: usize = 6;
 const MAX_STATE_CHARS: usize = 60;
 
 /// Builds the violation for a search that found no linearization.
-pub fn stuck(history: &History, rows: &[u32], object: &impl Object, line: &Timeline, stuck: &Stuck) -> Flaw {
+pub fn stuck(
+    history: &History,
+    rows: &[u32],
+    object: &impl Object,
+    line: &Timeline,
+    stuck: &DeadEnd,
+) -> Flaw {
     let row = rows[stuck.op as usize];
     let what = with_process(history, row);
     if let Some(flaw) = unwritten_value(history, row) {
@@ -74,7 +80,7 @@ pub fn stuck(history: &History, rows: &[u32], object: &impl Object, line: &Timel
 }
 
 /// Builds the violation for a read whose value had already been overwritten.
-fn overwritten(history: &History, rows: &[u32], line: &Timeline, stuck: &Stuck, reader: u32) -> Flaw {
+fn overwritten(history: &History, rows: &[u32], line: &Timeline, stuck: &DeadEnd, reader: u32) -> Flaw {
     if let Some(flaw) = unwritten_value(history, reader) {
         return flaw;
     }

@@ -32,7 +32,7 @@ pub enum Found {
     /// it, and one more for the moment after it.
     Order(Vec<(u32, u32)>),
     /// No linearization exists.
-    Stuck(Stuck),
+    Stuck(DeadEnd),
     /// The budget ran out.
     Exhausted,
     /// The user-defined specification failed at this operation.
@@ -40,7 +40,7 @@ pub enum Found {
 }
 
 /// The furthest event that any partial linearization reached.
-pub struct Stuck {
+pub struct DeadEnd {
     /// The operation that cannot be linearized before it returns.
     pub op: u32,
     /// The operations that were pending at that event, including `op`.
@@ -104,7 +104,7 @@ pub struct Search<'a, O, M> {
     scratch: Vec<u32>,
     stamps: Vec<u32>,
     stamp: u32,
-    deepest: Option<Stuck>,
+    deepest: Option<DeadEnd>,
     look_ahead: Option<LookAhead>,
     facts: Option<Facts>,
     /// For each operation, the range of cells that it accesses. Empty if the object does not consist of
@@ -352,7 +352,7 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
             self.open.difference(&M::default(), &mut self.scratch);
             let open = self.scratch.iter().map(|slot| self.holder[*slot as usize]).collect();
             let op = self.line.events[event] / 2;
-            self.deepest = Some(Stuck { op, open, states: vec![], event, reader: None });
+            self.deepest = Some(DeadEnd { op, open, states: vec![], event, reader: None });
         }
         if let Some(deepest) = &mut self.deepest
             && deepest.event == event

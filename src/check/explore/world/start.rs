@@ -1,5 +1,5 @@
 //! Builds the model and its initial states from a snapshot of a world.
-use distlab_sim::{Error, WorldSnapshot, NodeId, OpId, Protocol, StepKind, World, label};
+use distlab_sim::{Error, NodeId, OpId, Protocol, StepKind, World, WorldSnapshot, label};
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use distlab_components::serial::validate;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, Cx, NodeId, OpId, Status};
+use distlab_sim::{Cx, Ghost, NodeId, OpId, Status};
 pub use rounds::Round;
 
 use super::Node;
@@ -98,7 +98,7 @@ impl Coordinator {
             Msg::Done { serial } => self.on_done(cx, from, serial),
             Msg::Inquire { serial, txn } => self.on_inquire(cx, from, serial, txn),
             Msg::Waits { report } => self.on_waits(cx, from, report),
-            _ => cx.note("strange message to a coordinator", 0),
+            _ => cx.note("unexpected message to a coordinator", 0),
         }
         self.arm_resend_timer(cx);
     }

@@ -14,9 +14,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use distlab_components::locks::LockTable;
-use distlab_components::program::Need;
+use distlab_components::program::KeyAccess;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, Cx, NodeId, Status};
+use distlab_sim::{Cx, Ghost, NodeId, Status};
 use timestamps::ByKey;
 
 use super::Node;
@@ -99,7 +99,7 @@ impl Server {
             Msg::Prepare { serial, txn, share } => self.on_prepare(cx, from, serial, txn, share),
             Msg::Decide { serial, txn, commit } => self.decide(cx, from, serial, txn, commit),
             Msg::Install { serial, items } => self.install(cx, from, serial, &items),
-            _ => cx.note("strange message to a server", 0),
+            _ => cx.note("unexpected message to a server", 0),
         }
         self.arm_sweep_timer(cx);
     }
@@ -129,11 +129,11 @@ impl Server {
         ]
     }
 
-    fn on_access(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId, step: u32, key: &Arc<str>, need: Need) {
+    fn on_access(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId, step: u32, key: &Arc<str>, need: KeyAccess) {
         match need {
-            Need::Look => self.answer(cx, txn, step, key),
-            Need::Share | Need::Own => self.lock(cx, txn, step, key, need == Need::Own),
-            Need::Write(value) => {
+            KeyAccess::Look => self.answer(cx, txn, step, key),
+            KeyAccess::Share | KeyAccess::Own => self.lock(cx, txn, step, key, need == KeyAccess::Own),
+            KeyAccess::Write(value) => {
                 let version = cx.disk().item(key).version + 1;
                 let item = Item { value: (*value).clone(), version };
                 cx.write(Write::Item(key.clone(), Some(item.into())));

@@ -13,14 +13,14 @@ use distlab_hashing::merkle::{Builder, Encoding, Hash, Key, Scheme, Shape, Tree}
 use distlab_hashing::ring;
 
 use super::*;
-use crate::dynamo::message::Spot;
+use crate::dynamo::message::MerkleNode;
 
 /// The Merkle tree of a partition, and the keys that have changed since its last update.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Grown")]
 pub struct PartitionTree {
     tree: Tree,
-    marked: SortedSet<Place>,
+    marked: SortedSet<RingKey>,
 }
 
 /// Encodes the dots and timestamps of a key's versions, as the key's value in the tree.
@@ -43,7 +43,7 @@ fn truncate(hash: &[u8]) -> u128 {
     hash.iter().take(16).fold(0, |number, byte| number << 8 | u128::from(*byte))
 }
 
-fn key(place: &Place) -> Key {
+fn key(place: &RingKey) -> Key {
     Key::from(place.key.as_ref())
 }
 
@@ -71,7 +71,7 @@ impl PartitionTree {
     }
 
     /// Returns `true` if the key is marked dirty, or if its entry in the tree matches `record`.
-    pub fn agrees(&self, place: &Place, record: Option<&Record>) -> bool {
+    pub fn agrees(&self, place: &RingKey, record: Option<&Record>) -> bool {
         if self.marked.contains(place) {
             return true;
         }
@@ -86,13 +86,13 @@ impl PartitionTree {
 impl Server {
     /// Marks a key dirty in its partition's tree, if that tree exists.
     #[inline]
-    pub(super) fn mark_dirty(&mut self, place: &Place) {
+    pub(super) fn mark_dirty(&mut self, place: &RingKey) {
         if !self.trees.is_empty() {
             self.mark_in_tree(place);
         }
     }
 
-    fn mark_in_tree(&mut self, place: &Place) {
+    fn mark_in_tree(&mut self, place: &RingKey) {
         if self.breaks(Mutant::Unmarked) {
             return;
         }
@@ -104,7 +104,7 @@ impl Server {
 
     /// Returns `true` unless the key's Merkle tree exists and has an entry that is neither dirty nor equal to
     /// `record`.
-    pub fn tree_agrees(&self, place: &Place, record: Option<&Record>) -> bool {
+    pub fn tree_agrees(&self, place: &RingKey, record: Option<&Record>) -> bool {
         let Some(view) = &self.view else { return true };
         let part = view.ring.part(place.hash) as u32;
         self.trees.get(&part).is_none_or(|it| it.agrees(place, record))
@@ -154,24 +154,30 @@ impl Server {
         self.send_spots(cx, with, spots);
     }
 
-    fn spot(&mut self, disk: &Disk, part: u32, level: u32, index: u32) -> Option<Spot> {
+    fn spot(&mut self, disk: &Disk, part: u32, level: u32, index: u32) -> Option<MerkleNode> {
         let hash = truncate(self.tree(disk, part)?.node(level as usize, index as usize)?);
-        Some(Spot { part, level, index, hash })
+        Some(MerkleNode { part, level, index, hash })
     }
 
-    fn send_spots(&self, cx: &mut Cx<'_, Node>, to: NodeId, spots: Vec<Spot>) {
+    fn send_spots(&self, cx: &mut Cx<'_, Node>, to: NodeId, spots: Vec<MerkleNode>) {
         if !spots.is_empty() {
             cx.remark("hashes", spots.len() as u64);
             cx.send(to, Msg::Compare { made: self.view().made, spots: spots.into() });
         }
     }
 
-    pub(super) fn on_compare(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, made: u32, spots: &[Spot]) {
+    pub(super) fn on_compare(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        from: NodeId,
+        made: u32,
+        spots: &[MerkleNode],
+    ) {
         if made != self.view().made {
             return; // the two nodes use different rings
         }
         let mut below = Vec::new();
-        for Spot { part, level, index, hash } in spots {
+        for MerkleNode { part, level, index, hash } in spots {
             let Some(tree) = self.tree(cx.disk(), *part) else { continue };
             let Some(own) = tree.node(*level as usize, *index as usize) else { continue };
             if truncate(own) == *hash {
@@ -199,17 +205,17 @@ impl Server {
         from: NodeId,
         made: u32,
         (part, leaf): (u32, u32),
-        keys: &[(Place, u128)],
+        keys: &[(RingKey, u128)],
     ) {
         if made != self.view().made {
             return;
         }
-        let remote: SortedMap<&Place, u128> = keys.iter().map(|(place, hash)| (place, *hash)).collect();
+        let remote: SortedMap<&RingKey, u128> = keys.iter().map(|(place, hash)| (place, *hash)).collect();
         let Some(tree) = self.tree(cx.disk(), part).filter(|it| (leaf as usize) < it.shape().leaves()) else {
             return;
         };
         let own = tree.keys(leaf, leaf + 1).filter_map(|(key, hash)| Some((place(key)?, truncate(hash))));
-        let own: SortedMap<Place, u128> = own.collect();
+        let own: SortedMap<RingKey, u128> = own.collect();
         let differing = own.iter().filter(|(place, hash)| remote.get(place) != Some(hash)).map(|it| it.0);
         let lacking = remote.keys().copied().filter(|it| !own.contains_key(it));
         for place in differing.chain(lacking) {
@@ -231,10 +237,10 @@ impl Server {
     }
 }
 
-/// Converts a tree key back into a [`Place`].
-fn place(key: &Key) -> Option<Place> {
+/// Converts a tree key back into a [`RingKey`].
+fn place(key: &Key) -> Option<RingKey> {
     match key {
-        Key::Bytes(bytes, _) => std::str::from_utf8(bytes).ok().map(|it| Place::of(it.into())),
+        Key::Bytes(bytes, _) => std::str::from_utf8(bytes).ok().map(|it| RingKey::of(it.into())),
         _ => None,
     }
 }

@@ -8,7 +8,7 @@ use distlab_sim::Hashed;
 
 use super::writes::{PendingWrite, Placements};
 use super::*;
-use crate::dynamo::message::{Answer, Ask};
+use crate::dynamo::message::{Answer, ClientRequest};
 
 /// A write on the fast path, which the coordinator has stored and sent to all other owners.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -23,7 +23,7 @@ pub struct FastWrite {
 }
 
 /// Returns the number of owners that must store a write when there are no substitutes.
-fn required_acks(ask: &Ask) -> usize {
+fn required_acks(ask: &ClientRequest) -> usize {
     ask.quorum.w.max(ask.quorum.pw) as usize
 }
 
@@ -43,7 +43,7 @@ impl Server {
     /// Returns the placement of the key if the fast path applies: no membership change is in progress, all
     /// nodes are reachable, this node is an owner, and the owners suffice for the quorum.
     #[inline]
-    pub(super) fn fast_path_placement(&self, own: NodeId, ask: &Ask) -> Option<Placement> {
+    pub(super) fn fast_path_placement(&self, own: NodeId, ask: &ClientRequest) -> Option<Placement> {
         let view = self.view();
         if view.next.is_some() || !self.down.0.is_empty() {
             return None;
@@ -58,7 +58,7 @@ impl Server {
         &mut self,
         cx: &mut Cx<'_, Node>,
         asker: Requester,
-        ask: Arc<Ask>,
+        ask: Arc<ClientRequest>,
         home: Placement,
     ) {
         let (packet, answer) = self.prepare_write(cx, &ask);
@@ -104,7 +104,7 @@ impl Server {
 
 /// Returns the value of [`Server::told`] for an acknowledged write.
 #[inline]
-pub(super) fn acknowledged(ask: &Ask, packet: &Packet) -> Option<(Place, Dot, u32)> {
+pub(super) fn acknowledged(ask: &ClientRequest, packet: &Packet) -> Option<(RingKey, Dot, u32)> {
     let name = ask.request().or_else(|| packet.siblings.by_dot().first().map(|it| it.name()))?;
     Some((packet.place.clone(), name, ask.quorum.w))
 }

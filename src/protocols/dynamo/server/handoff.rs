@@ -168,7 +168,7 @@ impl Server {
     }
 
     /// Writes the hint back, or deletes it if no owner needs it anymore.
-    fn write_or_drop_hint(&self, cx: &mut Cx<'_, Node>, place: &Place, hint: Hint) {
+    fn write_or_drop_hint(&self, cx: &mut Cx<'_, Node>, place: &RingKey, hint: Hint) {
         if !hint.owners.is_empty() {
             return cx.write(Write::Hint(place.clone(), Some(hint)));
         }
@@ -189,7 +189,7 @@ impl Server {
     /// window.
     pub(super) fn on_window_expired(&mut self, cx: &mut Cx<'_, Node>, owner: NodeId) {
         let hints = cx.disk().hints.clone();
-        let is_for_owner = |(_, hint): &(&Place, &Hint)| hint.owners.contains(&owner);
+        let is_for_owner = |(_, hint): &(&RingKey, &Hint)| hint.owners.contains(&owner);
         if !self.down.has(owner) {
             self.away.remove(&owner);
             if hints.iter().any(|it| is_for_owner(&it)) {
@@ -214,7 +214,7 @@ impl Server {
 
     /// Returns `true` if the server may drop an undelivered hint: the hint window has expired, or `owner` no
     /// longer owns the key.
-    pub fn may_drop_hint(&self, owner: NodeId, place: &Place) -> bool {
+    pub fn may_drop_hint(&self, owner: NodeId, place: &RingKey) -> bool {
         let owns =
             self.view.as_ref().is_some_and(|it| it.ring.owners(it.ring.part(place.hash)).contains(&owner));
         !owns || self.away.get(&owner) == Some(&true)

@@ -25,7 +25,7 @@ use super::disk::{Disk, Record, Write};
 use super::members::{Fact, Topic, View};
 use super::message::{Call, Msg, Packet, Reply, Timer};
 use super::reach::Unreachable;
-use super::ring::Place;
+use super::ring::RingKey;
 use super::{GOSSIP, Node, Nodes, Table};
 use crate::gossip::{self, Style};
 
@@ -90,7 +90,7 @@ pub struct Server {
     /// The last write that the server acknowledged: its key, request ID and W. Only the invariant monitor
     /// reads it.
     #[serde(default)]
-    pub told: Option<(Place, Dot, u32)>,
+    pub told: Option<(RingKey, Dot, u32)>,
 }
 
 impl Server {
@@ -242,15 +242,15 @@ impl Server {
                 Reply::Done
             }
             Call::Send { key, to } => {
-                let place = Place::of(key);
+                let place = RingKey::of(key);
                 let siblings = held(cx.disk(), &place);
                 let packet = Packet::to_store(place, siblings);
                 cx.send(to, Msg::Store { request: 0, packet, copy: true, hints: None });
                 Reply::Done
             }
-            Call::Reap { key } => self.reap(cx, Place::of(key)),
+            Call::Reap { key } => self.reap(cx, RingKey::of(key)),
             Call::Owners { key } => {
-                Reply::Owners { nodes: Placement::of(self.view().reads(), &Place::of(key), 0).order() }
+                Reply::Owners { nodes: Placement::of(self.view().reads(), &RingKey::of(key), 0).order() }
             }
             Call::Compare { with } => {
                 self.compare(cx, with);
@@ -299,7 +299,7 @@ impl Server {
 
     /// Marks a key dirty after its replica has changed. `count` is the new number of siblings.
     #[inline]
-    fn on_replica_changed(&mut self, cx: &mut Cx<'_, Node>, place: &Place, count: usize) {
+    fn on_replica_changed(&mut self, cx: &mut Cx<'_, Node>, place: &RingKey, count: usize) {
         if count >= MANY_SIBLINGS {
             cx.note("siblings", count as u64);
         }
@@ -366,7 +366,7 @@ impl Server {
 
     /// Moves the remaining replica and hint of a key to the current epoch, after some of the key's dots were
     /// forgotten.
-    fn move_to_current_epoch(&self, cx: &mut Cx<'_, Node>, place: &Place) {
+    fn move_to_current_epoch(&self, cx: &mut Cx<'_, Node>, place: &RingKey) {
         let disk = cx.disk();
         let turn = disk.turn;
         let copy = disk.record(place).filter(|it| it.turn != turn).cloned();
@@ -391,7 +391,7 @@ impl Server {
 }
 
 /// Returns all versions of a key that a node stores, in its replica and in its hint.
-pub(super) fn held(disk: &Disk, place: &Place) -> Siblings {
+pub(super) fn held(disk: &Disk, place: &RingKey) -> Siblings {
     merge_records([disk.record(place), disk.hints.get(place).map(|it| &it.record)])
 }
 

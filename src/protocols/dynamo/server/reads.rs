@@ -2,7 +2,7 @@
 use super::writes::PendingWrite;
 use super::*;
 use crate::dynamo::config::Repair;
-use crate::dynamo::message::{Answer, Ask};
+use crate::dynamo::message::{Answer, ClientRequest};
 
 /// A read that the server coordinates.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -35,7 +35,7 @@ impl PendingRead {
         self.answers.get(1).or(self.answers.first()).map_or(coordinator, |it| it.0)
     }
 
-    fn is_enough(&self, ask: &Ask) -> bool {
+    fn is_enough(&self, ask: &ClientRequest) -> bool {
         let owners = self.home.owners();
         let primaries = self.answers.iter().filter(|it| owners.contains(&it.0)).count();
         self.answers.len() >= ask.quorum.r as usize && primaries >= ask.quorum.pr as usize
@@ -44,7 +44,7 @@ impl PendingRead {
 
 impl Server {
     /// Coordinates a read.
-    pub(super) fn read(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<Ask>) {
+    pub(super) fn read(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<ClientRequest>) {
         let home = Placement::of(self.view().reads(), &ask.place, ask.quorum.n);
         let reading = PendingRead { home, asked: Vec::new(), answers: Vec::new(), told: false };
         self.count += 1;
@@ -133,7 +133,7 @@ impl Server {
         &mut self,
         cx: &mut Cx<'_, Node>,
         asker: Requester,
-        ask: Arc<Ask>,
+        ask: Arc<ClientRequest>,
         reading: &mut PendingRead,
     ) {
         let (siblings, fastest) = (reading.found(), reading.fastest(cx.id));
@@ -156,7 +156,7 @@ impl Server {
     }
 
     /// Sends the merged versions to each owner whose response was stale.
-    fn repair(&mut self, cx: &mut Cx<'_, Node>, ask: &Ask, reading: &PendingRead) {
+    fn repair(&mut self, cx: &mut Cx<'_, Node>, ask: &ClientRequest, reading: &PendingRead) {
         let packet = Packet::to_store(ask.place.clone(), reading.found());
         let owners = reading.home.owners();
         for (node, siblings) in reading.answers.iter().filter(|it| owners.contains(&it.0)) {

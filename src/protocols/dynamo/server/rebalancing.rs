@@ -132,11 +132,11 @@ impl Server {
         let Some(next) = view.next.as_ref().filter(|it| view.made + 1 == number && it.step >= 1) else {
             return; // the sender will retry
         };
-        let owns = |ring: &Ring, place: &Place| ring.owners(ring.part(place.hash)).contains(&from);
+        let owns = |ring: &Ring, place: &RingKey| ring.owners(ring.part(place.hash)).contains(&from);
         let records = cx.disk().copies.between(0, u64::MAX);
         let wanted = records.filter(|(place, _)| owns(&next.ring, place) && !owns(&view.ring, place));
         let packet =
-            |(place, it): (&Place, &Record)| Packet { place: place.clone(), siblings: it.siblings.clone() };
+            |(place, it): (&RingKey, &Record)| Packet { place: place.clone(), siblings: it.siblings.clone() };
         let packets = Arc::new(wanted.map(packet).collect());
         cx.send(from, Msg::Contents { number, packets });
     }
@@ -160,9 +160,9 @@ impl Server {
         let (ring, lost) = (self.view().ring.clone(), self.view().lost.clone());
         self.down.0.retain(|it| ring.has(*it));
         let own = cx.id;
-        let foreign = |place: &&Place| !ring.owners(ring.part(place.hash)).contains(&own);
+        let foreign = |place: &&RingKey| !ring.owners(ring.part(place.hash)).contains(&own);
         let copies = cx.disk().copies.between(0, u64::MAX).map(|it| it.0);
-        let gone: Vec<Place> = copies.filter(foreign).cloned().collect();
+        let gone: Vec<RingKey> = copies.filter(foreign).cloned().collect();
         if !gone.is_empty() {
             for place in &gone {
                 let owners = ring.owners(ring.part(place.hash)).iter().copied();

@@ -13,7 +13,7 @@ use distlab_components::answered::{Memory, Session};
 use super::*;
 use crate::dynamo::config::Hints;
 use crate::dynamo::hints::hint_holders;
-use crate::dynamo::message::{Answer, Ask};
+use crate::dynamo::message::{Answer, ClientRequest};
 use crate::dynamo::ring::Ring;
 use crate::dynamo::server::fast_writes::FastWrite;
 use crate::dynamo::server::reads::PendingRead;
@@ -25,7 +25,7 @@ pub struct Request {
     /// The node that receives the response.
     pub asker: Requester,
     /// The client's request.
-    pub ask: Arc<Ask>,
+    pub ask: Arc<ClientRequest>,
     /// The server's role in the request, and its progress.
     pub work: Work,
     /// The nodes that have not responded yet.
@@ -45,7 +45,7 @@ pub enum Requester {
 impl Requester {
     /// Sends the response to this requester.
     #[inline]
-    pub(super) fn respond(self, cx: &mut Cx<'_, Node>, ask: &Ask, answer: Answer) {
+    pub(super) fn respond(self, cx: &mut Cx<'_, Node>, ask: &ClientRequest, answer: Answer) {
         match self {
             Self::Client => {
                 let Session { client, lane, seq } = ask.session;
@@ -96,7 +96,7 @@ pub struct Placement {
 
 impl Placement {
     /// Returns the placement of a key with at most `n` owners, or with all owners if `n` is 0.
-    pub fn of(ring: &Arc<Ring>, place: &Place, n: u32) -> Self {
+    pub fn of(ring: &Arc<Ring>, place: &RingKey, n: u32) -> Self {
         Self { ring: ring.clone(), part: ring.part(place.hash) as u32, n: owner_count(ring, n) }
     }
 
@@ -157,7 +157,7 @@ impl Involved {
 }
 
 impl Server {
-    pub(super) fn on_request(&mut self, cx: &mut Cx<'_, Node>, ask: Arc<Ask>) {
+    pub(super) fn on_request(&mut self, cx: &mut Cx<'_, Node>, ask: Arc<ClientRequest>) {
         let is_lost = self.view().lost.contains(&cx.id);
         if is_lost || ask.made < self.view().made {
             cx.send(ask.session.client, Msg::Members(self.gossip.facts.clone()));
@@ -168,12 +168,18 @@ impl Server {
     }
 
     /// Handles a request that another member has forwarded.
-    pub(super) fn on_forwarded(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, request: u64, ask: Arc<Ask>) {
+    pub(super) fn on_forwarded(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        from: NodeId,
+        request: u64,
+        ask: Arc<ClientRequest>,
+    ) {
         self.accept(cx, Requester::Member(from, request), ask);
     }
 
     /// Starts a request, unless it is a duplicate of a write.
-    fn accept(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<Ask>) {
+    fn accept(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<ClientRequest>) {
         if ask.what.writes() {
             let mut is_new = false;
             self.taken.once(0, &ask.session, Memory::All, || is_new = true);
@@ -188,7 +194,7 @@ impl Server {
     }
 
     /// Coordinates a request, or forwards it to the first reachable node of the preference list.
-    fn dispatch(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<Ask>) {
+    fn dispatch(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<ClientRequest>) {
         let own = cx.id;
         let n = ask.quorum.n;
         let owns = |ring: &Arc<Ring>| {
@@ -215,7 +221,7 @@ impl Server {
         self.await_responses(cx, self.count, request);
     }
 
-    fn coordinate(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<Ask>) {
+    fn coordinate(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<ClientRequest>) {
         if ask.what.writes() { self.write(cx, asker, ask) } else { self.read(cx, asker, ask) }
     }
 
@@ -235,7 +241,13 @@ impl Server {
     }
 
     /// Sends the response to the requester.
-    pub(super) fn answer(&self, cx: &mut Cx<'_, Node>, asker: Requester, ask: &Ask, mut answer: Answer) {
+    pub(super) fn answer(
+        &self,
+        cx: &mut Cx<'_, Node>,
+        asker: Requester,
+        ask: &ClientRequest,
+        mut answer: Answer,
+    ) {
         if let Answer::Unavailable { spread, .. } = &mut answer {
             // The write may have been executed by a node that timed out earlier, or by this node before a
             // crash.
@@ -245,7 +257,7 @@ impl Server {
     }
 
     /// Returns the placement of the key on each ring that receives writes.
-    pub(super) fn homes(&self, ask: &Ask) -> Placements {
+    pub(super) fn homes(&self, ask: &ClientRequest) -> Placements {
         let mut homes = Placements::new();
         for ring in self.view().writes() {
             homes.push(Placement::of(ring, &ask.place, ask.quorum.n));

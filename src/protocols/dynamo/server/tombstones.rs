@@ -16,10 +16,10 @@ use super::*;
 /// earlier one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Tombstones {
-    young: SortedSet<Place>,
-    old: SortedSet<Place>,
+    young: SortedSet<RingKey>,
+    old: SortedSet<RingKey>,
     /// For each tombstone that is proposed for removal, the members that have agreed.
-    agreed: SortedMap<Place, SortedSet<NodeId>>,
+    agreed: SortedMap<RingKey, SortedSet<NodeId>>,
     /// Whether [`Timer::Grace`] is armed.
     is_timed: bool,
 }
@@ -34,7 +34,7 @@ impl Server {
     }
 
     /// Starts the grace period for a key that has just been deleted.
-    pub(super) fn track_tombstone(&mut self, cx: &mut Cx<'_, Node>, place: &Place) {
+    pub(super) fn track_tombstone(&mut self, cx: &mut Cx<'_, Node>, place: &RingKey) {
         if self.config.grace.is_some() {
             self.tombstones.old.remove(place);
             self.tombstones.young.insert(place.clone());
@@ -106,7 +106,7 @@ impl Server {
 
     /// Returns `true` if a request for the key is in progress. It could still write or repair with an old
     /// version.
-    fn is_busy_with(&self, place: &Place) -> bool {
+    fn is_busy_with(&self, place: &RingKey) -> bool {
         self.requests.any(|_, it| it.ask.place == *place)
     }
 
@@ -143,7 +143,7 @@ impl Server {
     }
 
     /// Removes a tombstone at the user's request, even if other nodes do not have it yet.
-    pub(super) fn reap(&mut self, cx: &mut Cx<'_, Node>, place: Place) -> Reply {
+    pub(super) fn reap(&mut self, cx: &mut Cx<'_, Node>, place: RingKey) -> Reply {
         let record = cx.disk().record(&place).filter(|it| it.siblings.is_deleted());
         let Some(siblings) = record.map(|it| it.siblings.clone()) else {
             return Reply::Refused { reason: "the key is not deleted".into() };

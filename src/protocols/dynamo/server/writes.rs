@@ -13,7 +13,7 @@ use super::fast_writes::acknowledged;
 use super::requests::Involved;
 use super::*;
 use crate::dynamo::config::Quorum;
-use crate::dynamo::message::{Answer, Ask};
+use crate::dynamo::message::{Answer, ClientRequest};
 
 /// The placements of a key: one, or two during a membership change.
 pub type Placements = SmallVec<[Placement; 1]>;
@@ -79,7 +79,7 @@ impl QuorumRule {
 
 impl Server {
     /// Coordinates a write.
-    pub(super) fn write(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<Ask>) {
+    pub(super) fn write(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<ClientRequest>) {
         let homes = self.homes(&ask);
         let mut involved = self.involved(cx.id, &homes);
         if !involved.all().contains(&cx.id) {
@@ -98,7 +98,11 @@ impl Server {
 
     /// Assigns a dot to a write, unless it already has one. Returns the versions to store and the response
     /// for the client.
-    pub(super) fn prepare_write(&self, cx: &Cx<'_, Node>, ask: &Ask) -> (Arc<Hashed<Packet>>, Answer) {
+    pub(super) fn prepare_write(
+        &self,
+        cx: &Cx<'_, Node>,
+        ask: &ClientRequest,
+    ) -> (Arc<Hashed<Packet>>, Answer) {
         let disk = cx.disk();
         let held = [disk.record(&ask.place), disk.hints.get(&ask.place).map(|it| &it.record)];
         let has_seen =
@@ -123,7 +127,7 @@ impl Server {
         &self,
         held: [Option<&Record>; 2],
         request: Dot,
-        ask: &Ask,
+        ask: &ClientRequest,
     ) -> (Dot, Stamp, Siblings) {
         let held = merge_records(held);
         if let Some(it) = held.versions().iter().find(|it| it.request == Some(request)) {
@@ -138,7 +142,7 @@ impl Server {
     }
 
     /// Creates the version for a new write, with the next dot of this node.
-    fn version(&self, cx: &Cx<'_, Node>, held: [Option<&Record>; 2], ask: &Ask) -> Arc<Version> {
+    fn version(&self, cx: &Cx<'_, Node>, held: [Option<&Record>; 2], ask: &ClientRequest) -> Arc<Version> {
         let (disk, [copy, hint], seen) = (cx.disk(), held, ask.what.seen());
         let actor = disk.actor(cx.id, copy.or(hint).map_or(disk.turn, |it| it.turn));
         let issued = copy.map_or(0, |it| it.last(actor)).max(hint.map_or(0, |it| it.last(actor)));
@@ -152,7 +156,13 @@ impl Server {
 
     /// Creates a version with a vector clock or a timestamp, or with the wrong context of
     /// [`Mutant::OneClock`].
-    fn stamped(&self, cx: &Cx<'_, Node>, held: [Option<&Record>; 2], ask: &Ask, dot: Dot) -> Version {
+    fn stamped(
+        &self,
+        cx: &Cx<'_, Node>,
+        held: [Option<&Record>; 2],
+        ask: &ClientRequest,
+        dot: Dot,
+    ) -> Version {
         let rule = self.config.versions;
         let now = if rule == Rule::Timestamp { cx.now() } else { 0 };
         let context = if self.breaks(Mutant::OneClock) {
@@ -168,7 +178,7 @@ impl Server {
         &mut self,
         cx: &mut Cx<'_, Node>,
         asker: Requester,
-        ask: Arc<Ask>,
+        ask: Arc<ClientRequest>,
         writing: PendingWrite,
         involved: Involved,
     ) {
@@ -275,7 +285,7 @@ impl Server {
         }
     }
 
-    pub(super) fn quorum_rule(&self, ask: &Ask) -> QuorumRule {
+    pub(super) fn quorum_rule(&self, ask: &ClientRequest) -> QuorumRule {
         QuorumRule { quorum: ask.quorum, sloppy: self.config.sloppy, twice: self.breaks(Mutant::CountTwice) }
     }
 

@@ -7,7 +7,7 @@ use distlab_components::content::Content;
 use distlab_sim::Effect;
 
 use super::*;
-use crate::gfs::message::{Part, Stock};
+use crate::gfs::message::{InstalledReplicas, Part};
 
 /// The calls that the caller must make next, each with its node.
 type Forwarded = Vec<(NodeId, Call)>;
@@ -23,7 +23,7 @@ impl Master {
         let chunk_size = self.config.chunk_size;
         for (server, parts) in self.create_files(cx, files, servers) {
             let replicas = parts.iter().flat_map(|it| it.replicas(chunk_size)).collect();
-            cx.send_at_once(server, Msg::Stock(Arc::new(Stock(replicas))));
+            cx.send_at_once(server, Msg::Stock(Arc::new(InstalledReplicas(replicas))));
         }
     }
 

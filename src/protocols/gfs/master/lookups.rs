@@ -6,7 +6,9 @@ use distlab_components::answered::Session;
 use distlab_components::locks::{Mode, Prevention};
 
 use super::*;
-use crate::gfs::message::{Answer, Ask, Chunk, Found, Located, Lookup, Purpose, Tag, Told};
+use crate::gfs::message::{
+    Answer, Chunk, Found, Located, Lookup, NamespaceRequest, NamespaceResponse, Purpose, Tag,
+};
 use crate::gfs::names::{Change, Name, Verb, locks};
 
 /// A client request that holds or waits for namespace locks.
@@ -28,7 +30,7 @@ pub struct Request {
 #[serde(rename = "What", rename_all = "snake_case")]
 enum RequestBody {
     Lookup(Arc<Lookup>),
-    Names(Arc<Ask>),
+    Names(Arc<NamespaceRequest>),
 }
 
 impl RequestBody {
@@ -52,7 +54,7 @@ impl Master {
         self.lock_and_start(cx, from, RequestBody::Lookup(lookup), &locks);
     }
 
-    pub(super) fn on_ask(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, ask: Arc<Ask>) {
+    pub(super) fn on_ask(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, ask: Arc<NamespaceRequest>) {
         if self.names.has_done(&session(from, ask.tag)) {
             return self.respond(cx, from, ask.tag, Answer::Done);
         }
@@ -112,7 +114,7 @@ impl Master {
     }
 
     /// Executes a namespace operation, responds to the client, and releases the locks.
-    fn execute(&mut self, cx: &mut Cx<'_, Node>, number: u64, from: NodeId, ask: &Ask) {
+    fn execute(&mut self, cx: &mut Cx<'_, Node>, number: u64, from: NodeId, ask: &NamespaceRequest) {
         let answer = match (&ask.verb, self.names.check(&ask.verb)) {
             (_, Err(reason)) => Answer::Refused(reason),
             (Verb::List { path }, Ok(())) => Answer::Names(self.names.list(path).unwrap_or_default()),
@@ -128,7 +130,7 @@ impl Master {
 
     fn respond(&mut self, cx: &mut Cx<'_, Node>, to: NodeId, tag: Tag, answer: Answer) {
         let logged = self.applied_index(cx);
-        self.send_when_committed(cx, to, Msg::Told(Arc::new(Told { tag, logged, answer })));
+        self.send_when_committed(cx, to, Msg::Told(Arc::new(NamespaceResponse { tag, logged, answer })));
     }
 
     /// Revokes the leases on all chunks below `path`, and blocks new ones until the snapshot, deletion or

@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use distlab_components::locks::LockTable;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, Chunked, Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
+use distlab_sim::{Chunked, Cx, Ghost, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
 pub use leases::Lease;
 use leases::{GrantRound, PendingWrite};
 pub use log::MAX_LOG_RECORDS;
@@ -34,7 +34,7 @@ use smallvec::SmallVec;
 use super::Node;
 use super::config::{Config, LogKind, Mutant};
 use super::disk::{Disk, Journal, Write};
-use super::message::{Call, Msg, Place, Reply, Timer};
+use super::message::{Call, Msg, NodeLocation, Reply, Timer};
 use super::names::{Handle, Names, Reason, Record};
 
 /// A master or a shadow master. All fields except `config` and `servers` are volatile; the operation log is
@@ -45,7 +45,7 @@ pub struct Master {
     /// The static configuration.
     pub config: Arc<Config>,
     /// The initial chunkservers.
-    pub servers: Vec<Place>,
+    pub servers: Vec<NodeLocation>,
     /// `true` on the master, `false` on a shadow.
     #[serde(default)]
     pub leads: bool,
@@ -125,7 +125,7 @@ pub struct Master {
 
 impl Master {
     /// Creates a master that has not started yet.
-    pub fn new(config: Arc<Config>, servers: Vec<Place>) -> Self {
+    pub fn new(config: Arc<Config>, servers: Vec<NodeLocation>) -> Self {
         Self {
             config,
             servers,
@@ -359,7 +359,7 @@ impl Master {
         self.update_priority(handle);
     }
 
-    fn location(&self, node: NodeId) -> Place {
-        Place { node, rack: self.known.get(&node).map_or(0, |it| it.rack) }
+    fn location(&self, node: NodeId) -> NodeLocation {
+        NodeLocation { node, rack: self.known.get(&node).map_or(0, |it| it.rack) }
     }
 }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, Cx, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Work};
+use distlab_sim::{Cx, Ghost, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Work};
 use heartbeat::IncomingClone;
 pub use mutations::PrimaryState;
 

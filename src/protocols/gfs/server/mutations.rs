@@ -10,7 +10,7 @@
 //! The failed attempt leaves a copy of the record on some replicas and a hole on the others.
 use super::*;
 use crate::gfs::config::{Ack, Mutant};
-use crate::gfs::message::{Apply, Commit, Ended, Whole};
+use crate::gfs::message::{Apply, ClientWrite, Commit, Ended};
 
 /// The state of the primary of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -67,7 +67,7 @@ struct Mutation {
     at: u64,
     /// The data, or `None` to pad the chunk to its full size.
     data: Option<(DataId, Content)>,
-    by: Option<Whole>,
+    by: Option<ClientWrite>,
     asker: Option<(NodeId, Tag)>,
 }
 

@@ -4,7 +4,7 @@
 use distlab_sim::SortedSet;
 
 use super::*;
-use crate::gfs::{Call, Found, Located, Lookup, Place, Purpose, Tag, Verb};
+use crate::gfs::{Call, Found, Located, Lookup, NodeLocation, Purpose, Tag, Verb};
 use crate::map_reduce::job::{Input, Output};
 
 /// The lane in the tags of the coordinator's own chunk lookups. Its embedded client never uses this lane.
@@ -145,7 +145,7 @@ impl Coordinator {
             return;
         }
         if let Found::Chunk(chunk) = &located.found {
-            let machine = |it: &Place| self.config.machine(it.node).map(|it| it as u32);
+            let machine = |it: &NodeLocation| self.config.machine(it.node).map(|it| it as u32);
             let machines = chunk.members.iter().filter_map(machine).collect();
             job_state.set_input_locations(task, machines, &self.racks);
         }

@@ -5,8 +5,8 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Chunked, NodeId, OpId, Reading, SortedMap, SortedSet, Time};
 
 use crate::map_reduce::config::{Config, Mutant};
-use crate::map_reduce::hashed::{Kept, MapEventLog, Submitted};
-use crate::map_reduce::job::Made;
+use crate::map_reduce::hashed::{MapEventLog, StoredOutputs, Submitted};
+use crate::map_reduce::job::MapOutputId;
 use crate::map_reduce::machine::FetchedOutputs;
 use crate::map_reduce::message::{
     Attempt, AttemptId, AttemptStatus, Decided, Ended, Failure, Kind, MapEvent, RATE_INTERVAL, Row, Summary,
@@ -58,7 +58,7 @@ pub struct JobState {
     #[serde(default)]
     pub(super) covered: [bool; 2],
     /// For each machine, the winning map outputs that it stores.
-    pub kept: Vec<Arc<Kept>>,
+    pub kept: Vec<Arc<StoredOutputs>>,
     /// The log of map events.
     pub news: MapEventLog,
     /// For each kind, the total duration and the number of winning attempts.
@@ -94,7 +94,7 @@ pub enum Phase {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Task {
     /// The winning attempt, or `None` if the task is not done.
-    pub winner: Option<Won>,
+    pub winner: Option<WinningAttempt>,
     /// Number of attempts started.
     attempts: u32,
     /// Number of times that the task's counters were added to the job's.
@@ -109,7 +109,8 @@ pub struct Task {
 
 /// The winning attempt of a task.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Won {
+#[serde(rename = "Won")]
+pub struct WinningAttempt {
     /// The ID of the attempt.
     pub id: AttemptId,
     /// Number of the attempt among those of its task, from 1.
@@ -359,7 +360,7 @@ impl JobState {
         let LiveAttempt { attempt: Attempt { id, kind, task, number, .. }, row, machine, .. } = live;
         self.record_end(row, AttemptStatus::Done, now);
         let known = self.task_mut(kind, task);
-        known.winner = Some(Won { id, number, row, machine, from: ended.from.clone() });
+        known.winner = Some(WinningAttempt { id, number, row, machine, from: ended.from.clone() });
         known.counter = number;
         if known.counted == 0 || config.breaks(Mutant::CountAgain) {
             known.counted += 1; // counters are added once, even if the task is re-executed
@@ -390,7 +391,7 @@ impl JobState {
             self.read[distance] += bytes;
         }
         let kept = Arc::make_mut(&mut self.kept[machine as usize]);
-        kept.push(era, Made { task, attempt: number });
+        kept.push(era, MapOutputId { task, attempt: number });
         self.news.push(MapEvent::Made { machine, era });
         if self.left(Kind::Map) == 0 {
             self.news.push(MapEvent::All);
@@ -426,7 +427,7 @@ impl JobState {
             if let Some(own) = self.rows.get_mut(place as usize) {
                 *own = *row;
             }
-            self.reduces[*reduce as usize].winner = Some(Won { row: place, ..won.clone() });
+            self.reduces[*reduce as usize].winner = Some(WinningAttempt { row: place, ..won.clone() });
             for (map, task) in (0..).zip(&mut self.maps).filter(|it| it.1.counted == 0) {
                 let made = won.from.iter().flat_map(|it| it.iter()).find(|it| it.task == map);
                 (task.counted, task.counter) = (1, made.map_or(1, |it| it.attempt));
@@ -501,7 +502,7 @@ impl JobState {
         number: u32,
         machine: usize,
         seen: u32,
-    ) -> (u32, Arc<Kept>, Option<MapEventLog>) {
+    ) -> (u32, Arc<StoredOutputs>, Option<MapEventLog>) {
         let news = (self.news.len() != seen as usize).then(|| self.news.clone());
         (number, self.kept[machine].clone(), news)
     }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Reading, SortedMap, Span, Status};
 use files::FileOp;
-pub use job_state::{JobState, LiveAttempt, Phase, Task, Won};
+pub use job_state::{JobState, LiveAttempt, Phase, Task, WinningAttempt};
 
 use super::config::{Config, Mutant};
 use super::hashed::Submitted;

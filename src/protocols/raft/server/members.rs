@@ -231,7 +231,7 @@ impl Server {
             return cx.reply_at_once(op, Reply::Refused { reason: reason.into() });
         }
         if new_learners.iter().any(|it| target.voters.contains(it)) {
-            let reason = "nobody can be voter and learner at once".into();
+            let reason = "a server cannot be both a voter and a learner".into();
             return cx.reply_at_once(op, Reply::Refused { reason });
         }
         let changes = current.changes_to(&target.voters, &new_learners);
@@ -271,7 +271,7 @@ impl Server {
         if self.transfer.is_some() {
             Some("leadership is being handed over")
         } else if (uncommitted || leader.change.is_some()) && !self.breaks(Mutant::SecondChange) {
-            Some("a change of the configuration is under way")
+            Some("a configuration change is in progress")
         } else if disk.log.term_at(self.commit) != Some(disk.term) && !self.breaks(Mutant::ChangeBeforeCommit)
         {
             Some("nothing of this term is committed yet")

@@ -25,9 +25,9 @@ impl Server {
             return self.redirect(cx, Requester::Operation(op));
         }
         let problem = match () {
-            () if to == cx.id => "it leads already",
+            () if to == cx.id => "it is already the leader",
             () if !self.voters().contains(to) => "the successor has no vote",
-            () if self.transfer.is_some() => "a transfer is under way",
+            () if self.transfer.is_some() => "a leadership transfer is in progress",
             () => "",
         };
         if !problem.is_empty() {

@@ -153,7 +153,7 @@ impl Server {
                 cx.lift(&DETECTOR, |cx| self.detector.on_message(cx, from, msg));
                 self.serve_waiting(cx);
             }
-            _ => cx.note("question to a server", 0),
+            _ => cx.note("unexpected request", 0),
         }
     }
 
@@ -175,7 +175,7 @@ impl Server {
                 self.send_to_service(cx, configuration::Msg::TestAndSet { value, op: Some(op) });
             }
             Call::TestAndSet { .. } => {
-                cx.reply_at_once(op, Reply::Refused { reason: "nobody decides".into() })
+                cx.reply_at_once(op, Reply::Refused { reason: "the configuration has no voters".into() })
             }
             _ => cx.reply_at_once(op, Reply::Refused { reason: "not a client".into() }),
         }

@@ -30,7 +30,7 @@ impl Server {
             return self.serve_waiting(cx); // the lease may have changed
         }
         let Some(office) = &self.office else { return };
-        let is_suspected = |it: &Member| self.detector.standing(*it) != detector::Standing::Up;
+        let is_suspected = |it: &Member| self.detector.standing(*it) != detector::PeerStatus::Up;
         let serving = &office.told.config.serving;
         if office.at.is_none_or(|at| at == 0) || !is_suspected(&serving[0]) {
             return;
@@ -55,7 +55,7 @@ impl Server {
         };
         let own = Member { node: cx.id, incarnation: cx.disk().own().incarnation };
         let others = office.told.config.serving.iter().filter(|it| **it != own);
-        let up = others.filter(|it| self.detector.standing(**it) == detector::Standing::Up);
+        let up = others.filter(|it| self.detector.standing(**it) == detector::PeerStatus::Up);
         let survivors = [own].into_iter().chain(up.copied()).collect();
         self.continue_with(cx, value.saturating_add(1), survivors);
     }

@@ -12,7 +12,7 @@ use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
 use serde::ser::Error as _;
 
-use super::{Here, Next};
+use super::{MachineInfo, Next};
 use crate::shared_memory::diff::Diff;
 use crate::shared_memory::memory::{Frame, Memory};
 
@@ -135,7 +135,7 @@ impl Foreign {
     }
 
     /// Runs the program until it yields, and records its input.
-    pub(super) fn run(&mut self, memory: &mut Memory, here: Here) -> Next {
+    pub(super) fn run(&mut self, memory: &mut Memory, here: MachineInfo) -> Next {
         if !memory.is_recorded() {
             let (first, page_size) = memory.record();
             self.told = ReplayLog { page_size, first, ..ReplayLog::default() };
@@ -162,7 +162,7 @@ impl Foreign {
     }
 
     /// Creates a new instance, and replays the record to it.
-    fn replay(&self, here: Here) -> Option<Box<dyn Behavior>> {
+    fn replay(&self, here: MachineInfo) -> Option<Box<dyn Behavior>> {
         let mut live = (origin()?.make)(&self.kind, &self.given, here)?;
         let ReplayLog { page_size, first, calls, .. } = &self.told;
         let mut recorded = ReplayMemory { page_size: *page_size as usize, pages: first.clone(), left: 0 };

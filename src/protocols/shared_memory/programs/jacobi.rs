@@ -10,7 +10,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Time, Value};
 
-use super::{Here, Next, fault, part_of};
+use super::{MachineInfo, Next, fault, part_of};
 use crate::shared_memory::memory::Memory;
 
 /// The parameters and state of the program.
@@ -50,7 +50,7 @@ enum Stage {
 }
 
 impl Jacobi {
-    pub(super) fn run(&mut self, memory: &mut Memory, here: Here) -> Next {
+    pub(super) fn run(&mut self, memory: &mut Memory, here: MachineInfo) -> Next {
         let row = self.columns * 4;
         let (first, end) = here.share(self.rows);
         // Exclude the fixed border rows.

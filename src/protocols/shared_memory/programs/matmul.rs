@@ -4,7 +4,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Time, Value};
 
-use super::{Here, Next, read_integers, write_integers};
+use super::{MachineInfo, Next, read_integers, write_integers};
 use crate::shared_memory::memory::Memory;
 
 /// The parameters and state of the program.
@@ -34,7 +34,7 @@ pub struct Matmul {
 }
 
 impl Matmul {
-    pub(super) fn run(&mut self, memory: &mut Memory, here: Here) -> Next {
+    pub(super) fn run(&mut self, memory: &mut Memory, here: MachineInfo) -> Next {
         loop {
             if let Err(next) = self.step(memory, here) {
                 return next;
@@ -42,7 +42,7 @@ impl Matmul {
         }
     }
 
-    fn step(&mut self, memory: &mut Memory, here: Here) -> Result<(), Next> {
+    fn step(&mut self, memory: &mut Memory, here: MachineInfo) -> Result<(), Next> {
         let (size, (first, end)) = (self.size, here.share(self.size));
         let number = first + self.done;
         if self.meets {

@@ -11,7 +11,7 @@ mod quicksort;
 mod sum;
 mod tsp;
 
-pub use distlab_components::foreign::{Here, Next};
+pub use distlab_components::foreign::{MachineInfo, Next};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 pub use foreign::{Change as RemoteChange, Foreign};
@@ -24,6 +24,8 @@ pub use tsp::Tsp;
 use super::memory::Memory;
 
 // Former names, which keep working.
+#[doc(hidden)]
+pub use self::MachineInfo as Here;
 #[doc(hidden)]
 pub use self::RemoteChange as ToldChange;
 
@@ -47,7 +49,7 @@ pub enum Program {
 
 impl Program {
     /// Runs the program until it yields.
-    pub fn run(&mut self, memory: &mut Memory, here: Here) -> Next {
+    pub fn run(&mut self, memory: &mut Memory, here: MachineInfo) -> Next {
         match self {
             Self::Jacobi(it) => it.run(memory, here),
             Self::Matmul(it) => it.run(memory, here),

@@ -3,7 +3,7 @@
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Time, Value};
 
-use super::{Here, Next, part_of, read_integers, write_integers};
+use super::{MachineInfo, Next, part_of, read_integers, write_integers};
 use crate::shared_memory::memory::Memory;
 
 /// Time for which an idle machine waits before it polls the stack again.
@@ -58,7 +58,7 @@ enum Stage {
 }
 
 impl Quicksort {
-    pub(super) fn run(&mut self, memory: &mut Memory, _: Here) -> Next {
+    pub(super) fn run(&mut self, memory: &mut Memory, _: MachineInfo) -> Next {
         loop {
             if let Err(next) = self.step(memory) {
                 return next;

@@ -2,7 +2,7 @@
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
-use super::{Here, Next, part_of, read_integers, write_integers};
+use super::{MachineInfo, Next, part_of, read_integers, write_integers};
 use crate::shared_memory::memory::Memory;
 
 /// Number of values read in one access.
@@ -40,7 +40,7 @@ enum Stage {
 }
 
 impl Sum {
-    pub(super) fn run(&mut self, memory: &mut Memory, here: Here) -> Next {
+    pub(super) fn run(&mut self, memory: &mut Memory, here: MachineInfo) -> Next {
         loop {
             if let Err(next) = self.step(memory, here) {
                 return next;
@@ -48,7 +48,7 @@ impl Sum {
         }
     }
 
-    fn step(&mut self, memory: &mut Memory, here: Here) -> Result<(), Next> {
+    fn step(&mut self, memory: &mut Memory, here: MachineInfo) -> Result<(), Next> {
         let (first, end) = here.share(self.count);
         match self.stage {
             Stage::Begins => {

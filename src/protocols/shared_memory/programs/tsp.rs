@@ -8,7 +8,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
-use super::{Here, Next, read_integers, write_integers};
+use super::{MachineInfo, Next, read_integers, write_integers};
 use crate::shared_memory::memory::Memory;
 
 /// Number of search steps between two reads of the bound.
@@ -64,7 +64,7 @@ enum Stage {
 }
 
 impl Tsp {
-    pub(super) fn run(&mut self, memory: &mut Memory, _: Here) -> Next {
+    pub(super) fn run(&mut self, memory: &mut Memory, _: MachineInfo) -> Next {
         loop {
             if let Err(next) = self.step(memory) {
                 return next;

@@ -18,7 +18,7 @@ use super::Node;
 use super::clock::Clock;
 use super::config::Config;
 use super::disk::Write;
-use super::message::{Call, Msg, Reply, Timer, When};
+use super::message::{Call, Msg, ReadTimestamp, Reply, Timer};
 
 /// The number of retry rounds without a response after which the client queries a group's replicas for its
 /// leader.
@@ -102,7 +102,8 @@ impl Client {
     }
 
     pub(super) fn on_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: Call) {
-        let needs_clock = matches!(call, Call::Read { .. } | Call::Snapshot { at: When::Ago(_), .. });
+        let needs_clock =
+            matches!(call, Call::Read { .. } | Call::Snapshot { at: ReadTimestamp::Ago(_), .. });
         if needs_clock && self.clock.is_wrong() {
             return cx.reply_at_once(op, Reply::Refused { reason: "the client's clock is wrong".into() });
         }
@@ -116,8 +117,8 @@ impl Client {
             Call::Snapshot { keys, at } => {
                 let now = self.clock.now(cx.now()).map_or(0, |now| now.latest());
                 let at = match at {
-                    When::Stamp(stamp) => stamp,
-                    When::Ago(time) => now.saturating_sub_unsigned(time),
+                    ReadTimestamp::Stamp(stamp) => stamp,
+                    ReadTimestamp::Ago(time) => now.saturating_sub_unsigned(time),
                 };
                 self.read(cx, op, keys.into(), Some(at));
             }

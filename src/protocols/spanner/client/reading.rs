@@ -10,7 +10,7 @@ use distlab_sim::{Cx, NodeId, OpId, SortedMap, Value};
 
 use super::{Client, MAX_SILENT_ROUNDS, is_due};
 use crate::spanner::Node;
-use crate::spanner::message::{Keys, Msg, Query, Reply, Seen};
+use crate::spanner::message::{Keys, Msg, Query, QueryResponse, Reply};
 
 /// A lock-free read in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -28,7 +28,7 @@ pub(super) struct PendingRead {
 struct Part {
     group: u32,
     query: Arc<Query>,
-    seen: Option<Arc<Seen>>,
+    seen: Option<Arc<QueryResponse>>,
     /// The number of retransmissions. Each goes to the next replica.
     passed: u32,
 }
@@ -117,7 +117,7 @@ impl Client {
     }
 
     /// Records a group's response, and replies to the caller once all groups have responded.
-    pub(super) fn on_read_result(&mut self, cx: &mut Cx<'_, Node>, seen: Arc<Seen>) {
+    pub(super) fn on_read_result(&mut self, cx: &mut Cx<'_, Node>, seen: Arc<QueryResponse>) {
         let number = seen.number;
         let Some(read) = self.reads.get_mut(&number) else { return };
         let part = read.parts.iter_mut().find(|it| it.group == seen.group && it.seen.is_none());
@@ -145,7 +145,7 @@ impl Client {
             for awaited in self.awaited.values_mut() {
                 awaited.remove(&number);
             }
-            let reason = "its versions are not kept any more";
+            let reason = "the versions at that timestamp were garbage-collected";
             cx.reply(read.op, Reply::Refused { reason: reason.into() });
         }
     }

@@ -23,7 +23,7 @@ use distlab_sim::{Cx, OpId, SortedMap, Span, Time};
 
 use super::{Client, MAX_SILENT_ROUNDS, group_of, is_due};
 use crate::spanner::Node;
-use crate::spanner::message::{Held, Msg, Reply, Share, Ticket, Timer};
+use crate::spanner::message::{LockedRead, Msg, Reply, Share, Ticket, Timer};
 
 /// A transaction in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -116,12 +116,12 @@ impl Client {
     pub(super) fn roll_back(&mut self, cx: &mut Cx<'_, Node>, op: OpId, txn: u64) {
         let refuse = |reason: &'static str| Reply::Refused { reason: reason.into() };
         if self.works.get(&txn).is_some_and(Work::is_committing) {
-            return cx.reply_at_once(op, refuse("it is to commit already"));
+            return cx.reply_at_once(op, refuse("the transaction is already committing"));
         }
         if let Some(work) = self.works.remove(&txn) {
             self.release_locks(cx, &work);
             if let Some(step) = work.op {
-                cx.reply(step, refuse("its transaction is given up"));
+                cx.reply(step, refuse("its transaction was abandoned"));
             }
         }
         cx.reply(op, Reply::Done);
@@ -271,7 +271,7 @@ impl Client {
     }
 
     /// Handles a granted lock and the value that comes with it.
-    pub(super) fn on_lock_granted(&mut self, cx: &mut Cx<'_, Node>, held: &Held) {
+    pub(super) fn on_lock_granted(&mut self, cx: &mut Cx<'_, Node>, held: &LockedRead) {
         let seq = held.txn.seq;
         let work = self.works.get_mut(&seq).filter(|it| it.owner.txn == held.txn);
         let Some(work) = work.filter(|it| !matches!(it.phase, Phase::Waiting | Phase::Over(_))) else {

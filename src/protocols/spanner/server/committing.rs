@@ -21,14 +21,14 @@ use distlab_sim::{NodeId, Time};
 
 use super::leader::{Proposal, Stage, TxnState};
 use super::moving::Ownership;
-use super::{Group, Turn};
+use super::{Group, GroupCx};
 use crate::spanner::config::Mutant;
 use crate::spanner::message::{Msg, Share};
-use crate::spanner::rules::{Asked, commit_stamp, inquiry_action};
+use crate::spanner::rules::{InquiryAction, commit_stamp, inquiry_action};
 
 impl Group {
     /// Handles a client's commit request, which may be a retransmission.
-    pub(super) fn on_commit(&mut self, turn: &mut Turn<'_, '_>, owner: Owner, share: Arc<Share>) {
+    pub(super) fn on_commit(&mut self, turn: &mut GroupCx<'_, '_>, owner: Owner, share: Arc<Share>) {
         let txn = owner.txn;
         let coordinates = share.coordinator == turn.group;
         if self.tablet().outcome(txn).is_some() {
@@ -86,7 +86,7 @@ impl Group {
     }
 
     /// Requests all locks that a committing transaction does not hold yet.
-    pub(super) fn lock_all(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
+    pub(super) fn lock_all(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn) {
         let member = self.office.as_ref().and_then(|it| it.members.get(&txn));
         let Some(TxnState { owner, stage: Stage::Committing { share, .. }, .. }) = member else { return };
         let (owner, share) = (*owner, share.clone());
@@ -108,7 +108,7 @@ impl Group {
 
     /// Prepares a committing transaction once it holds all its locks. On the coordinator, decides it once all
     /// votes are in too.
-    pub(super) fn advance(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
+    pub(super) fn advance(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn) {
         let Some(now) = turn.now() else { return };
         let Some(state) = self.office.as_mut().filter(|it| it.leaving.is_none()) else { return };
         let Some(member) = state.members.get_mut(&txn) else { return };
@@ -149,7 +149,7 @@ impl Group {
     }
 
     /// Rejects a transaction that cannot commit here. The coordinator logs an abort; a participant votes no.
-    pub(super) fn decline(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, share: &Share, reason: Reason) {
+    pub(super) fn decline(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn, share: &Share, reason: Reason) {
         if share.coordinator == turn.group {
             return self.abort(turn, txn, reason);
         }
@@ -159,7 +159,7 @@ impl Group {
     }
 
     /// Proposes the coordinator's abort record.
-    fn abort(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, reason: Reason) {
+    fn abort(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn, reason: Reason) {
         let Some(state) = &mut self.office else { return };
         if let Some(member) = state.members.get_mut(&txn) {
             member.stage = Stage::Deciding { stamp: None };
@@ -168,7 +168,7 @@ impl Group {
     }
 
     /// Sends the participant's vote once its prepare record is committed.
-    pub(super) fn on_prepared(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
+    pub(super) fn on_prepared(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn) {
         let stage = self.office.as_mut().and_then(|it| it.members.get_mut(&txn)).map(|it| &mut it.stage);
         if let Some(Stage::Prepared { logged, .. }) = stage {
             *logged = true;
@@ -177,7 +177,7 @@ impl Group {
     }
 
     /// Sends a yes vote with the prepare timestamp to the coordinator.
-    fn vote(&self, turn: &mut Turn<'_, '_>, txn: Txn) {
+    fn vote(&self, turn: &mut GroupCx<'_, '_>, txn: Txn) {
         let stage = self.office.as_ref().and_then(|it| it.members.get(&txn)).map(|it| &it.stage);
         if let Some(Stage::Prepared { stamp, coordinator: group, leader, .. }) = stage {
             let (group, of, vote) = (*group, turn.group, Ok(*stamp));
@@ -188,7 +188,7 @@ impl Group {
     /// Records a participant's vote, or sends it the outcome if the transaction is already decided.
     pub(super) fn on_vote(
         &mut self,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut GroupCx<'_, '_>,
         from: (u32, NodeId),
         txn: Txn,
         vote: Result<Stamp, Reason>,
@@ -211,14 +211,14 @@ impl Group {
     }
 
     /// Sends a transaction's outcome to a participant, if the outcome may be exposed.
-    fn send_outcome(&self, turn: &mut Turn<'_, '_>, (group, node): (u32, NodeId), txn: Txn) {
+    fn send_outcome(&self, turn: &mut GroupCx<'_, '_>, (group, node): (u32, NodeId), txn: Txn) {
         if let Some(end) = self.visible_outcome(turn, txn) {
             turn.cx.send_at_once(node, Msg::Outcome { group, txn, end });
         }
     }
 
     /// Queries the coordinator's group for the outcome of a prepared transaction.
-    pub(super) fn inquire(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, wanted: bool) {
+    pub(super) fn inquire(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn, wanted: bool) {
         let stage = self.office.as_ref().and_then(|it| it.members.get(&txn)).map(|it| &it.stage);
         if let Some(Stage::Prepared { stamp, coordinator: group, .. }) = stage {
             let (group, of, stamp) = (*group, turn.group, *stamp);
@@ -229,7 +229,7 @@ impl Group {
     /// Handles a participant's query for the outcome of a transaction.
     pub(super) fn on_inquire(
         &mut self,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut GroupCx<'_, '_>,
         from: (u32, NodeId),
         txn: Txn,
         stamp: Stamp,
@@ -242,14 +242,14 @@ impl Group {
             stage => stage.is_some(),
         };
         match inquiry_action(outcome, deciding) {
-            Asked::Ended(_) => self.send_outcome(turn, from, txn),
-            Asked::WriteAbort if turn.breaks(Mutant::AbortUnwritten) => {
+            InquiryAction::Ended(_) => self.send_outcome(turn, from, txn),
+            InquiryAction::WriteAbort if turn.breaks(Mutant::AbortUnwritten) => {
                 let (group, end) = (from.0, End::Aborted);
                 turn.cx.send_at_once(from.1, Msg::Outcome { group, txn, end });
             }
             action => {
                 state.votes.entry(txn).or_default().ready.insert(from.0, (from.1, stamp));
-                if action == Asked::WriteAbort && !self.has_pending_decision(txn) {
+                if action == InquiryAction::WriteAbort && !self.has_pending_decision(txn) {
                     return self.abort(turn, txn, Reason::Lost);
                 }
                 self.advance(turn, txn);
@@ -271,7 +271,7 @@ impl Group {
     /// first one is binding.
     pub(super) fn on_decision_logged(
         &mut self,
-        turn: &mut Turn<'_, '_>,
+        turn: &mut GroupCx<'_, '_>,
         txn: Txn,
         stamp: Option<Stamp>,
         reason: Reason,
@@ -295,7 +295,7 @@ impl Group {
     }
 
     /// Acts on a participant's committed outcome record.
-    pub(super) fn on_outcome_logged(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
+    pub(super) fn on_outcome_logged(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn) {
         match self.tablet().outcome(txn) {
             Some(End::Committed(stamp)) => self.start_commit_wait(turn, txn, stamp, false),
             _ => self.release(turn, txn),
@@ -303,7 +303,7 @@ impl Group {
     }
 
     /// Starts the commit wait. The transaction keeps its locks until its timestamp has passed.
-    fn start_commit_wait(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, stamp: Stamp, decided: bool) {
+    fn start_commit_wait(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn, stamp: Stamp, decided: bool) {
         let since = turn.cx.now();
         let member = self.office.as_mut().and_then(|it| it.members.get_mut(&txn));
         if let Some(member) = member {
@@ -318,7 +318,7 @@ impl Group {
 
     /// Ends the commit wait: releases the locks and, on the coordinator, notifies the client and the
     /// participants.
-    pub(super) fn end_commit_wait(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, stamp: Stamp) {
+    pub(super) fn end_commit_wait(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn, stamp: Stamp) {
         let stage = self.office.as_ref().and_then(|it| it.members.get(&txn)).map(|it| &it.stage);
         if let Some(Stage::Passing { since, decided: true }) = stage {
             let (end, waited) = (End::Committed(stamp), Self::waited(turn, *since));
@@ -329,7 +329,7 @@ impl Group {
     }
 
     /// Sends the outcome to all participants that have voted yes.
-    fn announce(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, end: End) {
+    fn announce(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn, end: End) {
         let Some(votes) = self.office.as_mut().and_then(|it| it.votes.remove(&txn)) else { return };
         for (group, (node, _)) in votes.ready {
             turn.cx.send_at_once(node, Msg::Outcome { group, txn, end });
@@ -337,7 +337,7 @@ impl Group {
     }
 
     /// Logs the coordinator's decision at a participant.
-    pub(super) fn on_outcome(&mut self, turn: &mut Turn<'_, '_>, txn: Txn, end: End) {
+    pub(super) fn on_outcome(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn, end: End) {
         let is_prepared = self.tablet().prepared().contains_key(&txn);
         let Some(state) = self.office.as_mut().filter(|it| it.leaving.is_none()) else { return };
         match state.members.get_mut(&txn).map(|it| &mut it.stage) {
@@ -361,7 +361,7 @@ impl Group {
 }
 
 /// Sends a transaction's outcome to its client.
-fn answer(turn: &mut Turn<'_, '_>, txn: Txn, end: End, reason: Reason, waited: Time) {
+fn answer(turn: &mut GroupCx<'_, '_>, txn: Txn, end: End, reason: Reason, waited: Time) {
     let end = match end {
         End::Committed(stamp) => Ok(stamp),
         End::Aborted => Err(reason),
@@ -370,7 +370,12 @@ fn answer(turn: &mut Turn<'_, '_>, txn: Txn, end: End, reason: Reason, waited: T
 }
 
 /// Sends a message to a group's leader, or to all its replicas if the leader is unknown.
-pub(super) fn to_leader(turn: &mut Turn<'_, '_>, group: u32, leader: Option<NodeId>, msg: impl Fn() -> Msg) {
+pub(super) fn to_leader(
+    turn: &mut GroupCx<'_, '_>,
+    group: u32,
+    leader: Option<NodeId>,
+    msg: impl Fn() -> Msg,
+) {
     match leader {
         Some(leader) => turn.cx.send_at_once(leader, msg()),
         None => turn.config.replicas(group).iter().for_each(|it| turn.cx.send_at_once(*it, msg())),

@@ -25,7 +25,7 @@ use distlab_components::store::tablet::{End, Move, Owner, Prepared, Record, Stam
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, OpId, Reading, SortedMap, SortedSet, Span, Time};
 
-use super::{Group, Turn, on_call};
+use super::{Group, GroupCx, on_call};
 use crate::raft;
 use crate::spanner::config::Mutant;
 use crate::spanner::message::{Msg, Reply, Share, Timer};
@@ -216,7 +216,7 @@ impl LeaderState {
 impl Group {
     /// Creates the leader state once Raft has elected this replica and it has applied all earlier entries.
     /// Drops the state when the replica loses leadership.
-    pub(super) fn update_leadership(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn update_leadership(&mut self, turn: &mut GroupCx<'_, '_>) {
         let server = self.server();
         let leads = matches!(server.role, raft::Role::Leader(_));
         if !leads && self.office.is_none() {
@@ -235,7 +235,8 @@ impl Group {
                     turn.cx.reply_at_once(op, Reply::Done);
                 }
                 if let Some(giving) = old.and_then(|it| it.giving) {
-                    let reason = "its leader has lost its office: another one may go on with it".into();
+                    let reason =
+                        "the leader was deposed, and its successor may still commit the transaction".into();
                     turn.cx.reply_at_once(giving.op, Reply::Refused { reason });
                 }
                 if serves {
@@ -248,7 +249,7 @@ impl Group {
     }
 
     /// Starts serving as leader: restores prepared transactions, notifies clients, and resumes pending work.
-    fn become_leader(&mut self, turn: &mut Turn<'_, '_>, term: u64) {
+    fn become_leader(&mut self, turn: &mut GroupCx<'_, '_>, term: u64) {
         let mut state = LeaderState::new(term, self.tablet().highest());
         if !turn.breaks(Mutant::ForgetPrepared) {
             self.tablet().prepared().values().for_each(|it| state.restore(it));
@@ -271,12 +272,12 @@ impl Group {
     }
 
     /// Proposes a record for the group's log.
-    pub(super) fn propose(&mut self, turn: &mut Turn<'_, '_>, record: Record, what: Proposal) {
+    pub(super) fn propose(&mut self, turn: &mut GroupCx<'_, '_>, record: Record, what: Proposal) {
         self.call_raft(turn, what, raft::Call::Propose { op: Op::Tablet(record.into()) });
     }
 
     /// Makes a call to Raft, and remembers its purpose until the reply arrives.
-    pub(super) fn call_raft(&mut self, turn: &mut Turn<'_, '_>, what: Proposal, call: raft::Call) {
+    pub(super) fn call_raft(&mut self, turn: &mut GroupCx<'_, '_>, what: Proposal, call: raft::Call) {
         let Some(state) = &mut self.office else { return };
         let number = state.number();
         state.proposals.insert(number, what);
@@ -285,7 +286,7 @@ impl Group {
 
     /// Handles Raft's reply to a call. A failed proposal may still commit, because other replicas may have it
     /// in their logs.
-    pub(super) fn on_reply(&mut self, turn: &mut Turn<'_, '_>, op: OpId, reply: raft::Reply) {
+    pub(super) fn on_reply(&mut self, turn: &mut GroupCx<'_, '_>, op: OpId, reply: raft::Reply) {
         let Some(state) = &mut self.office else { return };
         let Some(what) = state.proposals.remove(&op.0) else { return };
         let done = matches!(reply, raft::Reply::Done { .. });
@@ -320,7 +321,7 @@ impl Group {
     }
 
     /// Resumes the transactions, and any leadership transfer, whose timestamps have passed.
-    pub(super) fn on_passed(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn on_passed(&mut self, turn: &mut GroupCx<'_, '_>) {
         (self.alarm, turn.progressed) = (None, true);
         while let Some((stamp, txn)) = self.office.as_ref().and_then(|it| it.passing.first().copied()) {
             if !turn.has_passed(stamp) {
@@ -340,7 +341,7 @@ impl Group {
     }
 
     /// Suspends a transaction until `stamp` has passed.
-    pub(super) fn await_passed(&mut self, turn: &mut Turn<'_, '_>, stamp: Stamp, txn: Txn) {
+    pub(super) fn await_passed(&mut self, turn: &mut GroupCx<'_, '_>, stamp: Stamp, txn: Txn) {
         if let Some(state) = &mut self.office {
             state.passing.insert((stamp, txn));
             self.wake_at(turn, stamp);
@@ -349,7 +350,7 @@ impl Group {
 
     /// Queries the coordinators of prepared transactions, aborts transactions whose clients have timed out,
     /// and resends moved ranges.
-    pub(super) fn sweep(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn sweep(&mut self, turn: &mut GroupCx<'_, '_>) {
         let Some(state) = &mut self.office else { return };
         let max_quiet = turn.config.patience;
         turn.progressed = true;
@@ -397,12 +398,12 @@ impl Group {
 
     /// Starts a leadership transfer. It first waits until this leader's last timestamp has passed, because
     /// the successor's clock may be behind and must not produce a lower timestamp.
-    pub(super) fn hand_over(&mut self, turn: &mut Turn<'_, '_>, op: OpId, to: NodeId) {
+    pub(super) fn hand_over(&mut self, turn: &mut GroupCx<'_, '_>, op: OpId, to: NodeId) {
         let refuse = |reason: &'static str| Reply::Refused { reason: reason.into() };
         match &mut self.office {
             None => turn.cx.reply_at_once(op, refuse("it does not lead the group")),
             Some(state) if state.leaving.is_some() => {
-                turn.cx.reply_at_once(op, refuse("it is handing it over already"));
+                turn.cx.reply_at_once(op, refuse("it is already transferring leadership"));
             }
             Some(state) => {
                 state.leaving = Some((to, op));
@@ -411,7 +412,7 @@ impl Group {
         }
     }
 
-    fn transfer_if_passed(&mut self, turn: &mut Turn<'_, '_>) {
+    fn transfer_if_passed(&mut self, turn: &mut GroupCx<'_, '_>) {
         let Some(state) = &self.office else { return };
         let (Some((to, _)), last) = (state.leaving, state.last) else { return };
         if state.proposals.values().any(|it| *it == Proposal::HandOver) {
@@ -426,7 +427,7 @@ impl Group {
 
     /// Replies to the call that requested a leadership transfer, and resumes the transactions that the
     /// transfer held up.
-    fn on_handed_over(&mut self, turn: &mut Turn<'_, '_>, done: bool) {
+    fn on_handed_over(&mut self, turn: &mut GroupCx<'_, '_>, done: bool) {
         let Some(state) = &mut self.office else { return };
         let Some((_, op)) = state.leaving.take() else { return };
         let open: Vec<Txn> = state.members.keys().copied().collect();
@@ -443,13 +444,13 @@ impl Group {
     }
 
     /// Returns the duration of a commit wait that started at `since`.
-    pub(super) fn waited(turn: &Turn<'_, '_>, since: Reading) -> Time {
+    pub(super) fn waited(turn: &GroupCx<'_, '_>, since: Reading) -> Time {
         Time::try_from(turn.cx.now().saturating_sub(since)).unwrap_or(0)
     }
 
     /// Returns a transaction's outcome if it may be exposed. A commit may be exposed only after its timestamp
     /// has passed.
-    pub(super) fn visible_outcome(&self, turn: &Turn<'_, '_>, txn: Txn) -> Option<End> {
+    pub(super) fn visible_outcome(&self, turn: &GroupCx<'_, '_>, txn: Txn) -> Option<End> {
         self.tablet().outcome(txn).filter(|end| match end {
             End::Committed(stamp) => turn.has_passed(*stamp) || turn.breaks(Mutant::AnswerEarly),
             End::Aborted => true,

@@ -14,13 +14,13 @@ use distlab_components::store::tablet::{Owner, Stamp};
 
 use super::leader::{Stage, TxnState};
 use super::moving::Ownership;
-use super::{Group, Turn};
+use super::{Group, GroupCx};
 use crate::spanner::config::Mutant;
-use crate::spanner::message::{Held, Msg, Share, Ticket};
+use crate::spanner::message::{LockedRead, Msg, Share, Ticket};
 
 impl Group {
     /// Requests a shared lock for a read. The client gets its response when the lock is granted.
-    pub(super) fn on_lock(&mut self, turn: &mut Turn<'_, '_>, owner: Owner, step: u32, key: Arc<str>) {
+    pub(super) fn on_lock(&mut self, turn: &mut GroupCx<'_, '_>, owner: Owner, step: u32, key: Arc<str>) {
         let (over, ownership) = (self.tablet().outcome(owner.txn).is_some(), self.ownership(turn, [&key]));
         let Some(state) = &mut self.office else { return };
         if state.leaving.is_some() {
@@ -53,7 +53,7 @@ impl Group {
 
     /// Responds to a locking read whose lock is granted, once the timestamp of the key's latest version has
     /// passed.
-    pub(super) fn answer_lock(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
+    pub(super) fn answer_lock(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn) {
         let Some(state) = &self.office else { return };
         let Some(member) = state.members.get(&txn) else { return };
         let Stage::Reading { wants: Some((step, key)) } = &member.stage else { return };
@@ -62,12 +62,12 @@ impl Group {
             return self.await_passed(turn, version.stamp, txn);
         }
         let ticket = Ticket { term: state.term, number: member.ticket };
-        let held = Held { txn, step: *step, group: turn.group, ticket, value: version.value };
+        let held = LockedRead { txn, step: *step, group: turn.group, ticket, value: version.value };
         turn.cx.send_at_once(txn.client, Msg::Held(Arc::new(held)));
     }
 
     /// Aborts the transactions that were wounded, and resumes those that were granted a lock.
-    pub(super) fn on_lock_changes(&mut self, turn: &mut Turn<'_, '_>, changes: Changes<Owner>) {
+    pub(super) fn on_lock_changes(&mut self, turn: &mut GroupCx<'_, '_>, changes: Changes<Owner>) {
         for owner in changes.killed {
             self.on_wounded(turn, owner.txn);
         }
@@ -85,7 +85,7 @@ impl Group {
     }
 
     /// Aborts a transaction that has lost its locks to an older one.
-    fn on_wounded(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
+    fn on_wounded(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn) {
         let Some(state) = &mut self.office else { return };
         match state.members.get(&txn).map(|it| it.stage.clone()) {
             Some(Stage::Reading { .. }) => {
@@ -98,7 +98,7 @@ impl Group {
     }
 
     /// Ends a transaction at this leader, and grants its locks to the waiters.
-    pub(super) fn release(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
+    pub(super) fn release(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn) {
         let Some(state) = &mut self.office else { return };
         if let Some(member) = state.members.remove(&txn) {
             let changes = state.table.release(member.owner, Prevention::WoundWait);
@@ -107,7 +107,7 @@ impl Group {
     }
 
     /// Handles a keepalive. Refuses it if the transaction has lost its locks.
-    pub(super) fn on_alive(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
+    pub(super) fn on_alive(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn) {
         let Some(state) = &mut self.office else { return };
         match state.members.get_mut(&txn) {
             Some(member) => member.quiet = 0,
@@ -116,7 +116,7 @@ impl Group {
     }
 
     /// Handles a client's abort. A prepared transaction keeps waiting for its coordinator.
-    pub(super) fn on_release(&mut self, turn: &mut Turn<'_, '_>, txn: Txn) {
+    pub(super) fn on_release(&mut self, turn: &mut GroupCx<'_, '_>, txn: Txn) {
         let stage = self.office.as_ref().and_then(|it| it.members.get(&txn)).map(|it| &it.stage);
         if let Some(Stage::Reading { .. } | Stage::Committing { .. }) = stage {
             self.release(turn, txn);
@@ -125,7 +125,7 @@ impl Group {
 
     /// Returns `true` if the transaction still holds all its read locks, and this leader granted them in the
     /// current term.
-    pub(super) fn has_kept_locks(&self, turn: &Turn<'_, '_>, owner: Owner, share: &Share) -> bool {
+    pub(super) fn has_kept_locks(&self, turn: &GroupCx<'_, '_>, owner: Owner, share: &Share) -> bool {
         if turn.breaks(Mutant::IgnoreTerm) {
             return true;
         }

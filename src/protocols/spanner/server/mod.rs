@@ -1,7 +1,7 @@
 //! The server: hosts replicas of several groups, each with its own Raft instance and, on the leader,
 //! transaction state.
 //!
-//! Each input for a group is handled in one [`Turn`]. Replies from Raft are queued and processed before the
+//! Each input for a group is handled in one [`GroupCx`]. Replies from Raft are queued and processed before the
 //! turn ends, so that handlers never call each other recursively.
 mod committing;
 mod leader;
@@ -25,7 +25,7 @@ use super::Node;
 use super::clock::Clock;
 use super::config::{Config, Mutant};
 use super::disk::{Disk, Write};
-use super::message::{Call, InDoubt, Keys, Look, Msg, Query, Reply, Timer};
+use super::message::{Call, InDoubt, Keys, Msg, Query, ReplicaState, Reply, Timer};
 use crate::raft;
 
 /// A Spanner server. All fields except `config` and `clock` are volatile and have defaults.
@@ -57,14 +57,15 @@ pub struct Group {
     /// The reads that cannot be served yet, each with its client.
     pub waiting: Vec<(NodeId, Arc<Query>)>,
     /// The most recently served batch of reads. Only the invariant monitor uses it.
-    pub shown: Arc<[Shown]>,
+    pub shown: Arc<[ServedRead]>,
     /// The timestamp for which [`Timer::Passed`] is armed, if any.
     alarm: Option<Stamp>,
 }
 
 /// A read that a replica has served.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Shown {
+#[serde(rename = "Shown")]
+pub struct ServedRead {
     /// The keys that were read.
     pub keys: Keys,
     /// The timestamp at which they were read.
@@ -72,7 +73,7 @@ pub struct Shown {
 }
 
 /// The context for handling one input to a group.
-struct Turn<'t, 'c> {
+struct GroupCx<'t, 'c> {
     cx: &'t mut Cx<'c, Node>,
     config: &'t Config,
     clock: &'t Clock,
@@ -90,7 +91,7 @@ struct Turn<'t, 'c> {
 /// made progress.
 const MAX_POLLED_READS: usize = 16;
 
-impl Turn<'_, '_> {
+impl GroupCx<'_, '_> {
     /// Returns `TT.now()`, if the clock is usable.
     fn now(&self) -> Option<Interval> {
         self.clock.now(self.cx.now())
@@ -225,12 +226,17 @@ impl Server {
     }
 
     /// Runs `body` on this server's replica of `group`, if it has one, and then processes the consequences.
-    fn turn(&mut self, cx: &mut Cx<'_, Node>, group: u32, body: impl FnOnce(&mut Group, &mut Turn<'_, '_>)) {
+    fn turn(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        group: u32,
+        body: impl FnOnce(&mut Group, &mut GroupCx<'_, '_>),
+    ) {
         let Some(it) = self.groups.get_mut(&group) else { return };
         let (config, clock, subscribers) = (&*self.config, &self.clock, &self.curious[..]);
         let replies = VecDeque::new();
         let mut turn =
-            Turn { cx, config, clock, subscribers, group, replies, busy: false, progressed: false };
+            GroupCx { cx, config, clock, subscribers, group, replies, busy: false, progressed: false };
         let applied = it.server().applied;
         if let Some(state) = &mut it.office {
             state.table.track();
@@ -301,7 +307,7 @@ impl Group {
     }
 
     /// Returns the replica's state for [`Call::Look`]. `now` is `TT.now().latest`.
-    fn inspect(&self, now: Stamp, key: Option<&str>) -> Look {
+    fn inspect(&self, now: Stamp, key: Option<&str>) -> ReplicaState {
         let tablet = self.tablet();
         let in_doubt = |it: &Arc<Prepared>| InDoubt {
             txn: it.owner.txn,
@@ -314,7 +320,7 @@ impl Group {
         let each = |(key, holders): (&Arc<str>, &BTreeMap<Owner, Mode>)| {
             holders.iter().map(|(owner, mode)| (owner.txn, key.clone(), *mode)).collect::<Vec<_>>()
         };
-        Look {
+        ReplicaState {
             safe: tablet.safe_time(),
             locks: table.into_iter().flat_map(|it| it.holders().flat_map(each)).collect(),
             waits: table.into_iter().flat_map(|it| it.waits()).map(|(a, b)| (a.txn, b.txn)).collect(),
@@ -324,7 +330,7 @@ impl Group {
         }
     }
 
-    fn start(&mut self, turn: &mut Turn<'_, '_>) {
+    fn start(&mut self, turn: &mut GroupCx<'_, '_>) {
         self.lift(turn, distlab_sim::Protocol::on_start);
         let disk = turn.cx.disk().groups.get(&turn.group);
         let is_new = disk.is_none_or(|disk| disk.term == 0);
@@ -335,13 +341,17 @@ impl Group {
 
     /// Starts the group's first election without a timeout. No lease can exist, because the group has never
     /// had a leader.
-    fn start_first_election(&mut self, turn: &mut Turn<'_, '_>) {
+    fn start_first_election(&mut self, turn: &mut GroupCx<'_, '_>) {
         let me = turn.cx.id;
         self.lift(turn, |node, cx| on_message(node, cx, me, raft::Msg::TimeoutNow { term: 0 }));
     }
 
     /// Runs `body` on the embedded Raft instance, and queues its replies in `turn`.
-    fn lift(&mut self, turn: &mut Turn<'_, '_>, body: impl FnOnce(&mut raft::Node, &mut Cx<'_, raft::Node>)) {
+    fn lift(
+        &mut self,
+        turn: &mut GroupCx<'_, '_>,
+        body: impl FnOnce(&mut raft::Node, &mut Cx<'_, raft::Node>),
+    ) {
         let (group, led) = (turn.group, matches!(self.server().role, raft::Role::Leader(_)));
         let (node, replies) = (&mut *self.raft, &mut turn.replies);
         let wrap = |effect| match effect {
@@ -370,7 +380,7 @@ impl Group {
 
     /// Ends a turn: processes Raft's replies, leader changes, range moves and waiting reads, until no reply
     /// is left.
-    fn settle(&mut self, turn: &mut Turn<'_, '_>) {
+    fn settle(&mut self, turn: &mut GroupCx<'_, '_>) {
         loop {
             while let Some((op, reply)) = turn.replies.pop_front() {
                 turn.progressed = true;
@@ -389,7 +399,7 @@ impl Group {
 
     /// Arms the timer for when `stamp` is guaranteed to have passed, unless it is armed for an earlier
     /// timestamp.
-    fn wake_at(&mut self, turn: &mut Turn<'_, '_>, stamp: Stamp) {
+    fn wake_at(&mut self, turn: &mut GroupCx<'_, '_>, stamp: Stamp) {
         if self.alarm.is_some_and(|alarm| alarm <= stamp) {
             return;
         }

@@ -19,7 +19,7 @@ use distlab_sim::{NodeId, OpId, SortedSet};
 
 use super::committing::to_leader;
 use super::leader::{PendingMove, Proposal, Stage, TxnState};
-use super::{Group, Turn};
+use super::{Group, GroupCx};
 use crate::spanner::message::{Msg, Reply, Share};
 
 /// The ownership of a key, from the point of view of one group.
@@ -37,7 +37,7 @@ impl Group {
     /// Returns the ownership of the first key that this group does not own, or `Ours` if it owns all.
     pub(super) fn ownership<'k>(
         &self,
-        turn: &Turn<'_, '_>,
+        turn: &GroupCx<'_, '_>,
         keys: impl IntoIterator<Item = &'k Arc<str>>,
     ) -> Ownership {
         if turn.config.ranges.is_empty() {
@@ -56,13 +56,13 @@ impl Group {
     }
 
     /// Returns the ownership of the keys that a transaction reads and writes here.
-    pub(super) fn share_ownership(&self, turn: &Turn<'_, '_>, share: &Share) -> Ownership {
+    pub(super) fn share_ownership(&self, turn: &GroupCx<'_, '_>, share: &Share) -> Ownership {
         self.ownership(turn, share.reads.iter().chain(share.writes.iter().map(|(key, _)| key)))
     }
 
     /// Starts moving the range that contains `key` to group `to`, or splitting it at `key` if `to` is this
     /// group.
-    pub(super) fn start_move(&mut self, turn: &mut Turn<'_, '_>, op: OpId, key: &Arc<str>, to: u32) {
+    pub(super) fn start_move(&mut self, turn: &mut GroupCx<'_, '_>, op: OpId, key: &Arc<str>, to: u32) {
         let refuse = |reason: &'static str| Reply::Refused { reason: reason.into() };
         let ownership = self.ownership(turn, [key]);
         let edges = |it: &Arc<Move>| [Some(it.first.clone()), it.end.clone()];
@@ -72,8 +72,8 @@ impl Group {
             _ if turn.config.ranges.is_empty() => Some("keys are spread by their names: there are no ranges"),
             _ if to as usize >= turn.config.groups.len() => Some("there is no such group"),
             None => Some("it does not lead the group"),
-            Some(state) if state.leaving.is_some() => Some("it is handing its office over"),
-            Some(state) if state.giving.is_some() => Some("another range is on its way"),
+            Some(state) if state.leaving.is_some() => Some("it is transferring leadership"),
+            Some(state) if state.giving.is_some() => Some("another range is being moved"),
             _ if !matches!(ownership, Ownership::Ours) => Some("the key belongs to another group"),
             _ => None,
         };
@@ -94,7 +94,7 @@ impl Group {
     }
 
     /// Aborts the transactions that use keys in a range, except those that are prepared or decided.
-    fn abort_users_of(&mut self, turn: &mut Turn<'_, '_>, what: &Move) {
+    fn abort_users_of(&mut self, turn: &mut GroupCx<'_, '_>, what: &Move) {
         let Some(state) = &self.office else { return };
         let holders: SortedSet<Owner> = state
             .table
@@ -129,7 +129,7 @@ impl Group {
     }
 
     /// Proposes the record for the pending move, once none of its keys is locked.
-    pub(super) fn propose_move_if_free(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn propose_move_if_free(&mut self, turn: &mut GroupCx<'_, '_>) {
         // A leader that is transferring leadership assigns no more timestamps.
         let Some(state) = self.office.as_ref().filter(|it| it.leaving.is_none()) else { return };
         let Some(giving) = state.giving.as_ref().filter(|it| it.what.stamp == 0) else { return };
@@ -147,7 +147,7 @@ impl Group {
     }
 
     /// Acts on the committed `Give` record: completes a split, or sends the range to its new group.
-    pub(super) fn on_move_logged(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn on_move_logged(&mut self, turn: &mut GroupCx<'_, '_>) {
         let cut = self.office.as_ref().and_then(|it| it.giving.as_ref()).filter(|it| it.is_split());
         match cut.map(|it| it.what.stamp) {
             Some(at) => self.finish_move(turn, at),
@@ -156,7 +156,7 @@ impl Group {
     }
 
     /// Sends each range that has left, and is not acknowledged yet, to its new group.
-    pub(super) fn send_ranges(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn send_ranges(&mut self, turn: &mut GroupCx<'_, '_>) {
         let leaving: Vec<Arc<Move>> = self.tablet().leaving().cloned().collect();
         for what in leaving {
             turn.busy = true;
@@ -166,7 +166,7 @@ impl Group {
     }
 
     /// Logs a range that arrives from another group, or acknowledges it if it is already logged.
-    pub(super) fn on_adopt(&mut self, turn: &mut Turn<'_, '_>, from: NodeId, taken: Arc<Taken>) {
+    pub(super) fn on_adopt(&mut self, turn: &mut GroupCx<'_, '_>, from: NodeId, taken: Arc<Taken>) {
         let Some(now) = turn.now() else { return };
         let known = self.tablet().has_taken(&taken.what);
         let Some(state) = self.office.as_mut().filter(|it| it.leaving.is_none()) else { return };
@@ -186,7 +186,7 @@ impl Group {
     }
 
     /// Logs that the destination has received the range that moved at timestamp `at`.
-    pub(super) fn on_adopted(&mut self, turn: &mut Turn<'_, '_>, at: Stamp) {
+    pub(super) fn on_adopted(&mut self, turn: &mut GroupCx<'_, '_>, at: Stamp) {
         let leaves = self.tablet().leaving().any(|it| it.stamp == at);
         let Some(state) = &self.office else { return };
         if leaves && !state.proposals.values().any(|it| *it == Proposal::Given(at)) {
@@ -195,7 +195,7 @@ impl Group {
     }
 
     /// Replies to the call that requested the move.
-    pub(super) fn finish_move(&mut self, turn: &mut Turn<'_, '_>, at: Stamp) {
+    pub(super) fn finish_move(&mut self, turn: &mut GroupCx<'_, '_>, at: Stamp) {
         let Some(state) = &mut self.office else { return };
         if let Some(giving) = state.giving.take_if(|it| it.what.stamp == at) {
             turn.cx.reply_at_once(giving.op, Reply::Done);

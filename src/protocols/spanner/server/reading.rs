@@ -13,10 +13,10 @@ use distlab_sim::{NodeId, Reading, Span, Time};
 
 use super::leader::{Proposal, Stage};
 use super::moving::Ownership;
-use super::{Group, Shown, Turn};
+use super::{Group, GroupCx, ServedRead};
 use crate::raft;
 use crate::spanner::config::Mutant;
-use crate::spanner::message::{Msg, Query, Seen, Timer};
+use crate::spanner::message::{Msg, Query, QueryResponse, Timer};
 
 /// The distance in nanoseconds, beyond the clock uncertainty, by which a read may be in the future and still
 /// be served at once.
@@ -25,7 +25,7 @@ const MAX_READ_AHEAD: Time = 100_000_000;
 /// The result of trying to serve a read.
 enum ReadResult {
     /// The values are available.
-    Seen(Seen),
+    Seen(QueryResponse),
     /// The read must wait.
     Wait,
     /// The versions at this timestamp were garbage collected.
@@ -36,7 +36,7 @@ enum ReadResult {
 
 impl Group {
     /// Serves a lock-free read, or queues it if it must wait.
-    pub(super) fn on_query(&mut self, turn: &mut Turn<'_, '_>, from: NodeId, query: Arc<Query>) {
+    pub(super) fn on_query(&mut self, turn: &mut GroupCx<'_, '_>, from: NodeId, query: Arc<Query>) {
         if self.office.is_none() && !query.anywhere {
             return; // the client has sent it to the leader too, or will retry
         }
@@ -55,7 +55,7 @@ impl Group {
     }
 
     /// Serves the waiting reads that have become possible.
-    pub(super) fn serve(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn serve(&mut self, turn: &mut GroupCx<'_, '_>) {
         let mut shown = Vec::new();
         for (from, query) in std::mem::take(&mut self.waiting) {
             let query = self.with_timestamp(turn, query);
@@ -74,7 +74,7 @@ impl Group {
     /// - The leader has started a leadership transfer, so a successor may already have committed more.
     /// - A key is being written. With a fixed timestamp, the read waits only for the writes that already have
     ///   their timestamps.
-    fn with_timestamp(&self, turn: &Turn<'_, '_>, query: Arc<Query>) -> Arc<Query> {
+    fn with_timestamp(&self, turn: &GroupCx<'_, '_>, query: Arc<Query>) -> Arc<Query> {
         let is_late = || self.is_transferring() || self.is_being_written(&query);
         match turn.now().filter(|_| query.at.is_none() && is_late()) {
             Some(now) => Arc::new(Query { at: Some(now.latest()), ..(*query).clone() }),
@@ -98,7 +98,7 @@ impl Group {
     }
 
     /// Tries to serve a read now.
-    fn try_read(&mut self, turn: &mut Turn<'_, '_>, query: &Query) -> ReadResult {
+    fn try_read(&mut self, turn: &mut GroupCx<'_, '_>, query: &Query) -> ReadResult {
         match self.ownership(turn, query.keys.iter()) {
             Ownership::Ours => {}
             Ownership::Unknown => return ReadResult::Wait,
@@ -126,12 +126,12 @@ impl Group {
             values.push(version.value);
         }
         let stamp = query.at.unwrap_or(self.tablet().committed());
-        ReadResult::Seen(Seen { number: query.number, group: turn.group, stamp, values })
+        ReadResult::Seen(QueryResponse { number: query.number, group: turn.group, stamp, values })
     }
 
     /// Tries to guarantee, as the leader, that the keys get no further write at or before the read's
     /// timestamp, by assigning only later timestamps from now on. Returns `true` if the read can be served.
-    fn try_reserve(&mut self, turn: &mut Turn<'_, '_>, query: &Query) -> bool {
+    fn try_reserve(&mut self, turn: &mut GroupCx<'_, '_>, query: &Query) -> bool {
         let Some(now) = turn.now() else { return false };
         if self.office.as_ref().is_none_or(|it| it.leaving.is_some()) {
             return false;
@@ -174,7 +174,7 @@ impl Group {
 
     /// Returns `true`, and arms a timer, if `at` is further in the future than clock errors explain. Such a
     /// read must wait, because reserving its timestamp now would delay all writers instead.
-    fn is_far_ahead(&mut self, turn: &mut Turn<'_, '_>, at: Stamp) -> bool {
+    fn is_far_ahead(&mut self, turn: &mut GroupCx<'_, '_>, at: Stamp) -> bool {
         let Some(now) = turn.now() else { return false };
         let near = MAX_READ_AHEAD.saturating_add(now.commit_wait());
         if at <= now.latest().saturating_add_unsigned(near) {
@@ -186,14 +186,14 @@ impl Group {
 
     /// Returns `true` if the leader's lease covers the timestamp `at`. `ahead` converts local clock readings
     /// to TrueTime.
-    fn is_leased(&self, turn: &Turn<'_, '_>, at: Stamp, ahead: Reading) -> bool {
+    fn is_leased(&self, turn: &GroupCx<'_, '_>, at: Stamp, ahead: Reading) -> bool {
         let Some(disk) = turn.cx.disk().groups.get(&turn.group) else { return false };
         let until = self.server().lease_until(turn.cx.id, disk);
         until.is_some_and(|until| at < until.saturating_add(ahead)) || turn.breaks(Mutant::IgnoreLease)
     }
 
     /// Starts a round that renews the lease and sends the commit index to the followers.
-    pub(super) fn confirm(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn confirm(&mut self, turn: &mut GroupCx<'_, '_>) {
         let Some(state) = self.office.as_mut().filter(|it| !it.confirming) else { return };
         state.confirming = true;
         let call = raft::Call::Read { op: Op::Read, mode: raft::ReadMode::ReadIndex };
@@ -201,7 +201,7 @@ impl Group {
     }
 
     /// Requests that the leader advance the safe time to `at`.
-    fn ask_for_promise(&self, turn: &mut Turn<'_, '_>, at: Option<Stamp>) {
+    fn ask_for_promise(&self, turn: &mut GroupCx<'_, '_>, at: Option<Stamp>) {
         let (Some(stamp), Some(leader)) = (at, self.server().leader) else { return };
         if leader != turn.cx.id {
             turn.cx.send_at_once(leader, Msg::Behind { group: turn.group, stamp });
@@ -210,7 +210,7 @@ impl Group {
 
     /// Handles a follower's request to advance the safe time. If the log already has, only sends the commit
     /// index.
-    pub(super) fn on_behind(&mut self, turn: &mut Turn<'_, '_>, stamp: Stamp) {
+    pub(super) fn on_behind(&mut self, turn: &mut GroupCx<'_, '_>, stamp: Stamp) {
         let Some(now) = turn.now() else { return };
         let highest = self.tablet().highest();
         if highest < stamp && self.is_far_ahead(turn, stamp) {
@@ -227,7 +227,7 @@ impl Group {
     }
 
     /// Advances the safe time periodically, so that followers can serve reads even if there are no writes.
-    pub(super) fn on_promise(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn on_promise(&mut self, turn: &mut GroupCx<'_, '_>) {
         let (Some(every), Some(state)) = (turn.config.promise, &self.office) else { return };
         let leaves = state.leaving.is_some();
         turn.cx.arm(Timer::Promise(turn.group), Span::exactly(every));
@@ -238,7 +238,7 @@ impl Group {
 
     /// Proposes a record that advances the safe time to `stamp`, and garbage collects the versions that are
     /// no longer retained.
-    fn promise(&mut self, turn: &mut Turn<'_, '_>, stamp: Stamp, wanted: bool) {
+    fn promise(&mut self, turn: &mut GroupCx<'_, '_>, stamp: Stamp, wanted: bool) {
         let Some(state) = &mut self.office else { return };
         let stamp = stamp.max(state.last.saturating_add(1));
         state.last = stamp;
@@ -254,12 +254,12 @@ impl Group {
 }
 
 /// Sends the result of a read to the client. Returns the record of a served read, for the invariant monitor.
-fn respond(turn: &mut Turn<'_, '_>, to: NodeId, query: &Query, answer: ReadResult) -> Option<Shown> {
+fn respond(turn: &mut GroupCx<'_, '_>, to: NodeId, query: &Query, answer: ReadResult) -> Option<ServedRead> {
     match answer {
         ReadResult::Seen(seen) => {
             // A read of the current state has seen every commit that has finished by now.
             let now = turn.now().filter(|_| query.at.is_none()).map_or(seen.stamp, |now| now.earliest());
-            let shown = Shown { keys: query.keys.clone(), at: seen.stamp.max(now) };
+            let shown = ServedRead { keys: query.keys.clone(), at: seen.stamp.max(now) };
             turn.cx.send_at_once(to, Msg::Seen(Arc::new(seen)));
             Some(shown)
         }

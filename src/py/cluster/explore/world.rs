@@ -1,7 +1,9 @@
 //! Model checking of clusters from Python.
 use std::collections::BTreeSet;
 
-use distlab_check::explore::world::{Budget, Clocks, Failure, Checker, Messages, Setup, Timing, View, WorldModel};
+use distlab_check::explore::world::{
+    Budget, Checker, Clocks, Failure, Messages, Setup, Timing, View, WorldModel,
+};
 use distlab_check::explore::{self, Claim, Counterexample, Failed, Model, Property, Stopped, Strategy};
 use distlab_data::Deserialize;
 use distlab_py_convert::bridge::from_python;
@@ -106,12 +108,12 @@ impl Checker<Actor> for PyProperties {
 }
 
 /// Converts the states and steps of an explored world to Python.
-struct Shown<'a> {
+struct WorldPresenter<'a> {
     worlds: &'a WorldModel<Actor, PyProperties>,
     inner: &'a Inner,
 }
 
-impl Show<WorldModel<Actor, PyProperties>> for Shown<'_> {
+impl Show<WorldModel<Actor, PyProperties>> for WorldPresenter<'_> {
     fn state<'py>(
         &self,
         py: Python<'py>,
@@ -205,7 +207,7 @@ pub fn explore<'py>(
         let shrunk = in_env(&inner.env, || shrunk.collect::<Result<Vec<_>, _>>());
         found.counterexamples = shrunk.map_err(|error| failure(&error))?;
     }
-    let shown = Shown { worlds: &worlds, inner: &inner };
+    let shown = WorldPresenter { worlds: &worlds, inner: &inner };
     let report = in_env(&inner.env, || show::report(py, &worlds, &shown, &found, ran.timed_out))?;
     let succeeded = in_env(&inner.env, || worlds.replies().any(|it| Actor::outcome(it) == Outcome::Ok));
     report

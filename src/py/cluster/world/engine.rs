@@ -245,7 +245,7 @@ pub fn run_slice(
     goes_on: impl Fn(&World<Actor>) -> bool,
 ) -> Slice {
     let deadline = deadline.unwrap_or(Time::MAX);
-    world.run_while(deadline, max_events, &mut 0, |world| !fault::waits() && goes_on(world))
+    world.run_while(deadline, max_events, &mut 0, |world| !fault::is_pending() && goes_on(world))
 }
 
 /// Returns Python's monotonic clock in nanoseconds. It is used only to size the slices.

@@ -32,7 +32,7 @@ use pyo3::types::{PyBool, PyBytes, PyDict, PyList, PyString};
 use super::actor::Actor;
 use super::context::HandlerEnv;
 use super::explore;
-use super::plans::{self, Planned, PyOrdeal};
+use super::plans::{self, Planned, PyFaultRun};
 use super::shown;
 
 /// A deterministic simulation of nodes.
@@ -211,7 +211,7 @@ impl PyWorld {
         self.0.enter(src.py(), |world| world.inject(from, to, msg))
     }
 
-    fn foretell(&self, src: &Object<'_>, dst: &Object<'_>, fates: &Object<'_>) -> PyResult<()> {
+    fn script_fates(&self, src: &Object<'_>, dst: &Object<'_>, fates: &Object<'_>) -> PyResult<()> {
         let inner = self.0.open()?;
         let (from, to) = (inner.env.names.find(src)?, inner.env.names.find(dst)?);
         drop(inner);
@@ -348,18 +348,18 @@ impl PyWorld {
         self.0.enter(py, |world| world.schedule_all(plan))
     }
 
-    fn begin_ordeal(&self, plan: Planned<'_>, terms: &Object<'_>) -> PyResult<PyOrdeal> {
+    fn begin_fault_run(&self, plan: Planned<'_>, terms: &Object<'_>) -> PyResult<PyFaultRun> {
         let (py, plan) = (terms.py(), plans::read(&plan, &self.0.open()?.env.names)?);
         let terms = from_python(terms, None, "terms")?;
-        let ordeal = self.0.enter(py, |world| FaultRun::begin(world, plan, terms))?;
-        Ok(PyOrdeal(Mutex::new(ordeal)))
+        let run = self.0.enter(py, |world| FaultRun::begin(world, plan, terms))?;
+        Ok(PyFaultRun(Mutex::new(run)))
     }
 
-    #[pyo3(signature = (ordeal, until_ns = None))]
-    fn endure(&self, ordeal: &Bound<'_, PyOrdeal>, until_ns: Option<Time>) -> PyResult<()> {
-        let (py, ordeal, until) = (ordeal.py(), &ordeal.get().0, until_ns.unwrap_or(Time::MAX));
+    #[pyo3(signature = (run, until_ns = None))]
+    fn endure(&self, run: &Bound<'_, PyFaultRun>, until_ns: Option<Time>) -> PyResult<()> {
+        let (py, run, until) = (run.py(), &run.get().0, until_ns.unwrap_or(Time::MAX));
         let mut slice = |world: &mut World<Actor>, max_events: u64| {
-            ordeal.lock().advance(world, until, max_events, |_| !fault::waits())
+            run.lock().advance(world, until, max_events, |_| !fault::is_pending())
         };
         self.0.run(py, &mut slice, &mut || Ok(()))
     }

@@ -12,10 +12,12 @@ mod write;
 use std::fmt;
 use std::sync::Arc;
 
+#[doc(hidden)]
+pub use self::DecodeError as Damaged;
 pub use classes::{Class, Shape, give, given, known, named, remember};
 use distlab_sim::Value;
 use pyo3::prelude::*;
-pub use read::{Damaged, new_object};
+pub use read::{DecodeError, new_object};
 use serde::de::{self, Deserializer, EnumAccess, VariantAccess, Visitor};
 use serde::{Deserialize, Serialize, Serializer};
 pub use write::encode_object;
@@ -104,7 +106,7 @@ impl Plain {
     }
 
     /// Validates `bytes` as an encoding, and wraps them.
-    pub fn from_bytes(bytes: &[u8]) -> Result<Self, Damaged> {
+    pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         read::check(bytes)?;
         Ok(Self(bytes.into()))
     }

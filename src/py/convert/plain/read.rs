@@ -42,10 +42,10 @@ pub mod tag {
 /// The error for bytes that are not a valid encoding.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("a stored Python value is damaged")]
-pub struct Damaged;
+pub struct DecodeError;
 
-impl From<Damaged> for PyErr {
-    fn from(damaged: Damaged) -> Self {
+impl From<DecodeError> for PyErr {
+    fn from(damaged: DecodeError) -> Self {
         SaveFileError::new_err(damaged.to_string())
     }
 }
@@ -99,8 +99,8 @@ impl<'a> Reader<'a> {
         Self { rest: if bytes.is_empty() { &[tag::NONE] } else { bytes }, depth: 0 }
     }
 
-    fn token(&mut self) -> Result<Token<'a>, Damaged> {
-        let (&tag, rest) = self.rest.split_first().ok_or(Damaged)?;
+    fn token(&mut self) -> Result<Token<'a>, DecodeError> {
+        let (&tag, rest) = self.rest.split_first().ok_or(DecodeError)?;
         self.rest = rest;
         Ok(match tag {
             tag::NONE => Token::None,
@@ -112,7 +112,7 @@ impl<'a> Reader<'a> {
             }
             tag::BIG => Token::Big(self.bytes()?),
             tag::FLOAT => {
-                let (bits, rest) = self.rest.split_first_chunk().ok_or(Damaged)?;
+                let (bits, rest) = self.rest.split_first_chunk().ok_or(DecodeError)?;
                 self.rest = rest;
                 Token::Float(f64::from_bits(u64::from_le_bytes(*bits)))
             }
@@ -127,48 +127,48 @@ impl<'a> Reader<'a> {
             tag::RECORD => Token::Record(self.text()?),
             tag::MEMBER => Token::Member(self.text()?),
             tag::CONTENT => Token::Content(self.varint()?, self.bytes()?),
-            _ => return Err(Damaged),
+            _ => return Err(DecodeError),
         })
     }
 
-    fn varint(&mut self) -> Result<u64, Damaged> {
+    fn varint(&mut self) -> Result<u64, DecodeError> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
-            let (&byte, rest) = self.rest.split_first().ok_or(Damaged)?;
+            let (&byte, rest) = self.rest.split_first().ok_or(DecodeError)?;
             self.rest = rest;
             value |= u64::from(byte & 0x7f) << shift;
             if byte < 0x80 {
                 return Ok(value);
             }
         }
-        Err(Damaged)
+        Err(DecodeError)
     }
 
     /// Reads a count. Every item takes at least one byte, so a count beyond the remaining input is an error.
-    fn count(&mut self) -> Result<usize, Damaged> {
-        usize::try_from(self.varint()?).ok().filter(|it| *it <= self.rest.len()).ok_or(Damaged)
+    fn count(&mut self) -> Result<usize, DecodeError> {
+        usize::try_from(self.varint()?).ok().filter(|it| *it <= self.rest.len()).ok_or(DecodeError)
     }
 
-    fn bytes(&mut self) -> Result<&'a [u8], Damaged> {
+    fn bytes(&mut self) -> Result<&'a [u8], DecodeError> {
         let len = self.count()?;
         let (bytes, rest) = self.rest.split_at(len);
         self.rest = rest;
         Ok(bytes)
     }
 
-    fn text(&mut self) -> Result<&'a str, Damaged> {
-        std::str::from_utf8(self.bytes()?).map_err(|_| Damaged)
+    fn text(&mut self) -> Result<&'a str, DecodeError> {
+        std::str::from_utf8(self.bytes()?).map_err(|_| DecodeError)
     }
 
-    fn name(&mut self) -> Result<&'a str, Damaged> {
+    fn name(&mut self) -> Result<&'a str, DecodeError> {
         match self.token()? {
             Token::Text(name) => Ok(name),
-            _ => Err(Damaged),
+            _ => Err(DecodeError),
         }
     }
 
     /// Skips the next value, including all of its content.
-    fn skip(&mut self) -> Result<(), Damaged> {
+    fn skip(&mut self) -> Result<(), DecodeError> {
         let parts = self.token()?.parts();
         self.descend()?;
         for _ in 0..parts {
@@ -178,17 +178,17 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn descend(&mut self) -> Result<(), Damaged> {
+    fn descend(&mut self) -> Result<(), DecodeError> {
         // One level of encoding may take two levels of decoding, as for a named tuple.
         self.depth += 1;
-        if self.depth <= 2 * MAX_DEPTH + 2 { Ok(()) } else { Err(Damaged) }
+        if self.depth <= 2 * MAX_DEPTH + 2 { Ok(()) } else { Err(DecodeError) }
     }
 }
 
-pub(super) fn check(bytes: &[u8]) -> Result<(), Damaged> {
+pub(super) fn check(bytes: &[u8]) -> Result<(), DecodeError> {
     let mut reader = Reader::new(bytes);
     reader.skip()?;
-    if reader.rest.is_empty() { Ok(()) } else { Err(Damaged) }
+    if reader.rest.is_empty() { Ok(()) } else { Err(DecodeError) }
 }
 
 pub(super) fn decode<'py>(bytes: &[u8], py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
@@ -199,7 +199,7 @@ pub(super) fn decode_into(bytes: &[u8], object: &Bound<'_, PyAny>) -> PyResult<(
     let mut reader = Reader::new(bytes);
     match reader.token()? {
         Token::Object(_, fields) => reader.fields(object, fields),
-        _ => Err(Damaged.into()),
+        _ => Err(DecodeError.into()),
     }
 }
 
@@ -276,7 +276,7 @@ impl Reader<'_> {
             Token::Text(it) => PyString::new(py, it).into_any(),
             Token::Bytes(it) => PyBytes::new(py, it).into_any(),
             Token::Big(it) => big(py, it)?,
-            Token::Content(_, it) => content::show(py, &content::decode(it).ok_or(Damaged)?)?,
+            Token::Content(_, it) => content::show(py, &content::decode(it).ok_or(DecodeError)?)?,
             container => {
                 self.descend()?;
                 let built = self.container(py, container)?;
@@ -315,10 +315,10 @@ impl Reader<'_> {
                 match (&class.shape, member.cast::<PyString>()) {
                     (Shape::Enum, Ok(name)) => class.object.bind(py).as_any().get_item(name)?,
                     (Shape::Enum, Err(_)) => class.object.bind(py).call1((member,))?,
-                    _ => return Err(Damaged.into()),
+                    _ => return Err(DecodeError.into()),
                 }
             }
-            _ => return Err(Damaged.into()),
+            _ => return Err(DecodeError.into()),
         })
     }
 
@@ -345,13 +345,13 @@ fn big<'py>(py: Python<'py>, bytes: &[u8]) -> PyResult<Bound<'py, PyAny>> {
 }
 
 pub(super) fn show(bytes: &[u8], f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    Reader::new(bytes).show(f).unwrap_or_else(|Damaged| f.write_str("<damaged>"))
+    Reader::new(bytes).show(f).unwrap_or_else(|DecodeError| f.write_str("<damaged>"))
 }
 
 impl Reader<'_> {
     /// Formats the next value. The outer result reports a corrupt encoding, and the inner one a formatting
     /// error.
-    fn show(&mut self, f: &mut fmt::Formatter<'_>) -> Result<fmt::Result, Damaged> {
+    fn show(&mut self, f: &mut fmt::Formatter<'_>) -> Result<fmt::Result, DecodeError> {
         let token = self.token()?;
         self.descend()?;
         let result = match token {
@@ -362,7 +362,7 @@ impl Reader<'_> {
             Token::Float(it) => write!(f, "{it:?}"),
             Token::Text(it) => write!(f, "{it:?}"),
             Token::Bytes(it) => write!(f, "b\"{}\"", it.escape_ascii()),
-            Token::Content(_, it) => f.write_str(&content::repr(&content::decode(it).ok_or(Damaged)?)),
+            Token::Content(_, it) => f.write_str(&content::repr(&content::decode(it).ok_or(DecodeError)?)),
             Token::List(n) => self.show_items(f, "[", n, "]")?,
             Token::Tuple(n) => self.show_items(f, "(", n, if n == 1 { ",)" } else { ")" })?,
             Token::Set(n) => self.show_items(f, "{", n, "}")?,
@@ -373,7 +373,7 @@ impl Reader<'_> {
             Token::Member(class) => match self.token()? {
                 Token::Text(name) => write!(f, "{}.{name}", short(class)),
                 Token::Int(value) => write!(f, "{}({value})", short(class)),
-                _ => return Err(Damaged),
+                _ => return Err(DecodeError),
             },
         };
         self.depth -= 1;
@@ -386,7 +386,7 @@ impl Reader<'_> {
         open: &str,
         n: usize,
         close: &str,
-    ) -> Result<fmt::Result, Damaged> {
+    ) -> Result<fmt::Result, DecodeError> {
         let mut result = f.write_str(open);
         for i in 0..n {
             result = result.and_then(|()| f.write_str(if i > 0 { ", " } else { "" }));
@@ -402,7 +402,7 @@ impl Reader<'_> {
         n: usize,
         between: &str,
         close: &str,
-    ) -> Result<fmt::Result, Damaged> {
+    ) -> Result<fmt::Result, DecodeError> {
         let mut result = f.write_str(open);
         for i in 0..n {
             result = result.and_then(|()| f.write_str(if i > 0 { ", " } else { "" }));
@@ -442,7 +442,7 @@ pub(super) fn kind(bytes: &[u8]) -> &'static str {
 }
 
 impl<'a> Reader<'a> {
-    fn kind(&mut self) -> Result<Cow<'a, str>, Damaged> {
+    fn kind(&mut self) -> Result<Cow<'a, str>, DecodeError> {
         Ok(match self.token()? {
             Token::None => "None".into(),
             Token::Bool(_) => "bool".into(),
@@ -463,7 +463,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn kind_of_first(&mut self, n: usize) -> Result<Option<&'a str>, Damaged> {
+    fn kind_of_first(&mut self, n: usize) -> Result<Option<&'a str>, DecodeError> {
         Ok(match n {
             0 => None,
             _ => match self.token()? {
@@ -474,7 +474,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the kind of a dict: the value of its key `kind`, `type` or `op`, or else its only key.
-    fn kind_of_dict(&mut self, n: usize) -> Result<&'a str, Damaged> {
+    fn kind_of_dict(&mut self, n: usize) -> Result<&'a str, DecodeError> {
         let mut only = None;
         for _ in 0..n {
             let Some(key) = self.word_or_skip()? else {
@@ -493,7 +493,7 @@ impl<'a> Reader<'a> {
         Ok(only.filter(|_| n == 1).unwrap_or("dict"))
     }
 
-    fn word_or_skip(&mut self) -> Result<Option<&'a str>, Damaged> {
+    fn word_or_skip(&mut self) -> Result<Option<&'a str>, DecodeError> {
         let start = self.rest;
         match self.token()? {
             Token::Text(it) => Ok(word(it)),
@@ -516,7 +516,7 @@ pub(super) fn value(bytes: &[u8]) -> Value {
 }
 
 impl Reader<'_> {
-    fn history_value(&mut self) -> Result<Value, Damaged> {
+    fn history_value(&mut self) -> Result<Value, DecodeError> {
         let start = self.rest;
         let n = match self.token()? {
             Token::None => return Ok(Value::Null),
@@ -532,7 +532,7 @@ impl Reader<'_> {
             }
         };
         self.descend()?;
-        let items: Result<Value, Damaged> =
+        let items: Result<Value, DecodeError> =
             (0..n).map(|_| self.history_value()).collect::<Result<Vec<_>, _>>().map(Value::from_iter);
         self.depth -= 1;
         items

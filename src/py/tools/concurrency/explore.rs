@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use distlab_check::explore::{Limits, Options, Progress, Stopped, Strategy};
-use distlab_check::interleavings::{Scheduler, Outcome, Shown, explore, sample, simplify};
+use distlab_check::interleavings::{FindingLists, Outcome, Scheduler, explore, sample, simplify};
 use distlab_data::{Deserialize, Serialize};
 use distlab_go::runtime::{Error, Host, NoHost, State, Step};
 use distlab_py_convert::bridge::to_python;
@@ -240,7 +240,7 @@ impl Inner {
 
     /// Replays some outcomes of a Python program from the start. The exploration ran its functions in
     /// fragments, and a replay must give the same result.
-    fn verify_by_replay(&self, py: Python<'_>, shown: &Shown, synchronous: bool) -> PyResult<()> {
+    fn verify_by_replay(&self, py: Python<'_>, shown: &FindingLists, synchronous: bool) -> PyResult<()> {
         for (outcome, steps) in shown.outcomes.iter().take(MAX_VERIFIED_OUTCOMES) {
             let (run, _) = self.replay(py, steps, synchronous)?;
             let end = State::of(&run.run, &mut NoHost, synchronous).map_err(|it| to_exception(&it))?;
@@ -264,7 +264,7 @@ fn name(why: Stopped, timed_out: bool) -> &'static str {
     }
 }
 
-fn shown<'py>(py: Python<'py>, shown: &Shown) -> PyResult<Bound<'py, PyDict>> {
+fn shown<'py>(py: Python<'py>, shown: &FindingLists) -> PyResult<Bound<'py, PyDict>> {
     fn list<'py, T: Serialize>(py: Python<'py>, items: &[(T, Vec<Step>)]) -> PyResult<Bound<'py, PyList>> {
         let found = PyList::empty(py);
         for (it, steps) in items {

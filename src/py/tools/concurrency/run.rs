@@ -4,7 +4,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_go::compiler as golang;
 use distlab_go::runtime::{
-    End, Error, NoHost, Program, ReplayError, Run, Settings, Slice, Turn, foreign_program,
+    End, Error, NoHost, Program, ReplayError, Run, RunInterval, Settings, Slice, foreign_program,
 };
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::errors::class::{
@@ -281,8 +281,8 @@ impl PyRun {
         py: Python<'py>,
     ) -> PyResult<(Vec<Column<'py, u32>>, Vec<Column<'py, u64>>, Vec<String>)> {
         let turns = self.read(Run::turns)?;
-        let small = |of: fn(&Turn) -> u32| PyArray1::from_iter(py, turns.iter().map(of));
-        let large = |of: fn(&Turn) -> u64| PyArray1::from_iter(py, turns.iter().map(of));
+        let small = |of: fn(&RunInterval) -> u32| PyArray1::from_iter(py, turns.iter().map(of));
+        let large = |of: fn(&RunInterval) -> u64| PyArray1::from_iter(py, turns.iter().map(of));
         let numbers = vec![
             small(|it| it.processor),
             small(|it| it.thread),

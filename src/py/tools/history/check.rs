@@ -128,7 +128,7 @@ pub(super) fn check<'py>(
         return Err(bad_type("spec", spec, allowed));
     } else if let Ok((kind, questions)) = spec.extract::<(String, Vec<bool>)>() {
         let kind = MachineKind::Custom(kind.into());
-        let mut machine = StateMachine::new(kind, core, &questions, fault::waits);
+        let mut machine = StateMachine::new(kind, core, &questions, fault::is_pending);
         let outcome = run_with_gil(core, model, &mut machine, limits)?;
         match fault::take() {
             Some(fault) => return Err(fault.error),

@@ -14,7 +14,7 @@ use distlab_memory::reference::oracle_general::{self, OracleGeneral, Requests};
 use distlab_memory::reference::pieces::{self, SplitError};
 use distlab_memory::reference::reader::{Format, Reader, Step};
 use distlab_memory::reference::stream::{Blocks, Packing, Sink};
-use distlab_memory::reference::{Pieces, Place, References, TraceError};
+use distlab_memory::reference::{Location, Pieces, References, TraceError};
 use distlab_py_convert::errors::{bad_type, class, from_invalid};
 use distlab_py_convert::interrupt::run_interruptible;
 use distlab_sim::Invalid;
@@ -267,9 +267,9 @@ impl PythonFile {
 
 fn from_trace(py: Python<'_>, error: TraceError) -> PyErr {
     let text = error.to_string();
-    let about = |place: Place| match place {
-        Place::Line(it) => (Some(it), None),
-        Place::Record(it) => (None, Some(it)),
+    let about = |place: Location| match place {
+        Location::Line(it) => (Some(it), None),
+        Location::Record(it) => (None, Some(it)),
     };
     match error {
         TraceError::Malformed { place, found, allowed } => {
@@ -299,7 +299,7 @@ fn from_io(py: Python<'_>, error: io::Error) -> PyErr {
             _ => PyOSError::new_err("the source cannot be read"),
         };
     }
-    let place = Place::Line(0);
+    let place = Location::Line(0);
     match error.kind() {
         // The input ended before anything could be decompressed.
         io::ErrorKind::UnexpectedEof => from_trace(py, TraceError::Truncated { place }),

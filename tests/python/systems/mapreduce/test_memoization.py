@@ -190,7 +190,7 @@ def test_jobs_are_chained_after_loading_and_in_repeated_runs():
     again = mr.again()
     assert [it.output for it in again.jobs] == [first.output, second.output]
     scope = {"words": words, "total": total}
-    exec(mr._diary().replay, scope)
+    exec(mr._run_record().replay, scope)
     assert scope["cluster"].fingerprint == mr.fingerprint
     new = dl.load(mr.save())
     third = new.submit(dl.Job("identity"), "/o3", after=new.jobs[0])

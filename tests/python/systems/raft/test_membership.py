@@ -186,7 +186,7 @@ def test_leadership_is_transferred_and_a_disruptive_server_is_ignored():
     raft.heal().run_for("2s")
     assert (raft.leader, raft.status(other)["term"]) == (to, term)
     refused = raft.transfer(to)
-    assert raft.run_until(refused) and refused.reply["raft"]["refused"]["reason"] == "it leads already"
+    assert raft.run_until(refused) and refused.reply["raft"]["refused"]["reason"] == "it is already the leader"
     assert raft.run_until(raft.forget_leader(other))
 
 

@@ -5,7 +5,7 @@ import pytest
 import distlab as dl
 
 ONE = dl.Network(latency="1ms")
-PATIENCE = dl.Timeout("100ms")
+TIMEOUT = dl.Timeout("100ms")
 
 
 def started(system=dl.PrimaryBackup, nodes=3, **options):
@@ -18,7 +18,7 @@ def started(system=dl.PrimaryBackup, nodes=3, **options):
 
 @pytest.mark.parametrize("system", [dl.PrimaryBackup, dl.Chain])
 def test_a_removed_server_gets_no_new_lease_when_its_heartbeats_resume(system) -> None:
-    cluster, ann, bob = started(system, reads="lease", detector=PATIENCE, retry="1s")
+    cluster, ann, bob = started(system, reads="lease", detector=TIMEOUT, retry="1s")
     reader = cluster.config()["serving"][0 if system is dl.PrimaryBackup else -1]
     others = [name for name in ("n0", "n1", "n2") if name != reader]
     cluster.partition([reader, "bob"], ["cfg", *others, "ann"]).run(until="1s")
@@ -29,7 +29,7 @@ def test_a_removed_server_gets_no_new_lease_when_its_heartbeats_resume(system) -
 
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_a_partitioned_service_stops_granting_leases() -> None:
-    cluster, ann, bob = started(reads="lease", detector=PATIENCE, cfg=3)
+    cluster, ann, bob = started(reads="lease", detector=TIMEOUT, cfg=3)
     cluster.run(until="2s")
     for one in ("n0", "bob", "cfg1"):  # cfg1 is the service's Raft leader
         cluster.cut(one, "cfg0").cut(one, "cfg2")

@@ -124,7 +124,7 @@ def test_final_reads_are_repeated_if_the_network_loses_them():
 
 def test_final_reads_find_replicas_that_stay_different():
     class Unrepaired(dl.Dynamo):
-        def _promised(self):
+        def _consistency_model(self):
             return "eventual"
 
     shop = Unrepaired(3, r=1, w=1, repair="off", hints="off", anti_entropy=None, coordinator="any")

@@ -36,7 +36,7 @@ class MutantScenario:
     Examples
     --------
     >>> import distlab as dl
-    >>> dl.Raft._provoked["no_dedup"].options
+    >>> dl.Raft._mutant_scenarios["no_dedup"].options
     {'machine': 'list'}
     """
 
