@@ -143,7 +143,11 @@ def main(arguments: Sequence[str] | None = None) -> int:
     arguments = sys.argv[1:] if arguments is None else arguments
     if arguments[:1] == ["notebooks"]:
         return copying.main(arguments[1:])
-    parser = argparse.ArgumentParser(prog="python -m distlab", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m distlab",
+        description="Run a Raft cluster under faults, check it at every step, and write a report and plots.",
+        epilog="To copy the notebooks into a folder, run: python -m distlab notebooks DIR",
+    )
     parser.add_argument("--seed", type=int, default=7, help="seed of the random number generators (default: 7)")
     parser.add_argument("--out", type=Path, default=Path("out"), help="folder for the plots (default: out)")
     options = parser.parse_args(arguments)

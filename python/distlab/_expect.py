@@ -26,7 +26,7 @@ class Kind(NamedTuple):
 
 NONE = Kind(lambda it: it is None, "None")
 FLAG = Kind(lambda it: isinstance(it, bool | np.bool_), "True or False")
-INTEGER = Kind(lambda it: isinstance(it, Integral) and not isinstance(it, bool), "a whole number")
+INTEGER = Kind(lambda it: isinstance(it, Integral) and not isinstance(it, bool), "an integer")
 NUMBER = Kind(lambda it: isinstance(it, Real) and not isinstance(it, bool) and it == it, "a number")  # not NaN
 TEXT = Kind(lambda it: isinstance(it, str), "text")
 PATH = Kind(lambda it: isinstance(it, str | os.PathLike), "a path")
@@ -50,7 +50,7 @@ def expect(*kinds: Kind, **arguments: Any) -> None:
     >>> expect(INTEGER, NONE, first=None, last="2")
     Traceback (most recent call last):
     ...
-    distlab.ParameterTypeError: last: expected a whole number or None, got '2'
+    distlab.ParameterTypeError: last: expected an integer or None, got '2'
     """
     for parameter, value in arguments.items():
         if not any(kind.accepts(value) for kind in kinds):

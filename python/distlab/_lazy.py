@@ -42,7 +42,7 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
     def names() -> list[str]:
         from pkgutil import iter_modules
 
-        modules = (it.name for it in iter_modules(module.__path__))
+        modules = (it.name for it in iter_modules(module.__path__) if not it.name.startswith("__"))
         return sorted({*vars(module), *origins, *modules})
 
     return find, names, sorted(origins)

@@ -103,12 +103,12 @@ def whole(value: Any, parameter: str, allowed: str, *, least: float = 0, most: f
 def count(value: Any, parameter: str, *, least: int = 1, most: int = _MAX_INT64) -> int:
     """Validate and return a count: an integer from ``least`` to ``most``."""
     bounds = f"{least} or more" if most == _MAX_INT64 else f"from {least} to {most:,}"
-    return whole(value, parameter, f"a whole number, {bounds}", least=least, most=most)
+    return whole(value, parameter, f"an integer, {bounds}", least=least, most=most)
 
 
 def seed(value: Any, parameter: str = "seed") -> int:
     """Validate and return a random seed, which is an unsigned 64-bit integer."""
-    return whole(value, parameter, "a whole number from 0 to 2**64 - 1")
+    return whole(value, parameter, "an integer from 0 to 2**64 - 1")
 
 
 def real(value: Any, parameter: str, allowed: str, *, least: float = 0.0, most: float = float("inf")) -> float:

@@ -165,7 +165,7 @@ impl<A: Clone + Default> Answered<A> {
     }
 
     /// Returns the cached result of a command, or `None` if it has not been executed or its session was
-    /// evicted.
+    /// evicted. The result is [`Once::Superseded`] if the client's lane has since executed a later command.
     pub fn recall(&self, session: &Session, memory: Memory) -> Option<Once<A>> {
         let served = &self.sessions[self.find(session).ok()?];
         (served.owns(session.seq, memory) && served.seq >= session.seq).then(|| served.answer_to(session))

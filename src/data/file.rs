@@ -35,7 +35,7 @@ const PARALLEL_FROM: usize = 1 << 18;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// The file does not start with distlab's header.
-    #[error("this is no saved {0}")]
+    #[error("the data is not a saved {0}")]
     Foreign(String),
     /// The file holds a different kind of object.
     #[error("this is a saved {found}, not a saved {expected}")]

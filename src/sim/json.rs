@@ -167,7 +167,7 @@ fn key(text: &str, wanted: Expected) -> Result<Item<'_>, Error> {
         Expected::Whole { .. } => match (text.parse(), text.parse()) {
             (Ok(it), _) => Item::Whole(it),
             (_, Ok(it)) => Item::Negative(it),
-            _ => return Err(Error::wrong_type("a whole number")),
+            _ => return Err(Error::wrong_type("an integer")),
         },
         Expected::Truth => Item::Truth(text.parse().map_err(|_| Error::wrong_type("true or false"))?),
         Expected::Enum(..) => Item::Variant(Cow::Borrowed(text), false),
@@ -246,7 +246,7 @@ impl<'a> Source<'a> for Tree<'a> {
 fn allowed(wanted: Expected) -> &'static str {
     match wanted {
         Expected::Truth => "true or false",
-        Expected::Whole { .. } => "a whole number",
+        Expected::Whole { .. } => "an integer",
         Expected::Float => "a number",
         Expected::Text => "text",
         Expected::Nothing => "nothing",

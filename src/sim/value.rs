@@ -132,7 +132,7 @@ struct UntaggedVisitor;
 impl<'de> Visitor<'de> for UntaggedVisitor {
     type Value = Value;
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("None, a bool, a whole number within 64 bits, a string, or a list of these")
+        f.write_str("None, a bool, an integer within 64 bits, a string, or a list of these")
     }
     fn visit_unit<E: de::Error>(self) -> Result<Value, E> {
         Ok(Value::Null)
@@ -183,6 +183,6 @@ mod tests {
     #[test]
     fn floating_point_is_refused() {
         let error = serde_json::from_str::<Value>("1.5").unwrap_err().to_string();
-        assert!(error.contains("whole number"), "{error}");
+        assert!(error.contains("integer"), "{error}");
     }
 }

@@ -519,7 +519,7 @@ fn wrong_faults_are_refused_and_change_nothing() {
     assert_eq!(refused(&mut world, Fault::crash(NodeId(9))), "no node 9: there are 3 nodes");
     assert!(
         refused(&mut world, Fault::Partition { groups: vec![vec![a], vec![b, a]] })
-            .contains("a is named twice")
+            .contains("a is listed twice")
     );
     assert!(
         refused(&mut world, Fault::Partition { groups: vec![vec![a, b]] }).contains("at least two groups")

@@ -173,7 +173,8 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         p50, p99 = self.quantile([0.5, 0.99])
         counted = np.asarray(self._operations()["status"])[~np.isnan(self.values)]
         others = f" ({np.count_nonzero(counted)} not ok)" if counted.any() else ""
-        return f"<Latency of {len(counted)}{others} of {len(self)}: p50 {p50 * 1e3:.3g} ms, p99 {p99 * 1e3:.3g} ms>"
+        counts = f"{len(counted)} responses{others} to {len(self)} requests"
+        return f"<Latency of {counts}: p50 {p50 * 1e3:.3g} ms, p99 {p99 * 1e3:.3g} ms>"
 
 
 def _check_quantiles(q: Any) -> None:

@@ -199,7 +199,7 @@ class Verdict(Savable):
 
     def __repr__(self) -> str:
         why = f": {self.reason}" if self.reason else ""
-        return f"<Verdict: {self._headline}{why} ({self.algorithm}, {self.states} states)>"
+        return f"<Verdict: {self._headline}{why} [algorithm: {self.algorithm}; states: {self.states:,}]>"
 
     def _repr_html_(self) -> str:
         rows = [["algorithm", self.algorithm], ["states", self.states], ["time", f"{self.seconds:.3g} s"]]

@@ -14,4 +14,4 @@ Relation: TypeAlias = Literal["before", "after", "equal", "concurrent"]
 
 def checked_count(value: Any, parameter: str) -> int:
     """Validate a timestamp's counter, which must fit into 64 bits, and return it."""
-    return units.whole(value, parameter, "a whole number from 0 to 2**64 - 1")
+    return units.whole(value, parameter, "an integer from 0 to 2**64 - 1")

@@ -38,7 +38,7 @@ class Lamport(_Stamp):
     Raises
     ------
     ParameterError, ParameterTypeError
-        If the counter is negative, above 2**64 - 1, or not a whole number.
+        If the counter is negative, above 2**64 - 1, or not an integer.
 
     Notes
     -----

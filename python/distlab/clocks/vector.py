@@ -34,7 +34,7 @@ class Vector(Savable):
     Raises
     ------
     ParameterError, ParameterTypeError
-        If an entry is negative, above 2**64 - 1, or not a whole number.
+        If an entry is negative, above 2**64 - 1, or not an integer.
 
     Notes
     -----

@@ -69,7 +69,7 @@ def _duration(value: Any, parameter: str, *, signed: bool = False) -> Any:
     if isinstance(value, Integral) and not isinstance(value, np.timedelta64):
         return value
     if isinstance(value, float | np.floating) and value and float(value).is_integer():
-        allowed = f"a duration with a unit, since a whole number is ambiguous: '{value:.0f}s' or '{value:.0f}ns'"
+        allowed = f"a duration with a unit, since an integer is ambiguous: '{value:.0f}s' or '{value:.0f}ns'"
         raise ParameterError(parameter, value, allowed)
     return units.offset(value, parameter) if signed else nanoseconds(value, parameter)
 

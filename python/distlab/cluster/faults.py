@@ -221,7 +221,7 @@ class FaultVerbs:
         >>> raft.partition(["n0", "n1"], ["n1", "n2"])
         Traceback (most recent call last):
         ...
-        distlab.ParameterError: groups: expected every node in one group at most, got 'n1 is named twice'
+        distlab.ParameterError: groups: expected disjoint groups, got 'n1 is listed twice'
         """
         return self._do("partition", groups=[units.members(it, "groups", "lists of names of nodes") for it in groups])
 

@@ -170,7 +170,19 @@ class Observed(Journal):
 
     @property
     def metrics(self) -> dict[str, Any]:
-        """Counters by name: events; messages sent, delivered and lost; bytes; timers; writes; notes by label."""
+        """The counters of the run, by name.
+
+        - ``events``, ``timers``: inputs that nodes have handled, and timers that fired.
+        - ``sent``, ``delivered``, ``duplicated``: messages that were sent, reached a running node, or were duplicated.
+        - ``lost``, ``cut``, ``corrupt``, ``omitted``: messages dropped by random loss, a cut link or partition, a wrong
+          checksum, or an omission fault.
+        - ``unheard``: messages and requests addressed to a node that was down.
+        - ``lied``: messages that Byzantine nodes falsified.
+        - ``bytes``: bytes sent, if the network has a bandwidth or ``count_bytes=True``.
+        - ``calls``, ``replies``: client operations invoked, and those that got a response.
+        - ``writes``, ``syncs``: disk writes, and completed syncs.
+        - ``notes``, ``kinds``: the number of notes by label, and of messages by kind.
+        """
         metrics = self._world.metrics()
         return metrics | {"kinds": dict(sorted(metrics["kinds"].items()))}  # sorted, as after loading a cluster
 

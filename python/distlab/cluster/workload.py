@@ -430,7 +430,7 @@ class Load:
         return len(self.status)
 
     def __repr__(self) -> str:
-        return f"<Load {self.number}: " + ", ".join(f"{n} {word}" for word, n in self.counts().items()) + ">"
+        return f"<Load #{self.number}: " + ", ".join(f"{n} {word}" for word, n in self.counts().items()) + ">"
 
 
 MOST_COMMANDS = MAX_COMMANDS  # the former name

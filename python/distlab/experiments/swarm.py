@@ -108,7 +108,8 @@ class Swarm(Savable):
             return f"<Swarm of {self.runs} runs: vacuous, {self.vacuous}>"
         unknown = f", {len(self.unknown)} unknown" if self.unknown else ""
         missing = f", never: {', '.join(self.missing)}" if self.missing else ""
-        counts = f"{len(self.failures)} failures{unknown}, {len(self.coverage)} situations"
+        failures = f"{len(self.failures)} failure{'' if len(self.failures) == 1 else 's'}"
+        counts = f"{failures}{unknown}, {len(self.coverage)} coverage points reached"
         return f"<Swarm of {self.runs} runs: {counts}{missing}>"
 
     def _repr_html_(self) -> str:

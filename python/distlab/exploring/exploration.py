@@ -283,7 +283,7 @@ class Exploration(Savable):
         if self.violation is not None:
             summary = f"{self.violation.property} fails after {len(self.violation)} steps"
         size = f"{self.distinct:,} distinct states of {self.generated:,} generated, depth {self.depth}"
-        end = "complete" if self.complete else f"incomplete ({self.stopped})"
+        end = "complete" if self.complete else f"incomplete (stopped by: {self.stopped})"
         return f"<Exploration: {summary}; {size}; {end}>"
 
     def _repr_html_(self) -> str:

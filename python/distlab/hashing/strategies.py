@@ -297,7 +297,7 @@ def dynamo_figure(
     Raises
     ------
     ParameterError, ParameterTypeError
-        If a size is not a whole number of tokens for each node, ``partitions`` is given without strategy 2, ...
+        If a size is not an integer of tokens for each node, ``partitions`` is given without strategy 2, ...
 
     Examples
     --------
@@ -350,13 +350,13 @@ def _nonempty_list(given: Any, parameter: str, default: list[int] | None = None)
     if given is None and default is not None:
         return default
     if isinstance(given, str | bytes | bytearray):
-        raise ParameterTypeError(parameter, given, "a sequence of whole numbers")
+        raise ParameterTypeError(parameter, given, "a sequence of integers")
     try:
         found = collected(given, parameter)
     except TypeError:
-        raise ParameterTypeError(parameter, given, "a sequence of whole numbers") from None
+        raise ParameterTypeError(parameter, given, "a sequence of integers") from None
     if not found:
-        raise ParameterError(parameter, given, "at least one whole number")
+        raise ParameterError(parameter, given, "at least one integer")
     return found
 
 

@@ -67,7 +67,7 @@ def count(name: str, by: int = 1) -> None:
     """
     if units.name(name, "name", "the name of a counter") in COUNTERS:
         raise ParameterError("name", name, "a name other than those of the built-in counters")
-    amount = units.whole(by, "by", "a whole number", least=-(2**63), most=2**63 - 1)
+    amount = units.whole(by, "by", "an integer", least=-(2**63), most=2**63 - 1)
     counters = getattr(_task, "counters", None)
     if counters is not None:
         counters[name] += amount

@@ -32,7 +32,7 @@ _TIME = "nanoseconds as a number, text such as '8ms', or a timedelta; 0 or more"
 
 def address(value: Any, parameter: str = "address") -> int:
     """Validate a 64-bit address. The geometry checks later whether it is canonical."""
-    return whole(value, parameter, "an address: a whole number from 0 to 2^64 - 1")
+    return whole(value, parameter, "an address: an integer from 0 to 2^64 - 1")
 
 
 def process(value: Any, parameter: str = "process") -> int:
@@ -121,7 +121,7 @@ def integers(values: ArrayLike, parameter: str, dtype: type[np.unsignedinteger[A
 
 def addresses(values: ArrayLike, parameter: str = "addresses") -> NDArray[np.uint64]:
     """Convert addresses to a uint64 array."""
-    return integers(values, parameter, np.uint64, "whole numbers from 0 to 2^64 - 1")
+    return integers(values, parameter, np.uint64, "integers from 0 to 2^64 - 1")
 
 
 def kinds(

@@ -188,14 +188,14 @@ class PagedMemory(_Memory):
     Parameters
     ----------
     size : int
-        The size of the memory: a whole number of pages, at most 2**26 of them.
+        The size of the memory: an integer of pages, at most 2**26 of them.
     page_size : int
         The size of a page, in the same unit.
 
     Raises
     ------
     ParameterError
-        If ``size`` is not a whole number of pages, or a size is below 1.
+        If ``size`` is not an integer of pages, or a size is below 1.
 
     Examples
     --------
@@ -292,7 +292,7 @@ def _empty(units: int) -> list[str | None]:
 def _units(value: Any, name: str) -> int:
     if isinstance(value, str):
         return arguments.size(value, name)
-    return arguments.whole(value, name, "a whole number of units, from 1 to 2^63 - 1", least=1, most=2**63 - 1)
+    return arguments.whole(value, name, "an integer of units, from 1 to 2^63 - 1", least=1, most=2**63 - 1)
 
 
 def _name(value: Any, parameter: str) -> str:

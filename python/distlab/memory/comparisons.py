@@ -263,7 +263,7 @@ def compare_geometries(
     ([[1024, 64], [1024, 64]], [2048, 4096])
     """
     depths, widths = _number_list(levels, "levels"), _number_list(page_bits, "page_bits")
-    whole = arguments.whole(address_bits, "address_bits", "a whole number from 2 to 64", least=2, most=64)
+    whole = arguments.whole(address_bits, "address_bits", "an integer from 2 to 64", least=2, most=64)
     total = None if memory is None else arguments.size(memory, "memory")
     machines = []
     for depth in depths:
@@ -280,8 +280,8 @@ def compare_geometries(
 
 def _even_geometry(levels: int, page_bits: int, address_bits: int) -> Geometry:
     """Return a geometry that divides the index bits evenly among the levels, with extra bits in the lower levels."""
-    levels = arguments.whole(levels, "levels", "a whole number from 1 to 8", least=1, most=8)
-    page_bits = arguments.whole(page_bits, "page_bits", "a whole number from 1 to 40", least=1, most=40)
+    levels = arguments.whole(levels, "levels", "an integer from 1 to 8", least=1, most=8)
+    page_bits = arguments.whole(page_bits, "page_bits", "an integer from 1 to 40", least=1, most=40)
     above = address_bits - page_bits
     if not levels <= above <= 24 * levels:
         problem = f"{levels} levels of 1 to 24 bits cannot cover the {above} bits above a page of 2^{page_bits} bytes"
@@ -291,8 +291,8 @@ def _even_geometry(levels: int, page_bits: int, address_bits: int) -> Geometry:
 
 
 def _number_list(given: Any, parameter: str, *, optional: bool = False) -> list[Any]:
-    """Validate a non-empty sequence of whole numbers. With ``optional``, its elements may also be None."""
-    allowed = f"from 1 to {_MAX_MACHINES} whole numbers"
+    """Validate a non-empty sequence of integers. With ``optional``, its elements may also be None."""
+    allowed = f"from 1 to {_MAX_MACHINES} integers"
     if isinstance(given, str | bytes) or not isinstance(given, Sequence | np.ndarray):
         raise ParameterTypeError(parameter, given, allowed)
     range_fits(given, parameter)

@@ -54,7 +54,7 @@ class Exercise(Savable):
     data: dict[str, Any] = field(default_factory=dict, compare=False)
 
     def check(self, answer: Any) -> bool:
-        """Return whether an answer is right: whole numbers exactly, others to three significant digits.
+        """Return whether an answer is right: integers exactly, others to three significant digits.
 
         Parameters
         ----------
@@ -152,7 +152,7 @@ def exercises(count: int, kind: Kind | None = None, seed: int = 0, *, policy: st
     >>> [it.kind for it in dl.memory.exercises(4, seed=1)]
     ['translation', 'replacement', 'emat', 'translation']
     """
-    count = arguments.whole(count, "count", "a whole number from 0 to 10,000", most=10_000)
+    count = arguments.whole(count, "count", "an integer from 0 to 10,000", most=10_000)
     seed = _seed(seed)
     kinds = KINDS if kind is None else (kind,)
     if kind is not None:
@@ -161,7 +161,7 @@ def exercises(count: int, kind: Kind | None = None, seed: int = 0, *, policy: st
 
 
 def _seed(seed: Any) -> int:
-    return arguments.whole(seed, "seed", "a whole number", least=-math.inf, most=math.inf)
+    return arguments.whole(seed, "seed", "an integer", least=-math.inf, most=math.inf)
 
 
 def _number(answer: Any) -> float:

@@ -78,7 +78,7 @@ def strided(count: int, *, stride: Size, start: int = 0, span: Size | None = Non
     length, first = _count(count), arguments.address(start, "start")
     step = arguments.size(stride, "stride", least=0) if isinstance(stride, str) else _integer(stride, "stride")
     if not -(2**63) <= step < 2**63:
-        raise ParameterError("stride", stride, "a whole number of 64 bits")
+        raise ParameterError("stride", stride, "an integer of 64 bits")
     period = max(length, 1)
     if span is not None:
         period = min(-(-arguments.size(span, "span", most=2**64 - 1) // max(abs(step), 1)), period)
@@ -270,17 +270,17 @@ def mixed_loop(count: int, *, loop: int, pages: int, random_fraction: float = 0.
 
 
 def _integer(value: Any, parameter: str) -> int:
-    return arguments.whole(value, parameter, "a whole number", least=-math.inf, most=math.inf)
+    return arguments.whole(value, parameter, "an integer", least=-math.inf, most=math.inf)
 
 
 def _count(value: Any, parameter: str = "count") -> int:
-    count = arguments.whole(value, parameter, "a whole number from 0 to 2^48", most=2**48)
+    count = arguments.whole(value, parameter, "an integer from 0 to 2^48", most=2**48)
     fits(8 * count, parameter, count)
     return count
 
 
 def _positive(value: Any, parameter: str) -> int:
-    return arguments.whole(value, parameter, "a positive whole number of 64 bits", least=1)
+    return arguments.whole(value, parameter, "a positive integer of 64 bits", least=1)
 
 
 def _number(value: Any, parameter: str) -> float:

@@ -27,7 +27,7 @@ GEOMETRIES = (
 )
 """The names of known geometries. Pages have 4 KiB unless the name says otherwise."""
 
-_BITS = "the bits of an index as a whole number from 1 to 24, or one such number for each level, the root's first"
+_BITS = "the bits of an index as an integer from 1 to 24, or one such number for each level, the root's first"
 
 
 @dataclass(frozen=True)
@@ -78,15 +78,15 @@ class Geometry(Savable):
     huge_levels: tuple[int, ...] = field(init=False)
 
     def __init__(self, levels: int, bits_per_level: int | Sequence[int], page_bits: int, word_bits: int) -> None:
-        levels = arguments.whole(levels, "levels", "a whole number from 1 to 8", least=1, most=8)
+        levels = arguments.whole(levels, "levels", "an integer from 1 to 8", least=1, most=8)
         if isinstance(bits_per_level, Sequence) and not isinstance(bits_per_level, str):
             bits = tuple(arguments.whole(it, "bits_per_level", _BITS, least=1, most=24) for it in bits_per_level)
         else:
             bits = (arguments.whole(bits_per_level, "bits_per_level", _BITS, least=1, most=24),) * levels
         if len(bits) != levels:
             raise ParameterError("bits_per_level", bits_per_level, f"one number for each of {levels} levels")
-        page_bits = arguments.whole(page_bits, "page_bits", "a whole number from 1 to 40", least=1, most=40)
-        word_bits = arguments.whole(word_bits, "word_bits", "a whole number from 2 to 64", least=2, most=64)
+        page_bits = arguments.whole(page_bits, "page_bits", "an integer from 1 to 40", least=1, most=40)
+        word_bits = arguments.whole(word_bits, "word_bits", "an integer from 2 to 64", least=2, most=64)
         self._fill(_core.memory_geometry((list(bits), page_bits, word_bits)))
 
     def _fill(self, data: dict[str, Any]) -> None:

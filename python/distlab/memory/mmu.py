@@ -54,7 +54,7 @@ class Swap(Savable):
 
     def __post_init__(self) -> None:
         if self.slots is not None:
-            arguments.whole(self.slots, "slots", "a whole number from 0 to 2^32 - 2, or None", most=2**32 - 2)
+            arguments.whole(self.slots, "slots", "an integer from 0 to 2^32 - 2, or None", most=2**32 - 2)
         arguments.service(self.write_back_time, "write_back_time")
 
 
@@ -402,7 +402,7 @@ class Mmu:
             column = arguments.addresses(addresses, name)
             columns.append((number, column, arguments.kinds(kinds, len(column), f"{name}.kinds")))
         length = float("inf") if quantum is None else arguments.time(quantum, "quantum")
-        most = arguments.whole(turns, "turns", "a whole number, 0 or more", most=2**31)
+        most = arguments.whole(turns, "turns", "an integer, 0 or more", most=2**31)
         data = self._core.schedule(columns, length, arguments.flag(dma, "dma"), most)
         if data["stopped"] is not None:
             process, at, reason = data["stopped"]
@@ -831,7 +831,7 @@ def configuration(
             "walk_cache": arguments.time(times["walk_cache_time"], "walk_cache_time"),
             "context_switch": arguments.time(times["context_switch"], "context_switch"),
         },
-        "seed": arguments.whole(seed, "seed", "a whole number from 0 to 2^64 - 1"),
+        "seed": arguments.whole(seed, "seed", "an integer from 0 to 2^64 - 1"),
     }
 
 

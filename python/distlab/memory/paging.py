@@ -340,7 +340,7 @@ def simulate(
     ParameterError
         If there are no frames, a policy or option is unknown, a page is negative, or ``kinds`` has another length.
     ParameterTypeError
-        If references are not whole numbers.
+        If references are not integers.
 
     Notes
     -----
@@ -603,7 +603,7 @@ def _references(refs: Any, page_bits: Any) -> tuple[_Pages, int]:
     if hasattr(refs, "addresses") and not bits:
         raise ParameterError("page_bits", page_bits, "from 1 to 63 bits, such as 12, because a trace holds addresses")
     column = getattr(refs, "addresses", getattr(refs, "objects", refs))
-    return arguments.integers(column, "refs", np.uint64, "a sequence of whole numbers from 0 to 2^64 - 1"), bits
+    return arguments.integers(column, "refs", np.uint64, "a sequence of integers from 0 to 2^64 - 1"), bits
 
 
 def _writes(refs: Any, kinds: ArrayLike | None, references: int) -> NDArray[np.bool_] | None:

@@ -15,7 +15,7 @@ from .geometry import Geometry
 __all__ = ["TLBS", "WALK_CACHES", "Tlb", "TlbHierarchy", "WalkCache"]
 
 TLB_POLICIES = ("lru", "fifo", "random", "tree-plru")
-_ENTRIES = "a whole number from 1 to 2^20"
+_ENTRIES = "an integer from 1 to 2^20"
 
 
 @dataclass(frozen=True)

@@ -108,7 +108,7 @@ class MemoryTrace(Savable):
         codes = arguments.kinds(kinds, count)
         if codes is None:
             codes = np.zeros(count, np.uint8)
-        skipped = arguments.whole(skipped, "skipped", "a whole number, 0 or more")
+        skipped = arguments.whole(skipped, "skipped", "an integer, 0 or more")
         columns = {"addresses": starts, "kinds": codes, "sizes": _uint32_column(sizes, count, "sizes", 1)}
         for name, value in (*columns.items(), ("skipped", skipped)):
             object.__setattr__(self, name, value)
@@ -158,7 +158,7 @@ class MemoryTrace(Savable):
         -----
         Takes time linear in the number of accesses returned.
         """
-        bits = arguments.whole(page_bits, "page_bits", "a whole number from 0 to 63", most=63)
+        bits = arguments.whole(page_bits, "page_bits", "an integer from 0 to 63", most=63)
         columns = _core.trace_split(self.addresses, self.kinds, self.sizes, bits)
         return self if len(columns[0]) == len(self) else MemoryTrace(*columns, self.skipped)
 
@@ -311,7 +311,7 @@ class RequestTrace(Savable):
         times: ArrayLike | None = None,
         next: ArrayLike | None = None,  # noqa: A002
     ) -> None:
-        object_ids = arguments.integers(objects, "objects", np.uint64, "whole numbers from 0 to 2^64 - 1")
+        object_ids = arguments.integers(objects, "objects", np.uint64, "integers from 0 to 2^64 - 1")
         count = len(object_ids)
         following = _core.requests_next(object_ids) if next is None else _signed(next, count, "next")
         small = {"sizes": _uint32_column(sizes, count, "sizes", 1), "times": _uint32_column(times, count, "times", 0)}
@@ -448,7 +448,7 @@ def iter_lackey(
     >>> [len(piece) for piece in dl.memory.iter_lackey(io.StringIO(text), chunk=2)]
     [2, 2, 1]
     """
-    size = arguments.whole(chunk, "chunk", "a positive whole number", least=1, most=_ALL)
+    size = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
     return _chunks(_lackey(path, page_bits, modify, fetches, malformed), size)
 
 
@@ -471,7 +471,7 @@ def read_csv(
     path : str, os.PathLike or file object
     address : str or int, optional
         The column of addresses, by name or by number from 0. By default the column whose name says so (``address``,
-        ``vaddr``, ``page``, ...), or the only one with whole numbers; without a header the first, unless another looks
+        ``vaddr``, ``page``, ...), or the only one with integers; without a header the first, unless another looks
         more like addresses. If that is ambiguous, an error names the columns.
     kind, size : str or int, optional
         The columns of kinds and sizes, given in the same way. Without ``kind`` all accesses are reads, without ``size``
@@ -524,7 +524,7 @@ def iter_csv(
     page_bits: int | None = None,
 ) -> Iterator[MemoryTrace]:
     """Read a trace like :func:`read_csv`, but in chunks of ``chunk`` accesses."""
-    size_limit = arguments.whole(chunk, "chunk", "a positive whole number", least=1, most=_ALL)
+    size_limit = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
     return _chunks(_csv(path, address, kind, size, header, delimiter, base, page_bits), size_limit)
 
 
@@ -562,7 +562,7 @@ def read_oracle_general(path: TracePath, *, limit: int | None = None) -> Request
 
 def iter_oracle_general(path: TracePath, *, chunk: int = _CHUNK) -> Iterator[RequestTrace]:
     """Read a trace like :func:`read_oracle_general`, but in chunks of ``chunk`` requests."""
-    size = arguments.whole(chunk, "chunk", "a positive whole number", least=1, most=_ALL)
+    size = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
     reader = _core.RequestReader(path)
 
     def chunks() -> Iterator[RequestTrace]:
@@ -631,12 +631,12 @@ def _is_lackey(path: Any) -> bool:
 
 
 def _bits(page_bits: int | None) -> int | None:
-    allowed = "a whole number from 0 to 63, or None"
+    allowed = "an integer from 0 to 63, or None"
     return None if page_bits is None else arguments.whole(page_bits, "page_bits", allowed, most=63)
 
 
 def _limit(limit: int | None) -> int:
-    return _ALL if limit is None else arguments.whole(limit, "limit", "a whole number, or None", most=_ALL)
+    return _ALL if limit is None else arguments.whole(limit, "limit", "an integer, or None", most=_ALL)
 
 
 def _all(reader: _core.TraceReader, limit: int | None) -> MemoryTrace:
@@ -682,12 +682,12 @@ def _uint32_column(values: ArrayLike | None, count: int, parameter: str, default
     """Convert values to a uint32 column of length ``count``, or fill one with ``default`` if there are none."""
     if values is None:
         return np.full(count, default, np.uint32)
-    column = arguments.integers(values, parameter, np.uint32, "whole numbers from 0 to 2^32 - 1")
+    column = arguments.integers(values, parameter, np.uint32, "integers from 0 to 2^32 - 1")
     return arguments.same_length(column, count, parameter)
 
 
 def _signed(values: ArrayLike, count: int, parameter: str) -> NDArray[np.int64]:
-    allowed = "whole numbers of requests below 2^63, or -1"
+    allowed = "integers of requests below 2^63, or -1"
     try:
         column: NDArray[Any] = np.asarray(values)
     except ValueError:

@@ -307,7 +307,7 @@ def vnode_balance(
     tables, n = _tables(shares)
     label = given.optional_text(label, "label")
     if seed is not None:
-        whole(seed, "seed", "a whole number, or None")
+        whole(seed, "seed", "an integer, or None")
     ax = given.axes(ax, (5.2, 3.4))
     grid = np.geomspace(min(tables), max(tables), 200) if len(tables) > 1 else np.array([*tables], np.float64)
     theory = np.sqrt((n - 1) / (n * grid + 1))

@@ -309,7 +309,7 @@ def reference_pattern(
     addresses = arguments.integers(column, "trace", np.uint64, "a trace, or a sequence of addresses")
     if not len(addresses):
         raise ParameterError("trace", 0, "at least one address")
-    page_bits = whole(page_bits, "page_bits", "a whole number from 0 to 63", most=63)
+    page_bits = whole(page_bits, "page_bits", "an integer from 0 to 63", most=63)
     title = given.optional_text(title, "title")
     kinds = getattr(trace, "kinds", None)
     length, columns = len(addresses), min(_CELLS[0], len(addresses))

@@ -163,7 +163,7 @@ class TransactionClient:
     def transfer(self, source: str, target: str, amount: int) -> Transaction:
         """Move an amount from one key to another, or abort if ``source`` has less. A negative amount moves back."""
         given, taken = units.text(target, "target"), units.text(source, "source")
-        units.whole(amount, "amount", "a whole number", least=1 - 2**63, most=2**63 - 1)
+        units.whole(amount, "amount", "an integer", least=1 - 2**63, most=2**63 - 1)
         if amount < 0:
             return self.transaction([("add", taken, -amount), ("take", given, -amount)])
         return self.transaction([("take", taken, amount), ("add", given, amount)])
@@ -461,7 +461,7 @@ def _operation(op: Any) -> dict[str, Any]:
     if len(rest) != len(names) or not isinstance(rest[0], str):
         raise ParameterError("ops", op, allowed)
     if names[-1] == "by":
-        units.whole(rest[1], "ops", "a whole number as the amount", least=-(2**63), most=2**63 - 1)
+        units.whole(rest[1], "ops", "an integer as the amount", least=-(2**63), most=2**63 - 1)
     return {kind: dict(zip(names, rest, strict=True))}
 
 

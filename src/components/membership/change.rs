@@ -177,7 +177,7 @@ mod tests {
         }
     }
 
-    /// Scenario M19, in the style of etcd's scripts: each step with the resulting configuration or error.
+    /// Applies membership changes in the style of etcd's test scripts: each step with the resulting configuration or error.
     #[test]
     fn simple_changes_affect_one_voter_at_a_time() {
         check(&[

@@ -112,7 +112,7 @@ impl<'a, N: Copy + PartialEq> Voters<'a, N> {
 mod tests {
     use super::*;
 
-    /// Scenario E3: the election result for a candidate that has its own vote and receives the listed votes.
+    /// The election result for a candidate that has its own vote and receives the listed votes.
     #[test]
     fn elections_in_one_round() {
         let (y, n) = (true, false);
@@ -139,7 +139,7 @@ mod tests {
         }
     }
 
-    /// Scenario L6: the commit index after a given number of followers have acknowledged entry 1.
+    /// The commit index after a given number of followers have acknowledged entry 1.
     #[test]
     fn leader_commits_what_a_majority_has() {
         for (size, acks, want) in [
@@ -164,7 +164,7 @@ mod tests {
         assert_eq!(tally(&[], majority(0)), Tally::Lost);
     }
 
-    /// Scenario M2: the commit index under simple and joint majorities. An index of 0 means no acknowledgment
+    /// The commit index under simple and joint majorities. An index of 0 means no acknowledgment
     /// yet.
     #[test]
     fn joint_commit_index_needs_both_majorities() {
@@ -203,7 +203,7 @@ mod tests {
         }
     }
 
-    /// Scenario M2 for votes: `y` is granted, `n` is refused and `_` is outstanding.
+    /// Tallies votes under simple and joint majorities: `y` is granted, `n` is refused and `_` is outstanding.
     #[test]
     fn joint_election_needs_both_majorities() {
         let cases = [

@@ -61,7 +61,7 @@ impl Rule {
 pub fn count(rule: Rule, vnodes: u32, weight: f64) -> Result<usize, Invalid> {
     let exact = f64::from(vnodes) * weight;
     if rule == Rule::Uhashring && weight.fract() != 0.0 {
-        return Err(Invalid::new("weights", weight, "whole numbers, as uhashring requires"));
+        return Err(Invalid::new("weights", weight, "integers, as uhashring requires"));
     }
     if rule == Rule::LibmemcachedUnweighted && weight != 1.0 {
         return Err(Invalid::new("weights", weight, "1, unless weighted=True"));

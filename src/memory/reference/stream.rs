@@ -30,7 +30,7 @@ pub type Source = Box<dyn Read + Send>;
 pub enum Unit {
     /// After a line feed.
     Line,
-    /// After a whole number of records of this many bytes.
+    /// After an integer of records of this many bytes.
     Record(usize),
 }
 

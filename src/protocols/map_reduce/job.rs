@@ -212,8 +212,8 @@ impl Job {
         Some(format!("{}/{reduce}-{attempt}", self.drafts()?).into())
     }
 
-    /// Returns the file content that a reduce task writes after fetching the pieces `from`. `None` stands for
-    /// one piece from every map task, with deterministic functions.
+    /// Returns the output of a reduce task. `from` lists the map attempts whose output the task fetched;
+    /// `None` means all map tasks of a job whose functions are deterministic.
     pub fn content(&self, reduce: u32, from: Option<&[MapOutputId]>) -> Content {
         match (&self.output, from) {
             (Output::Bytes(_), _) => Content::default(),

@@ -243,7 +243,7 @@ mod tests {
         }
     }
 
-    /// Scenario C8: a fully compacted log still has its last term.
+    /// A fully compacted log still has its last term.
     #[test]
     fn a_compacted_log_keeps_its_last_term() {
         let mut it = log(&[1, 1, 3]);

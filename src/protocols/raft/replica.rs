@@ -95,7 +95,7 @@ mod tests {
         assert_eq!(replica.recall(&Session { seq: 8, ..session }, Memory::All), None);
     }
 
-    /// Scenario R3: the least recently used session is evicted, and its delayed command is not executed
+    /// The least recently used session is evicted, and its delayed command is not executed
     /// again.
     #[test]
     fn the_least_recently_used_session_expires() {

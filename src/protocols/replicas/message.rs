@@ -163,14 +163,14 @@ pub enum Call {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// From a client: the operation was executed.
+    /// A client node's response: the operation was executed.
     Executed {
         /// The operation's result.
         answer: Answer,
         /// The server whose response was used.
         server: NodeId,
     },
-    /// From a server: the result of the test-and-set.
+    /// A server's response: the result of the test-and-set.
     Tested {
         /// Whether the server won.
         won: bool,

@@ -126,7 +126,7 @@ impl Service {
                     *total = total.wrapping_add(*by);
                     MethodResult::Done((*total).into())
                 }
-                ("Add", _) => MethodResult::Refused("expected one whole number".into()),
+                ("Add", _) => MethodResult::Refused("expected one integer".into()),
                 ("Read", []) => MethodResult::Done((*total).into()),
                 ("Read", _) => MethodResult::Refused("expected no arguments".into()),
                 _ => missing(),
@@ -268,7 +268,7 @@ mod tests {
     fn counter_adds_and_reads() {
         let mut counter = Service::Counter(0);
         assert_eq!(run(&mut counter, "Counter.Add", "[2]"), "2");
-        assert_eq!(run(&mut counter, "Counter.Add", "[\"x\"]"), "expected one whole number");
+        assert_eq!(run(&mut counter, "Counter.Add", "[\"x\"]"), "expected one integer");
         assert_eq!(run(&mut counter, "Counter.Read", "[]"), "2");
     }
 }

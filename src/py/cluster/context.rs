@@ -181,11 +181,11 @@ impl Context {
     /// explores every value.
     fn choose(&self, n: &Bound<'_, PyAny>) -> PyResult<u32> {
         if n.is_instance_of::<PyBool>() {
-            return Err(bad_type("n", n, "a whole number"));
+            return Err(bad_type("n", n, "an integer"));
         }
         match n.extract::<u32>() {
             Ok(n) if n > 0 => with_cx(|cx| cx.choose(n)),
-            _ => Err(bad_value("n", n, "a whole number from 1 to 4294967295")),
+            _ => Err(bad_value("n", n, "an integer from 1 to 4294967295")),
         }
     }
 

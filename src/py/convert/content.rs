@@ -176,7 +176,7 @@ impl PyContent {
             return show(py, &self.0.slice(it.start as u64..it.stop.max(it.start) as u64));
         }
         let index = key.extract::<i64>().map_err(|_| {
-            ParameterTypeError::new_err(("place", key.clone().unbind(), "a whole number, or a slice"))
+            ParameterTypeError::new_err(("place", key.clone().unbind(), "an integer, or a slice"))
         })?;
         let at = if index < 0 { index + self.0.len() as i64 } else { index };
         if !(0..self.0.len() as i64).contains(&at) {

@@ -30,7 +30,7 @@ pub fn load<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
         return load_new(kind, saved);
     }
     let body = positional::with_names(kind, saved);
-    read(kind, &body.map_err(|_| SaveFileError::new_err(format!("this is no saved {kind}")))?)
+    read(kind, &body.map_err(|_| SaveFileError::new_err(format!("the data is not a saved {kind}")))?)
 }
 
 /// Deserializes the output of [`save`].

@@ -67,7 +67,7 @@ impl Keys {
     /// Validates the parameters. The error names the first invalid one.
     pub fn check(&self) -> Result<(), Invalid> {
         if !(1..=Self::MAX_KEYS).contains(&self.n()) {
-            return Err(Invalid::new("n", self.n(), "a whole number from 1 to 10,000,000"));
+            return Err(Invalid::new("n", self.n(), "an integer from 1 to 10,000,000"));
         }
         match *self {
             Self::Zipf { exponent, .. } | Self::Latest { exponent, .. }
@@ -276,7 +276,7 @@ mod tests {
     #[test]
     fn errors_name_the_invalid_parameter() {
         let cases = [
-            (Keys::Uniform { n: 0 }, "n is 0; allowed: a whole number from 1 to 10,000,000"),
+            (Keys::Uniform { n: 0 }, "n is 0; allowed: an integer from 1 to 10,000,000"),
             (Keys::Zipf { n: 1, exponent: f64::NAN }, "exponent is NaN; allowed: a number from 0 to 100"),
             (Keys::Latest { n: 1, exponent: -1.0 }, "exponent is -1; allowed: a number from 0 to 100"),
             (

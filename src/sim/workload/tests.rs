@@ -172,7 +172,7 @@ fn errors_name_the_invalid_parameter() {
         ),
         (
             Workload { keys: Keys::Uniform { n: 0 }, ..fine.clone() },
-            "keys.n is 0; allowed: a whole number from 1 to 10,000,000",
+            "keys.n is 0; allowed: an integer from 1 to 10,000,000",
         ),
         (
             Workload { mix: Mix::default(), ..fine.clone() },

@@ -96,8 +96,8 @@ impl<P: Protocol> World<P> {
         match named.windows(2).find(|pair| pair[0] == pair[1]) {
             Some(pair) => Err(Error::parameter(
                 "groups",
-                format!("{} is named twice", self.nodes[pair[0].index()].name),
-                "every node in one group at most",
+                format!("{} is listed twice", self.nodes[pair[0].index()].name),
+                "disjoint groups",
             )),
             None => Ok(()),
         }

@@ -109,7 +109,7 @@ impl Limits {
     fn check(&self) -> Result<(), Error> {
         let bounded = [("limits.pending", self.pending), ("limits.effects", self.effects)];
         match bounded.into_iter().find(|(_, limit)| !(1..=Self::MAX).contains(limit)) {
-            Some((name, limit)) => Err(Error::parameter(name, limit, "a whole number from 1 to 4,194,304")),
+            Some((name, limit)) => Err(Error::parameter(name, limit, "an integer from 1 to 4,194,304")),
             None => Ok(()),
         }
     }

@@ -14,7 +14,7 @@ from distlab import errors
 EXAMPLES = [
     errors.DistlabError("something"),
     errors.ParameterError("network.loss", 1.5, "a number from 0 to 1"),
-    errors.ParameterTypeError("nodes", "five", "a whole number"),
+    errors.ParameterTypeError("nodes", "five", "an integer"),
     errors.SerializationError("message['f']", 1j, "data"),
     errors.UnknownNode("n9", ("n0", "n1")),
     errors.SaveFileError("cut short"),

@@ -86,11 +86,11 @@ def test_nodes_are_named_by_name_or_index() -> None:
     ("config", "error", "text"),
     [
         ({"sed": 1}, ParameterError, "expected only the fields 'seed', .*got 'sed'"),
-        ({"seed": -1}, ParameterError, "seed: expected a whole number from 0, within 64 bits, got -1"),
-        ({"seed": 2**64}, ParameterError, "seed: expected a whole number from 0, within 64 bits"),
-        ({"seed": 1.0}, ParameterTypeError, r"seed: expected a whole number, got 1\.0"),
-        ({"seed": True}, ParameterTypeError, "seed: expected a whole number, got True"),
-        ({"seed": "7"}, ParameterTypeError, "seed: expected a whole number, got '7'"),
+        ({"seed": -1}, ParameterError, "seed: expected an integer from 0, within 64 bits, got -1"),
+        ({"seed": 2**64}, ParameterError, "seed: expected an integer from 0, within 64 bits"),
+        ({"seed": 1.0}, ParameterTypeError, r"seed: expected an integer, got 1\.0"),
+        ({"seed": True}, ParameterTypeError, "seed: expected an integer, got True"),
+        ({"seed": "7"}, ParameterTypeError, "seed: expected an integer, got '7'"),
         ({"network": {"loss": 1.5}}, ParameterError, r"network\.loss: probability is 1\.5"),
         ({"network": {"loss": "much"}}, ParameterTypeError, r"network\.loss: expected a number, got 'much'"),
         ({"network": {"fifo": 1}}, ParameterTypeError, r"network\.fifo: expected True or False, got 1"),
@@ -151,12 +151,12 @@ def test_a_wrong_configuration_is_refused_by_path(config: Any, error: type[Excep
         (
             {"raft": {"server": {"config": {"voters": ["x"], "heartbeat": "x"}}}},
             ParameterTypeError,
-            r"x\.raft\.server\.config\.heartbeat: expected a whole number, got 'x'",
+            r"x\.raft\.server\.config\.heartbeat: expected an integer, got 'x'",
         ),
         (
             {"raft": {"server": {"config": {"voters": ["x"], "election_timeout": {"min": 1, "max": 2.5}}}}},
             ParameterTypeError,
-            r"x\.raft\.server\.config\.election_timeout\.max: expected a whole number, got 2\.5",
+            r"x\.raft\.server\.config\.election_timeout\.max: expected an integer, got 2\.5",
         ),
         (
             {"raft": {"server": {"config": {"voters": ["x"], "hartbeat": 1}}}},

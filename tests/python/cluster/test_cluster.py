@@ -269,7 +269,7 @@ def test_every_flipped_byte_is_noticed():
         (lambda c: c.run_for(-1), dl.ParameterError, "duration"),
         (lambda c: c.run_for(float("nan")), dl.ParameterError, "duration"),
         (lambda c: c.run_for([1]), dl.ParameterTypeError, "duration"),
-        (lambda c: c.partition(["n0", "n1"], ["n1"]), dl.ParameterError, "n1 is named twice"),
+        (lambda c: c.partition(["n0", "n1"], ["n1"]), dl.ParameterError, "n1 is listed twice"),
         (lambda c: c.partition("n0", "n1"), dl.ParameterTypeError, "groups"),
         (lambda c: c.partition(["n0", "n1"]), dl.ParameterError, "at least two groups"),
         (lambda c: c.cut("n0", "n0"), dl.ParameterError, "another node"),

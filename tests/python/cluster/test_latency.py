@@ -63,8 +63,8 @@ def test_a_load_and_its_history_have_the_same_numbers(load):
 
 def test_operations_are_chosen_by_status():
     latency = dl.Latency(COLUMNS["latency"], COLUMNS)
-    assert repr(latency) == "<Latency of 5 (2 not ok) of 6: p50 300 ms, p99 884 ms>"
-    assert repr(latency.only("ok")) == "<Latency of 3 of 3: p50 200 ms, p99 298 ms>"
+    assert repr(latency) == "<Latency of 5 responses (2 not ok) to 6 requests: p50 300 ms, p99 884 ms>"
+    assert repr(latency.only("ok")) == "<Latency of 3 responses to 3 requests: p50 200 ms, p99 298 ms>"
     assert latency.only("ok", "fail").mean() == pytest.approx(0.275)
     assert pickle.loads(pickle.dumps(latency)).only("fail").tolist() == [0.5]
     assert dl.Latency(np.array([0.1, np.nan])).only("ok").tolist() == [0.1]

@@ -100,8 +100,8 @@ def test_seed_determines_the_exercise_and_a_sheet_has_distinct_ones():
     ("call", "kind", "text"),
     [
         (lambda: dl.memory.exercise("caches"), dl.ParameterError, "kind: expected 'translation'"),
-        (lambda: dl.memory.exercise("emat", seed="x"), dl.ParameterTypeError, "seed: expected a whole number"),
-        (lambda: dl.memory.exercises(-1), dl.ParameterError, "count: expected a whole number from 0"),
+        (lambda: dl.memory.exercise("emat", seed="x"), dl.ParameterTypeError, "seed: expected an integer"),
+        (lambda: dl.memory.exercises(-1), dl.ParameterError, "count: expected an integer from 0"),
         (lambda: dl.memory.exercise("emat").check("much"), dl.ParameterError, "answer: expected a number"),
     ],
 )

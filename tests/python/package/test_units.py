@@ -40,7 +40,7 @@ def test_non_numbers_are_rejected():
     for value in (True, np.True_, "0.5", None, 1j):
         with pytest.raises(dl.ParameterTypeError, match="^p: "):
             units.probability(value, "p")
-    with pytest.raises(dl.ParameterError, match="n: expected a whole number, 1 or more"):
+    with pytest.raises(dl.ParameterError, match="n: expected an integer, 1 or more"):
         units.count(np.int64(0), "n")
     with pytest.raises(dl.ParameterError, match="^p: "):
         units.probability(np.nan, "p")

@@ -434,7 +434,7 @@ BAD = {
     "cluster: expected a cluster": (TypeError, lambda: dl.player(dl.Raft(3).trace)),
     "until: expected a time after now, 0.05 s": (ValueError, lambda: show(until="50ms")),
     "until: expected": (ValueError, lambda: show(until="soon")),
-    "events: expected a whole number": (TypeError, lambda: show(events=2.5)),
+    "events: expected an integer": (TypeError, lambda: show(events=2.5)),
     "events: expected at most 200,000": (ValueError, lambda: show(events=10**6)),
     "branches: expected a mapping": (TypeError, lambda: show(branches=[1])),
     "branches: expected the name of a branch": (TypeError, lambda: show(branches={3: print})),
@@ -445,7 +445,7 @@ BAD = {
     "branch: expected one of 'as it was'": (ValueError, lambda: show().cluster("0.1s", "b")),
     "duration: expected": (ValueError, lambda: show().extend(-1)),
     "title: expected text": (TypeError, lambda: show(title=3)),
-    "height: expected a whole number, 120 or more": (ValueError, lambda: show(height=10)),
+    "height: expected an integer, 120 or more": (ValueError, lambda: show(height=10)),
     "no node": (dl.UnknownNode, lambda: show(branches={"a": lambda it: it.crash("n9")})),
 }
 

@@ -261,7 +261,7 @@ BAD = {
     "events: expected at least the number of events": (ValueError, {"script": [STEP, STEP], "events": 1}),
     "at: expected the caption of an action in the script: 'a'": (ValueError, {"branches": {"b": ("c", print)}}),
     "at: expected a step from 0 to 1 of 'as it was'": (ValueError, {"branches": {"b": (2, print)}}),
-    "at: expected a whole number": (TypeError, {"branches": {"b": (0.5, print)}}),
+    "at: expected an integer": (TypeError, {"branches": {"b": (0.5, print)}}),
     "node: expected a server that is up": (ValueError, {"script": lambda c: c.crash("n0").campaign("n0")}),
 }
 

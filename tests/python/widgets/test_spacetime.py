@@ -188,7 +188,7 @@ BAD = {
     r"details\['a'\]: expected a row below": (ValueError, lambda: picture(details={"a": {10**9: "x"}})),
     r"details\['a'\]: expected a row of": (TypeError, lambda: picture(details={"a": {"x": "x"}})),
     "title: expected text": (TypeError, lambda: picture(title=3)),
-    "height: expected a whole number, 120 or more": (ValueError, lambda: picture(height=10)),
+    "height: expected an integer, 120 or more": (ValueError, lambda: picture(height=10)),
     "times that never decrease": (ValueError, lambda: dl.spacetime(many(20) | {"time": np.arange(40)[::-1] * 1.0})),
     "finite times": (ValueError, lambda: dl.spacetime(many(20) | {"time": np.full(40, np.nan)})),
     "kinds of row out of": (ValueError, lambda: dl.spacetime(many(20) | {"kinds": ["what"] * 15})),

@@ -52,7 +52,7 @@ SETTINGS = {
 
 
 def vscode(root, **settings):
-    """Start VS Code with a folder open, and yield its address and password."""
+    """Return a context manager that runs VS Code with ``root`` open, and its URL and password."""
     home, port, password = root.parent / "home", free_port(), secrets.token_hex(16)
     user = home / "User"
     user.mkdir(parents=True)

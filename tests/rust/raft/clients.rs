@@ -5,7 +5,7 @@ use distlab::components::store::Answer;
 use distlab::protocols::raft::{Command, Entries, Entry, Msg, ReadMode, Session};
 use distlab::sim::{Access, Fault, Network, Outcome, Protocol, Request};
 
-/// Scenario R1: the leader commits and crashes before it responds, and the client retries at the next leader.
+/// The leader commits and crashes before it responds, and the client retries at the next leader.
 #[test]
 fn a_command_retried_at_a_new_leader_is_executed_once() {
     each_seed(20, |seed| {
@@ -35,7 +35,7 @@ fn final_list_of(cluster: &Cluster, server: NodeId) -> usize {
     }
 }
 
-/// Scenario R2: the network duplicates requests. Without sessions they are executed twice.
+/// The network duplicates requests. Without sessions they are executed twice.
 #[test]
 fn duplicate_requests_execute_once_with_sessions_and_twice_without() {
     let sum = |sessions: bool| {
@@ -52,7 +52,7 @@ fn duplicate_requests_execute_once_with_sessions_and_twice_without() {
     assert_eq!((sum(true), sum(false)), (1, 2));
 }
 
-/// Scenario S8: only the link between the client and the leader is cut, in either direction.
+/// Only the link between the client and the leader is cut, in either direction.
 #[test]
 fn a_client_cut_off_from_the_leader_is_served_once() {
     each_seed(20, |seed| {
@@ -73,7 +73,7 @@ fn a_client_cut_off_from_the_leader_is_served_once() {
     });
 }
 
-/// Scenario L23: stale leader hints that point at each other do not make a client loop.
+/// Stale leader hints that point at each other do not make a client loop.
 #[test]
 fn stale_hints_are_followed_once() {
     let mut cluster = Cluster::new(5, 11);
@@ -188,7 +188,7 @@ fn a_client_queues_operations_beyond_its_lanes() {
     check_linearizable(cluster.world.history(), &final_list(&cluster)).unwrap();
 }
 
-/// Scenario R5: a partitioned leader serves stale local reads, but no other reads.
+/// A partitioned leader serves stale local reads, but no other reads.
 #[test]
 fn only_local_reads_are_stale() {
     let mut cluster = Cluster::new(5, 14);
@@ -301,7 +301,7 @@ fn forged_messages_are_harmless() {
     cluster.converges();
 }
 
-/// Scenario R4: a client has many commands in flight. Each is executed once, and they complete in any order.
+/// A client has many commands in flight. Each is executed once, and they complete in any order.
 /// Servers cache only the last result of each lane.
 #[test]
 fn concurrent_commands_are_each_executed_once() {
@@ -326,7 +326,7 @@ fn concurrent_commands_are_each_executed_once() {
     });
 }
 
-/// Scenario R12 (6.5840 OnePartition): requests in the minority wait while the majority makes progress, and
+/// 6.5840 OnePartition: requests in the minority wait while the majority makes progress, and
 /// complete when the partition heals.
 #[test]
 fn operations_in_a_minority_wait_until_the_network_heals() {

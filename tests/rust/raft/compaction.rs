@@ -32,7 +32,7 @@ fn snapshot(cluster: &Cluster, id: NodeId) -> &Snapshot {
     cluster.disk(id).snapshot.as_deref().expect("the server has a snapshot")
 }
 
-/// Scenario C1, the notes' figure 2.15: five of six entries are committed.
+/// The notes' figure 2.15: five of six entries are committed.
 #[test]
 fn a_snapshot_is_the_state_at_its_last_entry() {
     let mut world = World::new(sim::Config { manual: true, ..sim::Config::default() });
@@ -65,7 +65,7 @@ fn a_snapshot_is_the_state_at_its_last_entry() {
     assert_eq!((disk.log.first_index(), disk.log.last_index(), disk.log.term_at(5)), (6, 6, Some(3)));
 }
 
-/// Scenario C2: a follower that needs compacted entries gets the snapshot, and then the remaining entries.
+/// A follower that needs compacted entries gets the snapshot, and then the remaining entries.
 #[test]
 fn a_follower_that_lags_gets_the_snapshot_and_then_the_rest() {
     for chunk in [1, 10, 1 << 20] {
@@ -83,7 +83,7 @@ fn a_follower_that_lags_gets_the_snapshot_and_then_the_rest() {
     }
 }
 
-/// Scenario C3: chunks are lost, duplicated and reordered, receivers crash and leaders change. The snapshot
+/// Chunks are lost, duplicated and reordered, receivers crash and leaders change. The snapshot
 /// still arrives intact.
 #[test]
 fn a_snapshot_survives_lost_duplicated_and_late_chunks() {
@@ -160,7 +160,7 @@ fn a_lost_chunk_is_retransmitted_after_one_heartbeat() {
     }
 }
 
-/// Scenario C9: a crash can occur between any two disk writes.
+/// A crash can occur between any two disk writes.
 #[test]
 fn a_crash_between_snapshot_and_log_leaves_no_hole() {
     each_seed(100, |seed| {
@@ -185,7 +185,7 @@ fn a_crash_between_snapshot_and_log_leaves_no_hole() {
     });
 }
 
-/// Scenarios C10 and C11: three servers take snapshots at different indices under load. Each equals a replay
+/// Three servers take snapshots at different indices under load. Each equals a replay
 /// of the log up to its index.
 #[test]
 fn independent_snapshots_equal_a_replay_of_the_log() {
@@ -215,7 +215,7 @@ fn independent_snapshots_equal_a_replay_of_the_log() {
     }
 }
 
-/// Scenario C12: a snapshot includes the client sessions, and the cluster configuration (M21).
+/// A snapshot includes the client sessions, and the cluster configuration.
 #[test]
 fn a_retry_after_the_snapshot_is_still_recognized() {
     let mut it = cluster(3, 3, every(5));
@@ -241,7 +241,7 @@ fn a_retry_after_the_snapshot_is_still_recognized() {
     assert_eq!(list.iter().filter(|it| **it == 1.into()).count(), 1, "{list:?}");
 }
 
-/// Scenario C15: the size of the log stays bounded under faults.
+/// The size of the log stays bounded under faults.
 #[test]
 fn a_log_that_is_compacted_stays_small() {
     for seed in 0..100 {
@@ -274,7 +274,7 @@ fn a_log_that_is_compacted_stays_small() {
     }
 }
 
-/// Scenario C16 (thesis, section 5.1.2): if the log may grow to four times the last snapshot, snapshots are a
+/// Thesis, section 5.1.2: if the log may grow to four times the last snapshot, snapshots are a
 /// fifth of all bytes written.
 #[test]
 fn with_a_factor_of_four_a_fifth_of_all_writing_is_snapshots() {
@@ -335,7 +335,7 @@ fn a_fault_free_transfer_sends_every_byte_once() {
     assert!((2 * chunks..2 * chunks + 40).contains(&sent), "{sent} messages for {chunks} chunks");
 }
 
-/// Scenario C16 (thesis, section 5.1.2): with a factor of 4, snapshots are a fifth of all bytes written. The
+/// Thesis, section 5.1.2: with a factor of 4, snapshots are a fifth of all bytes written. The
 /// disk holds at most six times the size of a snapshot: the old one, a log of four times that size, and the
 /// new one.
 #[test]

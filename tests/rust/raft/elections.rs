@@ -5,7 +5,7 @@ use super::*;
 use distlab::protocols::raft::Timer;
 use distlab::sim::{Distribution, Network, Span};
 
-/// Scenario E6: each timeout is drawn independently from the whole range, and two servers rarely draw the
+/// Each timeout is drawn independently from the whole range, and two servers rarely draw the
 /// same.
 #[test]
 fn election_timeouts_are_spread_over_their_range() {
@@ -30,7 +30,7 @@ fn election_timeouts_are_spread_over_their_range() {
     assert!(conflicts <= 300, "{conflicts} of 1000 first timeouts are shared");
 }
 
-/// Scenario E12: without check-quorum, an isolated leader stays leader and commits nothing.
+/// Without check-quorum, an isolated leader stays leader and commits nothing.
 #[test]
 fn an_isolated_leader_stays_and_commits_nothing() {
     let mut cluster = Cluster::new(5, 3);
@@ -46,7 +46,7 @@ fn an_isolated_leader_stays_and_commits_nothing() {
     assert!(cluster.leader().unwrap() != leader, "the others have a leader of a later term");
 }
 
-/// Scenario E13: if all servers are isolated, each timeout starts a new term.
+/// If all servers are isolated, each timeout starts a new term.
 #[test]
 fn each_timeout_of_an_isolated_server_starts_a_term() {
     let mut cluster = Cluster::new(3, 5);
@@ -58,7 +58,7 @@ fn each_timeout_of_an_isolated_server_starts_a_term() {
     assert!(terms > 100, "{terms}");
 }
 
-/// Scenario E14: in each of ten rounds, three of seven servers are isolated. The other four always elect a
+/// In each of ten rounds, three of seven servers are isolated. The other four always elect a
 /// leader.
 #[test]
 fn a_majority_always_finds_a_leader() {
@@ -84,7 +84,7 @@ fn a_majority_always_finds_a_leader() {
     });
 }
 
-/// Scenario E16, the "150-150" case of the paper's figure 16: with equal timeouts and equal delays, votes
+/// The "150-150" case of the paper's figure 16: with equal timeouts and equal delays, votes
 /// always split. Any randomization elects a leader.
 #[test]
 fn equal_timeouts_never_elect_and_any_spread_does() {
@@ -99,7 +99,7 @@ fn equal_timeouts_never_elect_and_any_spread_does() {
     }
 }
 
-/// Scenario L16, first part: without faults, the first election takes only a few requests.
+/// Without faults, the first election takes only a few requests.
 #[test]
 fn a_first_election_is_one_round() {
     let world = sim::Config { seed: 2, ..sim::Config::default() };

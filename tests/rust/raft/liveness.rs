@@ -20,7 +20,7 @@ fn call_on(cluster: &mut Cluster, server: NodeId, call: Call) -> OpId {
     cluster.world.call(server, call).unwrap()
 }
 
-/// Scenario T1: a server that rejoins after isolation deposes the leader, unless pre-vote is on.
+/// A server that rejoins after isolation deposes the leader, unless pre-vote is on.
 #[test]
 fn pre_vote_keeps_a_rejoining_server_from_deposing_the_leader() {
     for (prevote, seed) in (0..10).flat_map(|seed| [(true, seed), (false, seed)]) {
@@ -45,7 +45,7 @@ fn pre_vote_keeps_a_rejoining_server_from_deposing_the_leader() {
     }
 }
 
-/// Scenario E13 with pre-vote: isolated servers do not increment their terms.
+/// With pre-vote: isolated servers do not increment their terms.
 #[test]
 fn pre_vote_keeps_the_terms_of_isolated_servers() {
     let mut it = cluster(3, 5, |config| config.prevote = true);
@@ -59,7 +59,7 @@ fn pre_vote_keeps_the_terms_of_isolated_servers() {
     it.converges();
 }
 
-/// Scenario E12: with check-quorum, an isolated leader steps down within an election timeout.
+/// With check-quorum, an isolated leader steps down within an election timeout.
 #[test]
 fn check_quorum_makes_an_isolated_leader_step_down() {
     for seed in 0..10 {
@@ -79,7 +79,7 @@ fn check_quorum_makes_an_isolated_leader_step_down() {
     }
 }
 
-/// Scenario M12: a server that receives no heartbeats keeps starting elections. With leader stickiness the
+/// A server that receives no heartbeats keeps starting elections. With leader stickiness the
 /// others ignore it.
 #[test]
 fn leader_stickiness_ignores_a_server_without_heartbeats() {
@@ -103,7 +103,7 @@ fn leader_stickiness_ignores_a_server_without_heartbeats() {
     }
 }
 
-/// Scenario T5: pre-votes of a server that cannot win do not keep the others from electing a leader.
+/// Pre-votes of a server that cannot win do not keep the others from electing a leader.
 #[test]
 fn pre_votes_do_not_reset_election_timers() {
     for seed in 0..10 {
@@ -126,7 +126,7 @@ fn pre_votes_do_not_reset_election_timers() {
     }
 }
 
-/// Scenario T8: the target becomes leader of the next term within an election timeout. If necessary it first
+/// The target becomes leader of the next term within an election timeout. If necessary it first
 /// catches up, from entries or a snapshot.
 #[test]
 fn leadership_is_transferred_once_the_target_has_the_whole_log() {
@@ -163,7 +163,7 @@ fn leadership_is_transferred_once_the_target_has_the_whole_log() {
     }
 }
 
-/// Scenario T9: proposals are refused during a transfer, and accepted again after it has timed out.
+/// Proposals are refused during a transfer, and accepted again after it has timed out.
 #[test]
 fn a_transfer_that_times_out_keeps_the_leader() {
     let mut it = cluster(3, 4, |_| {});
@@ -220,7 +220,7 @@ fn an_invalid_transfer_is_refused_with_a_reason() {
     );
 }
 
-/// Scenario T11: leader stickiness does not apply to the target of a transfer.
+/// Leader stickiness does not apply to the target of a transfer.
 #[test]
 fn the_target_of_a_transfer_gets_votes_despite_leader_stickiness() {
     for seed in 0..10 {

@@ -62,7 +62,7 @@ fn settles(cluster: &mut Cluster, voters: &[NodeId]) {
     assert!(cluster.run_until(20 * SECOND, so), "{voters:?} do not settle: {}", cluster.describe());
 }
 
-/// Scenario M18: all five servers are replaced at once under load, and no acknowledged command is lost.
+/// All five servers are replaced at once under load, and no acknowledged command is lost.
 #[test]
 fn all_servers_are_replaced_under_load() {
     for seed in 0..10 {
@@ -90,7 +90,7 @@ fn all_servers_are_replaced_under_load() {
     }
 }
 
-/// Scenario M6: a leader that is not in the new configuration leads until it is committed, without counting
+/// A leader that is not in the new configuration leads until it is committed, without counting
 /// itself.
 #[test]
 fn a_removed_leader_leads_until_its_removal_is_committed() {
@@ -110,7 +110,7 @@ fn a_removed_leader_leads_until_its_removal_is_committed() {
     });
 }
 
-/// Scenario M12: servers that missed their removal keep starting elections. With leader stickiness the
+/// Servers that missed their removal keep starting elections. With leader stickiness the
 /// cluster ignores them.
 #[test]
 fn leader_stickiness_ignores_removed_servers() {
@@ -136,7 +136,7 @@ fn leader_stickiness_ignores_removed_servers() {
     });
 }
 
-/// Scenarios M14 and M20: a second change is refused while the first is in progress.
+/// A second change is refused while the first is in progress.
 #[test]
 fn a_change_is_refused_while_another_is_in_progress() {
     each_seed(20, |seed| {
@@ -196,7 +196,7 @@ fn an_invalid_change_is_refused_with_a_reason() {
     assert_eq!(reason(&it, simple), "can't apply simple config change in joint config");
 }
 
-/// Scenario M5: a leader that is elected after the joint configuration was committed completes the change.
+/// A leader that is elected after the joint configuration was committed completes the change.
 #[test]
 fn a_new_leader_completes_a_joint_change() {
     each_seed(40, |seed| {
@@ -243,7 +243,7 @@ fn an_uncommitted_configuration_is_rolled_back() {
     });
 }
 
-/// Scenario M8: a new server becomes a voter once it has caught up, and is not added if it cannot.
+/// A new server becomes a voter once it has caught up, and is not added if it cannot.
 #[test]
 fn new_servers_catch_up_before_they_vote() {
     for seed in 0..3 {
@@ -276,7 +276,7 @@ fn new_servers_catch_up_before_they_vote() {
     }
 }
 
-/// Scenario M9: if a voter is added with an empty log and an old voter fails, commits stall for a long time.
+/// If a voter is added with an empty log and an old voter fails, commits stall for a long time.
 #[test]
 fn a_voter_with_an_empty_log_stalls_commits() {
     let stall = |catch_up_rounds: u32| {
@@ -310,7 +310,7 @@ fn a_voter_with_an_empty_log_stalls_commits() {
     assert!(at_once > SECOND && after < TIMEOUT, "{at_once} ns, {after} ns");
 }
 
-/// Scenario M10: a learner receives the log, counts toward no quorum and starts no election. It votes if it
+/// A learner receives the log, counts toward no quorum and starts no election. It votes if it
 /// is asked to.
 #[test]
 fn a_learner_receives_the_log_but_does_not_count() {
@@ -338,7 +338,7 @@ fn a_learner_receives_the_log_but_does_not_count() {
     assert_eq!(it.disk(NodeId(2)).voted_for, Some(NodeId(1 - leader.0)));
 }
 
-/// Scenario M11: messages from a server outside the configuration are handled like any others.
+/// Messages from a server outside the configuration are handled like any others.
 #[test]
 fn non_members_get_replies() {
     let mut it = cluster(4, 3, 8, |_| {});
@@ -360,7 +360,7 @@ fn non_members_get_replies() {
     assert_eq!(it.disk(voter).log.last_term(), term);
 }
 
-/// Scenario M17: the leader is being replaced, and transfers leadership during the joint configuration.
+/// The leader is being replaced, and transfers leadership during the joint configuration.
 #[test]
 fn leadership_is_transferred_in_a_joint_configuration() {
     each_seed(10, |seed| {
@@ -560,7 +560,7 @@ fn changes_under_load_are_no_false_alarm() {
     }
 }
 
-/// Scenario S13 for membership: changes between arbitrary sets, with every kind of transition, under faults.
+/// Membership changes between arbitrary sets, with every kind of transition, under faults.
 #[test]
 fn changes_under_faults_lose_nothing() {
     each_seed(150, |seed| USUAL.run_seed(seed).unwrap_or_else(|error| panic!("{error}")));

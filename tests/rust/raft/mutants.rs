@@ -13,7 +13,7 @@ enum Scenario {
     Compacted(u64),
 }
 
-/// Scenario S14: every mutant is caught.
+/// Every mutant is caught.
 #[test]
 fn every_mutant_is_caught() {
     let usual = FaultRun::default();

@@ -8,7 +8,7 @@ fn on_slow_disks(servers: u32, seed: u64, sync: Time) -> Cluster {
     Cluster::with(servers, sim::Config { seed, disk, ..sim::Config::default() }, |_, _| {})
 }
 
-/// Scenarios P4 and P5: a commit waits neither for the leader's own disk nor for the slowest of three.
+/// A commit waits neither for the leader's own disk nor for the slowest of three.
 #[test]
 fn a_commit_waits_for_the_fastest_majority() {
     let mut cluster = on_slow_disks(3, 3, MS);
@@ -27,7 +27,7 @@ fn a_commit_waits_for_the_fastest_majority() {
     assert_eq!(final_list(&cluster), [1.into()]);
 }
 
-/// Scenario P6 (6.5840 Persist1 to 3): the list stays in order through any sequence of crashes.
+/// 6.5840 Persist1 to 3: the list stays in order through any sequence of crashes.
 #[test]
 fn agreement_goes_on_through_restarts() {
     each_seed(20, |seed| {
@@ -47,7 +47,7 @@ fn agreement_goes_on_through_restarts() {
     });
 }
 
-/// Scenarios P1 to P3, negative: the same fault runs break servers that skip fsync.
+/// Counterexample: the same fault runs break servers that skip fsync.
 #[test]
 fn fault_runs_break_servers_that_skip_fsync() {
     let fault_run = FaultRun { fsync: false, servers: 3, ..FaultRun::default() };
@@ -75,7 +75,7 @@ fn a_wiped_follower_gets_the_whole_log_again() {
     });
 }
 
-/// Scenario P8: a crash corrupts the last entry on a disk. That server neither starts an election nor votes
+/// A crash corrupts the last entry on a disk. That server neither starts an election nor votes
 /// for a log that may lack the entry, so a committed entry survives on the other servers.
 #[test]
 fn a_corrupted_entry_still_counts_in_elections() {

@@ -25,7 +25,7 @@ fn leased(seed: u64) -> Cluster {
     })
 }
 
-/// Scenario R5: a partitioned leader serves lease reads until its lease expires, and no other leader is
+/// A partitioned leader serves lease reads until its lease expires, and no other leader is
 /// elected before that. Its local reads become stale.
 #[test]
 fn a_lease_expires_before_a_new_leader_is_elected() {
@@ -113,7 +113,7 @@ fn a_leadership_transfer_ends_the_lease() {
     assert!(it.reply(op).is_some());
 }
 
-/// Scenario R6: a new leader does not know the commit index until it has committed an entry of its term.
+/// A new leader does not know the commit index until it has committed an entry of its term.
 #[test]
 fn reads_at_a_new_leader_wait_for_its_first_commit() {
     for mode in [ReadMode::ReadIndex, ReadMode::Lease, ReadMode::Follower] {
@@ -129,7 +129,7 @@ fn reads_at_a_new_leader_wait_for_its_first_commit() {
     }
 }
 
-/// Scenario R7: a lagging follower serves a read once it has applied the leader's read index.
+/// A lagging follower serves a read once it has applied the leader's read index.
 #[test]
 fn a_follower_read_waits_for_the_read_index() {
     each_seed(20, |seed| {
@@ -152,7 +152,7 @@ fn a_follower_read_waits_for_the_read_index() {
     });
 }
 
-/// Scenarios S13 and R11: lease reads and follower reads are linearizable under random faults.
+/// Lease reads and follower reads are linearizable under random faults.
 #[test]
 fn reads_are_linearizable_under_random_faults() {
     each_seed(100, |seed| {
@@ -162,7 +162,7 @@ fn reads_are_linearizable_under_random_faults() {
     });
 }
 
-/// Scenario R10: session reads at any server are monotonic.
+/// Session reads at any server are monotonic.
 #[test]
 fn session_reads_are_monotonic() {
     each_seed(100, |seed| {

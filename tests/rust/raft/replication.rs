@@ -9,7 +9,7 @@ fn count(cluster: &Cluster, kind: RowKind, label: &str) -> usize {
     trace.rows().filter(|row: &&Row| row.kind == kind && trace.labels()[row.label as usize] == label).count()
 }
 
-/// Scenario L12 (6.5840 Backup3B): the long divergent logs of partitioned leaders are repaired after few
+/// 6.5840 Backup3B: the long divergent logs of partitioned leaders are repaired after few
 /// rejections.
 #[test]
 fn long_divergent_logs_are_repaired_in_a_few_steps() {
@@ -51,7 +51,7 @@ fn long_divergent_logs_are_repaired_in_a_few_steps() {
     });
 }
 
-/// Scenario L14: concurrent proposals get distinct indices in one term.
+/// Concurrent proposals get distinct indices in one term.
 #[test]
 fn concurrent_proposals_all_commit() {
     let mut cluster = Cluster::new(3, 4);
@@ -84,7 +84,7 @@ fn a_batch_is_one_message_per_follower() {
     assert!(matches!(cluster.reply(empty), Some(Reply::Refused { .. })));
 }
 
-/// Scenario L15: every command crosses the network once for each follower.
+/// Every command crosses the network once for each follower.
 #[test]
 fn every_command_is_sent_once_per_follower() {
     let network = Network { count_bytes: true, fifo: true, ..Network::default() };
@@ -103,7 +103,7 @@ fn every_command_is_sent_once_per_follower() {
     assert!((100_000..=3 * 50_000 + 50_000).contains(&bytes), "{bytes}");
 }
 
-/// Scenario L16: counts the messages for ten entries, and for one idle second.
+/// Counts the messages for ten entries, and for one idle second.
 #[test]
 fn message_counts_are_low() {
     let world = sim::Config { seed: 8, trace: TraceLevel::Full, ..sim::Config::default() };
@@ -125,7 +125,7 @@ fn message_counts_are_low() {
     assert!(requests(&cluster) <= 60, "one idle second: {}", requests(&cluster));
 }
 
-/// Scenario R13: an operation takes a round trip, and does not wait for a heartbeat.
+/// An operation takes a round trip, and does not wait for a heartbeat.
 #[test]
 fn an_operation_does_not_wait_for_a_heartbeat() {
     let mut cluster = Cluster::with(3, sim::Config::default(), |_, config| config.heartbeat = 100 * MS);

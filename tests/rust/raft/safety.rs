@@ -4,7 +4,7 @@ use super::*;
 use distlab::protocols::raft::{Mutant, ReadMode};
 use distlab::sim::{Distribution, Network, Weather};
 
-/// Scenarios S4, S10 and S13: crashes, torn writes, pauses, partitions, message loss, duplication and delay,
+/// Crashes, torn writes, pauses, partitions, message loss, duplication and delay,
 /// clocks at half to double speed, and slow disks. All invariants are checked after every event, and the
 /// cluster must recover.
 #[test]
@@ -28,7 +28,7 @@ fn fault_runs_with_all_extensions_are_safe_and_recover() {
     });
 }
 
-/// Scenarios S2 and S3, after the figure 8 tests of MIT 6.5840. Commands are proposed at all servers. Leaders
+/// Modelled on the figure 8 tests of MIT 6.5840. Commands are proposed at all servers. Leaders
 /// crash or are isolated soon afterwards, and return when too few servers are left.
 #[derive(Clone, Copy)]
 pub struct Figure8 {
@@ -123,7 +123,7 @@ fn figure_8_in_every_variation_loses_nothing() {
     });
 }
 
-/// Scenario S5: an entry that reaches no majority is not committed, and its index can be reused.
+/// An entry that reaches no majority is not committed, and its index can be reused.
 #[test]
 fn a_minority_commits_nothing() {
     each_seed(20, |seed| {
@@ -145,7 +145,7 @@ fn a_minority_commits_nothing() {
     });
 }
 
-/// Scenario S6: duplicating every message does not change the outcome.
+/// Duplicating every message does not change the outcome.
 #[test]
 fn messages_that_arrive_twice_change_nothing() {
     each_seed(20, |seed| {
@@ -167,7 +167,7 @@ fn messages_that_arrive_twice_change_nothing() {
     });
 }
 
-/// Scenario S9: after all servers have crashed, the commit index is 0 until the new term's first commit. Then
+/// After all servers have crashed, the commit index is 0 until the new term's first commit. Then
 /// the whole state is restored.
 #[test]
 fn the_state_survives_a_crash_of_all_servers() {
@@ -190,7 +190,7 @@ fn the_state_survives_a_crash_of_all_servers() {
     });
 }
 
-/// Scenario S11, theorem 3.3: availability falls as the broadcast time approaches the election timeout, but a
+/// Theorem 3.3: availability falls as the broadcast time approaches the election timeout, but a
 /// term never has two leaders.
 #[test]
 fn availability_falls_as_broadcast_time_nears_election_timeout() {

@@ -154,7 +154,7 @@ class CommitClient:
 
         A negative amount is moved from ``target`` to ``source``.
         """
-        units.whole(amount, "amount", "a whole number", least=1 - 2**63, most=2**63 - 1)
+        units.whole(amount, "amount", "an integer", least=1 - 2**63, most=2**63 - 1)
         work: dict[str, list[Any]] = {self._cluster._participant(node): [] for node in (source, target)}
         payer, payee = (source, target) if amount >= 0 else (target, source)
         work[payer].append(("add", key, -abs(amount), least))

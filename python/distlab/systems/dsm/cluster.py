@@ -241,7 +241,7 @@ class Dsm(Cluster):
     def _initial_content(self, initial: Mapping[str, int] | None) -> Content:
         self._initial = dict.fromkeys(self._places, 0)
         if initial is not None and not isinstance(initial, Mapping):
-            raise ParameterTypeError("initial", initial, "a mapping of variables to whole numbers")
+            raise ParameterTypeError("initial", initial, "a mapping of variables to integers")
         for name, value in (initial or {}).items():
             self._initial[known(name, "initial", self._places, "a variable")] = word(value)
         content = Content()
@@ -288,7 +288,7 @@ class Dsm(Cluster):
             raise ParameterTypeError("dtype", dtype, "a type of numpy, such as 'f4'") from None
         if kind.kind not in "biufc":
             raise ParameterError("dtype", dtype, "a type of numbers or booleans")
-        sizes = [shape] if isinstance(shape, int | np.integer) else units.listed(shape, "shape", "whole numbers")
+        sizes = [shape] if isinstance(shape, int | np.integer) else units.listed(shape, "shape", "integers")
         dimensions = tuple(units.count(it, "shape") for it in sizes)
         size = self._config["page_size"]
         at = len(self._pages) * size

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 __all__ = ["DsmMachine", "DsmOp"]
 
-WORD = "a whole number of 64 bits"
+WORD = "an integer of 64 bits"
 
 
 class DsmOp(Op):

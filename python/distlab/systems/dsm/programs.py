@@ -196,7 +196,7 @@ def _matmul(dsm: Dsm, size: int = 128, alone: Duration = 20) -> Any:
 
 
 def _tsp(dsm: Dsm, cities: int = 11, step: Duration = "1ms") -> Any:
-    cities = units.whole(cities, "cities", "a whole number from 4 to 16", least=4, most=16)
+    cities = units.whole(cities, "cities", "an integer from 4 to 16", least=4, most=16)
     places = np.random.default_rng(dsm.seed).integers(0, 1_000, (cities, 2))
     distances = np.hypot(*(places[:, None] - places[None]).transpose(2, 0, 1)).astype(int)
     following, best = _array(dsm, "next", (1,), "i8"), _array(dsm, "bound", (1,), "i8", np.array([2**40]))

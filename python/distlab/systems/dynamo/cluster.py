@@ -716,10 +716,10 @@ def _rule(versions: str, limit: int | None) -> Any:
 
 
 def _hint_rate(value: Rate) -> int:
-    """Return hints per second. The protocol counts them in whole numbers."""
+    """Return hints per second. The protocol counts them in integers."""
     found = units.rate(value, "hint_rate")
     if not found.is_integer() or found >= 2**32:
-        raise ParameterError("hint_rate", value, "a whole number per second, from 1 to 2**32 - 1")
+        raise ParameterError("hint_rate", value, "an integer per second, from 1 to 2**32 - 1")
     return int(found)
 
 

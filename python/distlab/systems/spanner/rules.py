@@ -85,14 +85,14 @@ def commit_stamp(now: Sequence[int], prepared: Iterable[int] = (), last: int = 0
     >>> dl.spanner.commit_stamp((100, 105)), dl.spanner.commit_stamp((100, 105), [103, 111], last=108)
     (105, 111)
     """
-    allowed = "two whole numbers: the earliest and the latest possible time"
+    allowed = "two integers: the earliest and the latest possible time"
     given = units.listed(now, "now", allowed)
     if len(given) != 2:
         raise ParameterError("now", now, allowed)
     earliest, latest = (_time(it, "now") for it in given)
     if earliest > latest:
         raise ParameterError("now", now, "an interval that ends after it begins")
-    stamps = [_time(it, "prepared") for it in units.listed(prepared, "prepared", "a list of whole numbers")]
+    stamps = [_time(it, "prepared") for it in units.listed(prepared, "prepared", "a list of integers")]
     found: int = _evaluate({"stamp": {"latest": latest, "prepared": stamps, "last": _time(last, "last")}})
     return found
 
@@ -226,7 +226,7 @@ def _commits(commits: Any) -> list[tuple[str, float, float, float]]:
 
 
 def _time(value: Any, parameter: str) -> int:
-    return units.whole(value, parameter, "a whole number", least=-(2**63), most=2**63 - 1)
+    return units.whole(value, parameter, "an integer", least=-(2**63), most=2**63 - 1)
 
 
 def _txn(number: int) -> dict[str, Any]:

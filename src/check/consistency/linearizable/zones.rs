@@ -274,31 +274,22 @@ impl Zones<'_> {
         };
         let key = history.key[culprits[0] as usize];
         let register = if key == NULL { String::from("the register") } else { history.show(key) };
-        let since = match one.first_op {
-            NONE => String::from("from the start"),
-            first_op => format!("from when {} returned", with_process(history, first_op)),
-        };
-        let (last, first) = (with_process(history, one.last_op), name(one));
-        let second = if other.first < other.last {
-            let (first_op, last_op) =
-                (with_process(history, other.first_op), with_process(history, other.last_op));
+        let read = with_process(history, one.last_op);
+        let start = (one.first_op != NONE).then(|| with_process(history, one.first_op));
+        let reason = if other.first < other.last {
+            let since = start.map_or("from the start".into(), |op| format!("from when {op} returned"));
+            let (from, until) = (with_process(history, other.first_op), with_process(history, other.last_op));
+            let (first, second) = (name(one), name(other));
             format!(
-                "but also {} from when {first_op} returned until {last_op} began, and these intervals overlap",
-                name(other)
+                "{register} cannot hold two values at once. It held {first} {since} until {read} began, and \
+                 {second} from when {from} returned until {until} began, but these intervals overlap."
             )
         } else {
-            format!(
-                "but {} ran within that time and made it {}",
-                with_process(history, other.write),
-                name(other)
-            )
+            let write = with_process(history, other.write);
+            let after = start.map_or(String::new(), |op| format!("after {op} returned and "));
+            format!("{read} is stale: {write} took effect {after}before this read began.")
         };
-        Flaw {
-            anomaly: String::from("stale read"),
-            reason: format!("{register} must have been {first} {since} until {last} began, {second}."),
-            culprits,
-            ..Flaw::default()
-        }
+        Flaw { anomaly: String::from("stale read"), reason, culprits, ..Flaw::default() }
     }
 }
 

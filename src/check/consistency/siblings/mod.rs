@@ -35,7 +35,7 @@ use objects::{Object, Objects};
 
 use super::{Budget, Error, Flaw, History, Model, Verdict, Witness};
 
-const ALGORITHM: &str = "writes covered by each read (siblings)";
+const ALGORITHM: &str = "multi-value register check";
 
 /// The models that are defined for multi-value stores.
 const MODELS: [Model; 7] = [

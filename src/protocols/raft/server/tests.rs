@@ -138,7 +138,7 @@ fn granted(sent: &[(NodeId, Msg)]) -> bool {
     }
 }
 
-/// Scenario E3; the tests of `quorum` cover the arithmetic. Every outcome leaves the term at 1.
+/// Every outcome of an election leaves the term at 1. The tests of `quorum` cover the vote arithmetic.
 #[test]
 fn an_election_is_won_lost_or_undecided_by_majority() {
     for (voters, votes, want) in [
@@ -160,7 +160,6 @@ fn an_election_is_won_lost_or_undecided_by_majority() {
     }
 }
 
-/// Scenario E4.
 #[test]
 fn a_server_votes_once_a_term() {
     for (voted_for, candidate, want) in [
@@ -180,7 +179,7 @@ fn a_server_votes_once_a_term() {
     }
 }
 
-/// Scenario E5: compares the (term, index) of the candidate's last entry with the voter's log.
+/// Compares the (term, index) of the candidate's last entry with the voter's log.
 #[test]
 fn a_voter_requires_a_log_at_least_as_up_to_date() {
     for (log, last, want) in [
@@ -201,7 +200,7 @@ fn a_voter_requires_a_log_at_least_as_up_to_date() {
     }
 }
 
-/// Scenario E9 and erratum 2583: a candidate steps down for a leader of its own term.
+/// A candidate steps down for a leader of its own term.
 #[test]
 fn candidate_follows_a_leader_of_its_own_term() {
     let mut it = Harness::of(3);
@@ -213,7 +212,6 @@ fn candidate_follows_a_leader_of_its_own_term() {
     assert_eq!(it.role(), "follower", "a late vote changes nothing");
 }
 
-/// Scenario E10.
 #[test]
 fn a_stale_term_is_rejected_and_changes_nothing() {
     let stale = [
@@ -246,7 +244,6 @@ fn a_stale_term_is_rejected_and_changes_nothing() {
     }
 }
 
-/// Scenario E11.
 #[test]
 fn a_later_term_makes_a_follower_without_vote_or_leader() {
     let later = [
@@ -270,7 +267,6 @@ fn a_later_term_makes_a_follower_without_vote_or_leader() {
     }
 }
 
-/// Scenario E17.
 #[test]
 fn a_vote_counts_once_for_each_voter() {
     let mut it = Harness::of(5);
@@ -284,7 +280,6 @@ fn a_vote_counts_once_for_each_voter() {
     assert_eq!(it.role(), "leader");
 }
 
-/// Scenario L3.
 #[test]
 fn follower_accepts_a_matching_predecessor_and_otherwise_sends_a_hint() {
     for (prev, want) in
@@ -300,7 +295,7 @@ fn follower_accepts_a_matching_predecessor_and_otherwise_sends_a_hint() {
     }
 }
 
-/// Scenario L4. In the third case, a delayed message must not truncate the log.
+/// In the third case, a delayed message must not truncate the log.
 #[test]
 fn follower_overwrites_conflicting_entries() {
     for (prev, terms, want) in [
@@ -315,7 +310,7 @@ fn follower_overwrites_conflicting_entries() {
     }
 }
 
-/// Scenario L5: commit = min(leader's commit, index of the last new entry), and no change if the logs
+/// Commit = min(leader's commit, index of the last new entry), and no change if the logs
 /// conflict.
 #[test]
 fn follower_commits_only_matched_entries() {
@@ -339,7 +334,7 @@ fn follower_commits_only_matched_entries() {
     }
 }
 
-/// Scenario L7: entries of earlier terms are committed only through an entry of the current term.
+/// Entries of earlier terms are committed only through an entry of the current term.
 #[test]
 fn leader_counts_only_entries_of_its_own_term() {
     for (acked, want) in [(1, 0), (2, 0), (3, 3)] {
@@ -350,7 +345,6 @@ fn leader_counts_only_entries_of_its_own_term() {
     }
 }
 
-/// Scenario L8.
 #[test]
 fn a_commit_includes_all_preceding_entries() {
     for prior in [&[][..], &[2], &[1, 2], &[1]] {
@@ -362,7 +356,7 @@ fn a_commit_includes_all_preceding_entries() {
     }
 }
 
-/// Scenario L17: replication pauses at the in-flight limit, and the reply to a heartbeat resumes it.
+/// Replication pauses at the in-flight limit, and the reply to a heartbeat resumes it.
 #[test]
 fn a_silent_follower_gets_no_more_than_its_window() {
     let mut it = Harness::with(3, |config| config.max_inflight = 3);
@@ -392,7 +386,6 @@ fn a_silent_follower_gets_no_more_than_its_window() {
     assert_eq!(entries.len(), 5, "all missing entries are sent in one message");
 }
 
-/// Scenario L19.
 #[test]
 fn a_heartbeat_commits_nothing_beyond_a_short_log() {
     let mut it = Harness::of(3).with_state(&[1], 1, None, 0);
@@ -402,7 +395,6 @@ fn a_heartbeat_commits_nothing_beyond_a_short_log() {
     assert_eq!(it.server().commit, 1);
 }
 
-/// Scenario L20.
 #[test]
 fn batches_out_of_order_lose_nothing() {
     let mut it = Harness::of(3);
@@ -412,7 +404,7 @@ fn batches_out_of_order_lose_nothing() {
     assert_eq!((it.terms(), it.server().commit), (vec![1, 1, 1], 2));
 }
 
-/// Scenario L21, and replies that no correct follower could send.
+/// Replies that no correct follower could send.
 #[test]
 fn replies_of_another_term_or_beyond_the_log_are_ignored() {
     let mut it = Harness::of(3).with_state(&[1, 1], 1, None, 0);
@@ -462,7 +454,7 @@ fn reply_offset(sent: &[(NodeId, Msg)]) -> u64 {
     }
 }
 
-/// Scenarios C4 and C5, and rules 6 to 8 of the notes' 3.15. Entries after the snapshot are kept only if the
+/// Rules 6 to 8 of the notes' 3.15. Entries after the snapshot are kept only if the
 /// log has the snapshot's last entry. The state and the configuration are replaced by the snapshot's.
 #[test]
 fn follower_installs_a_snapshot_and_keeps_a_matching_suffix() {
@@ -486,7 +478,7 @@ fn follower_installs_a_snapshot_and_keeps_a_matching_suffix() {
     }
 }
 
-/// Scenario C3 for one follower: chunks in order, duplicated and with gaps; a newer snapshot; an earlier
+/// A follower receives snapshot chunks in order, duplicated and with gaps; a newer snapshot; an earlier
 /// term; an obsolete snapshot.
 #[test]
 fn follower_assembles_chunks_in_order() {
@@ -533,7 +525,7 @@ fn every_chunk_is_a_heartbeat() {
     }
 }
 
-/// Scenario C7: the follower skips entries that its snapshot covers.
+/// The follower skips entries that its snapshot covers.
 #[test]
 fn follower_skips_entries_covered_by_its_snapshot() {
     for (prev, terms, has, want) in [
@@ -553,7 +545,7 @@ fn follower_skips_entries_covered_by_its_snapshot() {
     }
 }
 
-/// Scenario C8: a voter with a fully compacted log still compares the term and index of its last entry.
+/// A voter with a fully compacted log still compares the term and index of its last entry.
 #[test]
 fn a_voter_compares_its_last_compacted_entry() {
     for (last, want) in [((2, 2), false), ((2, 3), true), ((1, 9), false), ((3, 1), true)] {
@@ -563,7 +555,7 @@ fn a_voter_compares_its_last_compacted_entry() {
     }
 }
 
-/// Scenario P7: after a restart, the applied index is exactly the snapshot's, so that no entry is applied
+/// After a restart, the applied index is exactly the snapshot's, so that no entry is applied
 /// twice.
 #[test]
 fn a_restart_begins_at_the_snapshot() {

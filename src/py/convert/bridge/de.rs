@@ -94,12 +94,12 @@ impl<'a, 'py> Values<'a, 'py> {
     fn whole(&self, bits: u32, signed: bool) -> Result<Item<'static>, Error> {
         let it = &self.at;
         if it.is_instance_of::<PyBool>() || it.is_instance_of::<PyFloat>() {
-            return Err(Error::wrong_type("a whole number"));
+            return Err(Error::wrong_type("an integer"));
         }
         let found = if let Ok(small) = it.extract::<i64>() {
             u64::try_from(small).map_or(Item::Negative(small), Item::Whole)
         } else if !it.hasattr("__index__").unwrap_or(false) {
-            return Err(Error::wrong_type("a whole number"));
+            return Err(Error::wrong_type("an integer"));
         } else if let Ok(large) = it.extract::<u128>() {
             u64::try_from(large).map_or(Item::Large(large), Item::Whole)
         } else if let Ok(low) = it.extract::<i128>() {
@@ -243,11 +243,11 @@ fn raised(slot: &mut Option<PyErr>, error: PyErr) -> Error {
 fn range(bits: u32, signed: bool) -> String {
     match (bits, signed) {
         (..=16, true) => {
-            format!("a whole number from {} to {}", -(1_i64 << (bits - 1)), (1_i64 << (bits - 1)) - 1)
+            format!("an integer from {} to {}", -(1_i64 << (bits - 1)), (1_i64 << (bits - 1)) - 1)
         }
-        (..=32, false) => format!("a whole number from 0 to {}", (1_u64 << bits) - 1),
-        (_, true) => format!("a whole number within {bits} bits"),
-        (_, false) => format!("a whole number from 0, within {bits} bits"),
+        (..=32, false) => format!("an integer from 0 to {}", (1_u64 << bits) - 1),
+        (_, true) => format!("an integer within {bits} bits"),
+        (_, false) => format!("an integer from 0, within {bits} bits"),
     }
 }
 

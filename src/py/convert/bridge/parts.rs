@@ -18,7 +18,7 @@ pub fn read(value: &Object<'_>) -> Result<Selection, Error> {
         };
         return fields.iter().map(field).collect::<Result<_, _>>().map(Selection::Fields);
     }
-    let allowed = "True, a mapping of fields, or a slice with whole numbers and without a step";
+    let allowed = "True, a mapping of fields, or a slice with integers and without a step";
     if value.is_instance_of::<PySlice>() {
         let index = |name| -> Result<Option<isize>, Error> {
             let it = value.getattr(name)?;

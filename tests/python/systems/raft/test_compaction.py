@@ -325,7 +325,7 @@ def test_reads_by_session_are_not_linearizable():
     assert any(stale(seed) for seed in range(5))
 
 
-# Scenario R11: the test matrix of the key-value service in MIT 6.5840, labs 4A and 4B.
+# The test matrix of the key-value service in MIT 6.5840, labs 4A and 4B.
 @pytest.mark.parametrize("unreliable", [False, True])
 @pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("partitions", [False, True])

@@ -36,7 +36,7 @@ pub(super) struct Edge {
     pub because: (u32, u32),
 }
 
-/// The edge index of a step along a chain.
+/// The sentinel edge index of a step that follows a chain, whose edges are not stored.
 pub(super) const CHAIN: u32 = u32::MAX;
 
 /// One step of a path, with the index of its edge or [`CHAIN`].
