@@ -46,7 +46,7 @@ def phi(detector: Phi, intervals: Iterable[Duration] = (), ax: Axes | None = Non
     >>> ax.get_xlabel(), ax.get_ylabel()
     ('silence (s)', 'phi')
     """
-    arguments.an(Phi, detector, "detector")
+    arguments.instance(Phi, detector, "detector")
     known = units.listed(intervals, "intervals", "a list of durations, the oldest first")
     words, ax = arguments.words(label, "label"), arguments.axes(ax)
     suspected = detector.timeout(known)
@@ -84,7 +84,7 @@ def suspicions(quality: Quality, ax: Axes | None = None) -> Axes:
     >>> [label.get_text() for label in ax.get_yticklabels()]
     ['n0', 'n1', 'n2']
     """
-    arguments.an(Quality, quality, "quality")
+    arguments.instance(Quality, quality, "quality")
     names = list(dict.fromkeys(map(str, quality["observer"])))
     ax = arguments.axes(ax, (7.2, 0.9 + 0.42 * max(len(names), 2)))
     found, down = quality.suspicions, quality.crashes
