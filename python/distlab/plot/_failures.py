@@ -48,7 +48,7 @@ def phi(detector: Phi, intervals: Iterable[Duration] = (), ax: Axes | None = Non
     """
     arguments.instance(Phi, detector, "detector")
     known = units.listed(intervals, "intervals", "a list of durations, the oldest first")
-    words, ax = arguments.words(label, "label"), arguments.axes(ax)
+    words, ax = arguments.optional_text(label, "label"), arguments.axes(ax)
     suspected = detector.timeout(known)
     silences = np.linspace(0, 1.15 * suspected, 300)
     when = f"suspected after {style.duration(suspected)}"
