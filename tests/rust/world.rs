@@ -450,7 +450,7 @@ fn runaway_nodes_are_stopped_and_named() {
     };
     assert_eq!(
         stopped(Call::Spin),
-        "time stands still at 0 ns: 1001 events in one instant; the last was a timer at node a"
+        "time does not advance at 0 ns: 1001 events in one instant; the last was a timer at node a"
     );
     assert_eq!(
         stopped(Call::Flood(501)),

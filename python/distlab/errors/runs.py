@@ -285,7 +285,7 @@ class LivelockError(DistlabError, RuntimeError):
         self.line = line
 
     def __str__(self) -> str:
-        return self.detail or f"time stands still: node {self.node!r} keeps reacting to {self.event} at one instant"
+        return self.detail or f"time does not advance: node {self.node!r} keeps reacting to {self.event} at one instant"
 
 
 class BudgetExceeded(DistlabError, RuntimeError):

@@ -235,7 +235,7 @@ mod tests {
             counts[0].abs_diff(200) < 50 && counts[1..].iter().all(|it| it.abs_diff(67) < 40),
             "{counts:?}"
         );
-        assert!(world.snapshot().unwrap_err().to_string().contains("it lies"));
+        assert!(world.snapshot().unwrap_err().to_string().contains("it is Byzantine"));
     }
 
     #[test]

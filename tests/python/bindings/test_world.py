@@ -334,7 +334,7 @@ def test_trials_are_forks_with_their_seeds() -> None:
 def test_livelock_and_floods_are_stopped_with_their_node() -> None:
     world = echoes(network={"latency": {"constant": 0}}, limits={"instant": 1000})
     world.call("a", ping("b", 10**6))
-    with pytest.raises(LivelockError, match="time stands still") as caught:
+    with pytest.raises(LivelockError, match="time does not advance") as caught:
         world.run_until(SECOND)
     assert caught.value.node in {"a", "b"}
     assert caught.value.event == "message"

@@ -115,20 +115,17 @@ impl<P: Protocol> Replay<P> {
     }
 
     fn execute(&mut self, step: &Step<P>) -> Result<(), StepError> {
+        const NOT_IN_FLIGHT: StepError = StepError::Impossible("no such message is in flight");
         let world = &mut self.world;
         match step {
             Step::Deliver { from, to, msg, choices } => self.arrive(*from, *to, msg, choices),
             Step::Duplicate { from, to, msg, choices } => {
-                let id = self
-                    .message(*from, *to, msg)
-                    .ok_or(StepError::Impossible("no such message is in flight"))?;
+                let id = self.message(*from, *to, msg).ok_or(NOT_IN_FLIGHT)?;
                 self.world.duplicate(id)?;
                 self.arrive(*from, *to, msg, choices)
             }
             Step::Drop { from, to, msg } => {
-                let id = self
-                    .message(*from, *to, msg)
-                    .ok_or(StepError::Impossible("no such message is in flight"))?;
+                let id = self.message(*from, *to, msg).ok_or(NOT_IN_FLIGHT)?;
                 let cut = self.world.cuts().contains(&(*from, *to));
                 if cut {
                     self.world.deliver(id)?
@@ -138,9 +135,7 @@ impl<P: Protocol> Replay<P> {
                 Ok(())
             }
             Step::Lie { from, to, msg, instead } => {
-                let id = self
-                    .message(*from, *to, msg)
-                    .ok_or(StepError::Impossible("no such message is in flight"))?;
+                let id = self.message(*from, *to, msg).ok_or(NOT_IN_FLIGHT)?;
                 Ok(self.world.replace(id, instead.clone())?)
             }
             Step::Fire { node, timer, choices } => {
@@ -150,11 +145,8 @@ impl<P: Protocol> Replay<P> {
                 self.deliver(pending_event.ok_or(StepError::Impossible("no such timer is armed"))?, choices)
             }
             Step::Start { node, choices } => {
-                let pending_event = self.pending_event(*node, |kind| matches!(kind, PendingKind::Start));
-                self.deliver(
-                    pending_event.ok_or(StepError::Impossible("the node has already started"))?,
-                    choices,
-                )
+                let id = self.pending_event(*node, |kind| matches!(kind, PendingKind::Start));
+                self.deliver(id.ok_or(StepError::Impossible("the node has already started"))?, choices)
             }
             Step::Call { op, choices, .. } => {
                 let id =
@@ -163,12 +155,8 @@ impl<P: Protocol> Replay<P> {
             }
             Step::Sync { node } => Ok(world.complete_write(*node)?),
             Step::Notice { node, of, choices } => {
-                let pending_event =
-                    self.pending_event(*node, |kind| matches!(kind, PendingKind::Notice(it) if it == of));
-                self.deliver(
-                    pending_event.ok_or(StepError::Impossible("no such crash notice is pending"))?,
-                    choices,
-                )
+                let id = self.pending_event(*node, |it| matches!(it, PendingKind::Notice(it) if it == of));
+                self.deliver(id.ok_or(StepError::Impossible("no such crash notice is pending"))?, choices)
             }
             Step::Crash { node, lost } => {
                 for (to, msg) in lost {

@@ -35,7 +35,7 @@ fn random_and_scheduled_faults_are_rejected() {
         "faults is crash; allowed: none while exploring: allow faults by budgets instead of planning them"
     );
     let weather = Weather { loss: Probability::try_from(0.5).unwrap(), ..Weather::default() };
-    assert!(apply(Fault::Weather { from: None, to: None, weather }).starts_with("weather is in force"));
+    assert!(apply(Fault::Weather { from: None, to: None, weather }).starts_with("weather is active"));
     let omit = Fault::Omit {
         node: client,
         send: Probability::ALWAYS,
@@ -45,9 +45,9 @@ fn random_and_scheduled_faults_are_rejected() {
     };
     assert!(apply(omit).starts_with("node client: it omits messages"));
     assert!(apply(Fault::Pause { node: server }).starts_with("node server: it is paused"));
-    assert!(apply(Fault::ClockFreeze { node: server }).starts_with("node server: its clock stands still"));
+    assert!(apply(Fault::ClockFreeze { node: server }).starts_with("node server: its clock is frozen"));
     let lie = Fault::DiskLie { node: server, probability: Probability::ALWAYS };
-    assert!(apply(lie).starts_with("node server: its disk lies"));
+    assert!(apply(lie).starts_with("node server: its disk acknowledges"));
     assert!(apply(Fault::DiskFull { node: client, full: true }).starts_with("node client: its disk is full"));
 }
 
