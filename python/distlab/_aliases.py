@@ -129,7 +129,7 @@ def renamed(options: Mapping[str, Any], new_by_old: Mapping[str, str]) -> dict[s
     """Return keyword arguments under their new names. Raise an error if one is given under both names."""
     for old, new in new_by_old.items():
         if old in options and new in options:
-            problem = f"this is the old name of {new}, and both were given; use only {new}"
+            problem = f"is the old name of {new}, and both were given; use only {new}"
             raise ParameterTypeError(old, options[old], f"either {new} or {old}", problem)
     return {new_by_old.get(name, name): value for name, value in options.items()}
 

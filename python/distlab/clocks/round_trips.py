@@ -69,8 +69,10 @@ class RoundTrips(Savable):
         ----------
         minimum, maximum : duration
             The bounds to which the timeout is clamped.
-        least, most
-            The old names of ``minimum`` and ``maximum``.
+        least
+            The old name of ``minimum``.
+        most
+            The old name of ``maximum``.
         """
         lowest, highest = nanoseconds(minimum, "minimum"), nanoseconds(maximum, "maximum")
         if lowest > highest:

@@ -166,23 +166,23 @@ class Plan(Savable, list[tuple[float, Any]]):
         return self
 
     @overload
-    def __getitem__(self, index: SupportsIndex) -> tuple[float, Any]: ...
+    def __getitem__(self, place: SupportsIndex) -> tuple[float, Any]: ...
     @overload
-    def __getitem__(self, index: slice) -> Plan: ...
-    def __getitem__(self, index: SupportsIndex | slice) -> tuple[float, Any] | Plan:
+    def __getitem__(self, place: slice) -> Plan: ...
+    def __getitem__(self, place: SupportsIndex | slice) -> tuple[float, Any] | Plan:
         """Return the entry at an index, or a plan for a slice of indices or of times as text.
 
         ``plan[2:4]`` has the third and fourth entry. ``plan["5s":"10s"]`` has every fault that begins at 5 s or later
         and before 10 s, each with its repair, even if that is after 10 s.
         """
-        if not isinstance(index, slice):
-            return super().__getitem__(index)
-        if not any(isinstance(it, str) for it in (index.start, index.stop)):
-            return _as_is(super().__getitem__(index))
-        if index.step is not None:
-            raise ParameterError("step", index.step, "no step in a slice of times")
-        begin = 0 if index.start is None else nanoseconds(index.start, "start")
-        end = None if index.stop is None else nanoseconds(index.stop, "stop")
+        if not isinstance(place, slice):
+            return super().__getitem__(place)
+        if not any(isinstance(it, str) for it in (place.start, place.stop)):
+            return _as_is(super().__getitem__(place))
+        if place.step is not None:
+            raise ParameterError("step", place.step, "no step in a slice of times")
+        begin = 0 if place.start is None else nanoseconds(place.start, "start")
+        end = None if place.stop is None else nanoseconds(place.stop, "stop")
         kept = [pair for pair in self._pairs() if begin <= _ns(self[pair[0]][0]) < (2**63 if end is None else end)]
         indices = sorted({it for pair in kept for it in pair if it is not None})
         return _as_is(self[it] for it in indices)

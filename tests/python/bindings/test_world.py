@@ -414,7 +414,7 @@ def test_an_invalid_save_reports_the_reason() -> None:
     for damaged in (saved[:-1], saved + b"x", saved[:40] + bytes([saved[40] ^ 1]) + saved[41:]):
         with pytest.raises(SaveFileError, match="damaged or cut short"):
             World.load(damaged)
-    with pytest.raises(SaveFileError, match="no saved cluster"):
+    with pytest.raises(SaveFileError, match="not a saved cluster"):
         World.load(b"PK\x03\x04")
 
 

@@ -30,12 +30,12 @@ OTHER_MEANINGS = {
     dl.Pbft: {"retry"},  # of clients; `timeout` is that of replicas
     dl.Rpc: {"retry"},  # a policy
     dl.Spanner: {"replicas", "servers"},  # of a group; of a zone
-    dl.Swim: {"patience"},  # a factor
 }
 
 #: For each new name, a value that no system has as its default.
 VALUES = {"nodes": 6, "timeout": "7ms", "tries": 2, "heartbeat": "70ms"}
 VALUES |= {"min_rto": "7ms", "max_rto": "7s", "syn_retries": 2, "data_retries": 2}
+VALUES |= {"max_delay": "3ms", "min_delay": "1ms", "equivocate": True, "max_health_multiplier": 0}
 ALIASES = [(it, *pair) for it in SYSTEMS for pair in getattr(it.__init__, "__aliases__", {}).items()]
 NEEDS = {
     dl.Dsm: {"variables": {"x": ("P", 0)}, "protocol": "ivy"},
@@ -90,13 +90,16 @@ def test_system_uses_the_common_names(system):
 def test_old_spelling_gives_the_same_run(system, old, new):
     value = VALUES[new]
     before, now = run(system, **{old: value}), run(system, **{new: value})
-    assert before.fingerprint == now.fingerprint != run(system).fingerprint
+    default = run(system)
+    assert before.fingerprint == now.fingerprint and before.save() == now.save() != default.save()
+    if new not in ("min_delay", "max_health_multiplier"):  # these change no message of so short a run
+        assert now.fingerprint != default.fingerprint
     assert before._run_record().replay == now._run_record().replay
     assert f"{new}={value!r}" in before._run_record().replay
     with pytest.raises(dl.ParameterTypeError, match=f"^{old}: is the old name of {new}, and both"):
         system(**{old: value, new: value})
     for name in (old, new):
-        with pytest.raises(dl.ParameterError, match=f"^{name}: "):
+        with pytest.raises(dl.ParameterTypeError if new == "equivocate" else dl.ParameterError, match=f"^{name}: "):
             system(**{name: -1})
 
 

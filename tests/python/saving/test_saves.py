@@ -68,7 +68,7 @@ def test_calling_load_on_the_class_names_the_right_function():
 def test_other_kinds_and_newer_formats_are_reported():
     with pytest.raises(dl.SaveFileError, match="a saved placement, not a saved cluster"):
         dl.load(body(SAVED["ring"]()))
-    with pytest.raises(dl.SaveFileError, match="no saved cluster"):
+    with pytest.raises(dl.SaveFileError, match="not a saved cluster"):
         dl.load(b"PK\x03\x04")
 
 

@@ -321,8 +321,8 @@ class SpannerClient:
             ((_, fields),) = op.items()
             self._cluster._check_key(fields["key"], "ops")
         with units.called("ops", "call.spanner.run.ops"):
-            op = self._cluster.call(self.name, {"spanner": {"run": {"ops": listed}}})
-        return SpannerTransaction(self._cluster, op.number)
+            sent = self._cluster.call(self.name, {"spanner": {"run": {"ops": listed}}})
+        return SpannerTransaction(self._cluster, sent.number)
 
     def begin(self) -> SpannerSteps:
         """Begin an interactive transaction, whose reads and writes you issue one by one."""
