@@ -30,6 +30,8 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
     """
     module = sys.modules[package]
     origins = homes(splitext(str(module.__file__))[0] + ".pyi")
+    if any(name == home for name, (home, _) in origins.items()):
+        module.__class__ = _KeepsFunctions
 
     def find(name: str) -> Any:
         module_name, original = origins.get(name, ("", name))
@@ -46,6 +48,15 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
         return sorted({*vars(module), *origins, *modules})
 
     return find, names, sorted(origins)
+
+
+class _KeepsFunctions(ModuleType):
+    """The type of a package that exports a function under the name of its module, such as ``experiments.sweep``."""
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        # Importing a submodule binds its name in the package, which would hide the function.
+        if name not in vars(self).get("__all__", ()) or not isinstance(value, ModuleType):
+            super().__setattr__(name, value)
 
 
 def homes(stub: str) -> dict[str, tuple[str, str]]:
