@@ -33,6 +33,11 @@ class Watcher:
         self.error: BaseException | None = None  # the exception with which the test failed
         self._instead = list(instead)
 
+    def clear(self) -> None:
+        """Forget all that was recorded, before the test starts again."""
+        self.clusters.clear()
+        self.plans, self.error = [], None
+
     def planned(self, plan: Plan) -> Plan:
         """Record a plan that is about to be applied, and return the one to apply instead."""
         index = len(self.plans)

@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
+import hashlib
+import os
 import re
 import tempfile
+import warnings
+from collections.abc import Callable
+from contextlib import redirect_stderr, redirect_stdout
 from functools import partial
+from io import StringIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from .._saved import write_whole
+import pytest
+
+from .._saved import write_whole, written
 from ..cluster.source import refusal
 
 if TYPE_CHECKING:
@@ -18,42 +26,73 @@ if TYPE_CHECKING:
 MAX_EVENTS = 2_500
 """Number of events, counted from the end of the run, that the saved player shows."""
 
+MAX_NAME_BYTES = 100
+"""Length of the readable part of a folder's name. File systems limit names in bytes, and Windows limits whole paths."""
+
 
 def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -> list[str]:
-    """Write the artifacts into a folder for this test, and return the report lines that point to them."""
+    """Write the artifacts into a folder for this test, and return the report lines that point to them.
+
+    A file that cannot be written is reported in these lines, because an error here would hide the test's failure.
+    """
     if not watcher.clusters and not watcher.plans:
         return []
-    folder = _folder(config) / re.sub(r"[^\w.-]+", "-", test).strip("-")[-120:]
-    folder.mkdir(parents=True, exist_ok=True)
-    for old in folder.iterdir():
-        if old.is_file():
-            old.unlink()
-    write_whole(folder / "failure.txt", ("\n".join(lines) + "\n").encode())
-    for number, plan in enumerate(watcher.plans):
-        plan.save(folder / f"plan{number or ''}.json")
-    missing = []
+    folder, problems = _empty_folder(config, _folder_name(test))
+    if folder is None:
+        return problems
+    files: dict[str, Callable[[Path], object]] = {"failure.txt": partial(written, "\n".join(lines) + "\n")}
+    files |= {f"plan{number or ''}.json": plan.save for number, plan in enumerate(watcher.plans)}
     for number, cluster in enumerate(watcher.clusters):
-        name = "" if len(watcher.clusters) == 1 else f"{number}-"
-        for file_name, write in (
-            ("trace.jsonl", _trace),
-            ("history.jsonl", _history),
-            ("replay.py", partial(_replay, error=watcher.error, command=lines[0])),
-            ("player.html", _page),
-        ):
+        prefix = "" if len(watcher.clusters) == 1 else f"{number}-"
+        files[prefix + "trace.jsonl"] = partial(_trace, cluster)
+        files[prefix + "history.jsonl"] = partial(_history, cluster)
+        files[prefix + "replay.py"] = partial(_replay, cluster, error=watcher.error, command=lines[0])
+        files[prefix + "player.html"] = partial(_page, cluster)
+    saved = []
+    # The player repeats the run, and with it the output and the warnings of the user's handlers.
+    with redirect_stdout(StringIO()), redirect_stderr(StringIO()), warnings.catch_warnings(action="ignore"):
+        for name, write in files.items():
             try:
-                write(cluster, folder / (name + file_name))
-            except Exception as error:  # a missing artifact must not hide the test's failure
-                missing.append(f"no {name + file_name}: {type(error).__name__}: {error}".split("\n")[0])
-    here = Path.cwd()
+                write(folder / name)
+                saved.append(name)
+            except (Exception, pytest.fail.Exception, pytest.skip.Exception) as error:
+                problems.append(f"no {name}: {_summary(error)}")
+    here = config.invocation_params.dir
     shown = folder.relative_to(here) if folder.is_relative_to(here) else folder
-    return [f"artifacts saved in {shown}: {', '.join(sorted(it.name for it in folder.iterdir()))}", *missing]
+    return [f"artifacts kept in {shown}: {', '.join(sorted(saved))}", *problems]
 
 
-def _folder(config: Any) -> Path:
-    if config.option.dl_artifacts:
-        return Path(config.option.dl_artifacts).resolve()
-    cache = getattr(config, "cache", None)
-    return Path(cache.mkdir("distlab")) if cache is not None else Path(tempfile.gettempdir()) / "distlab"
+def _folder_name(test: str) -> str:
+    """Return a readable name with a hash, since names of tests may differ only in punctuation, case or beginning."""
+    readable = re.sub(r"[^\w.-]+", "-", test).encode()[-MAX_NAME_BYTES:].decode(errors="ignore").strip("-.")
+    return f"{readable}-{hashlib.sha256(test.encode(errors='backslashreplace')).hexdigest()[:8]}"
+
+
+def _empty_folder(config: Any, name: str) -> tuple[Path | None, list[str]]:
+    """Return an empty folder in the first place that is writable, and a report line for each place that is not."""
+    places: dict[str, Callable[[], Path]] = {}
+    if given := config.getoption("dl_artifacts"):
+        places[f"--dl-artifacts={given}"] = lambda: config.invocation_params.dir / os.path.expanduser(given)
+    elif (cache := getattr(config, "cache", None)) is not None:
+        places["pytest's cache"] = lambda: cache.mkdir("distlab")
+    # A fixed name in the temporary folder could belong to another user.
+    places["the temporary folder"] = lambda: Path(tempfile.mkdtemp(prefix="distlab-"))
+    problems = []
+    for description, place in places.items():
+        try:
+            folder = place() / name
+            folder.mkdir(parents=True, exist_ok=True)
+            for old in folder.iterdir():
+                if old.is_file():
+                    old.unlink()
+            return folder, problems
+        except (OSError, Warning) as error:  # pytest warns about its cache, and a filter may make that an error
+            problems.append(f"cannot save artifacts in {description}: {_summary(error)}")
+    return None, problems
+
+
+def _summary(error: BaseException) -> str:
+    return f"{type(error).__name__}: {error}".split("\n")[0]
 
 
 def _trace(cluster: Cluster, path: Path) -> None:

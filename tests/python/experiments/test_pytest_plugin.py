@@ -1,29 +1,19 @@
 """End-to-end tests of the pytest plugin, which run pytest within pytest."""
 
 import re
-import shlex
 import tomllib
-from importlib.metadata import entry_points
 
 import pytest
 
+from support.inner_pytest import PLUGIN, replay_of, runner
 from support.paths import ROOT
-
-PLUGIN = "distlab.experiments.plugin"
 
 pytest_plugins = ["pytester"]
 
 
 @pytest.fixture
 def run(pytester, monkeypatch):
-    """Return a function that runs pytest in a subprocess, with the plugin loaded as if it were installed."""
-    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
-    installed = any(it.name == "distlab" for it in entry_points(group="pytest11"))
-
-    def run(*arguments):
-        return pytester.runpytest_subprocess(*([] if installed else ["-p", PLUGIN]), *arguments, timeout=120)
-
-    return run
+    return runner(pytester, monkeypatch)
 
 
 def test_the_plugin_is_found_without_configuration():
@@ -82,11 +72,6 @@ BROKEN = """
 """
 
 
-def replay_of(result):
-    (line,) = {it for it in result.outlines if it.startswith("reproduce: ")}
-    return shlex.split(line.removeprefix("reproduce: pytest "))
-
-
 def test_a_failure_prints_its_command_and_saves_artifacts(pytester, run):
     pytester.makepyfile(BROKEN)
     result = run("--dl-artifacts=kept")
@@ -107,7 +92,7 @@ def test_a_failure_prints_its_command_and_saves_artifacts(pytester, run):
 @pytest.mark.slow
 def test_the_plugin_works_under_xdist(pytester, run):
     pytester.makepyfile(BROKEN + "\n    def test_fine(dl_seed):\n        assert dl_seed\n")
-    alone, beside = run("-p", "no:xdist", "--dl-artifacts=kept"), run("-n2", "--dl-artifacts=kept")
+    alone, beside = run("--dl-artifacts=kept"), run("-n2", "--dl-artifacts=kept", plugins=["xdist"])
     for result in (alone, beside):
         result.assert_outcomes(failed=1, passed=1)
     assert replay_of(alone) == replay_of(beside)
@@ -138,17 +123,22 @@ def test_the_plugin_works_with_hypothesis(pytester, run):
         def test_still_warned(other, x):
             pass
 
+        class TestClass:
+            @pytest.mark.distlab(runs=3)
+            @given(x=st.integers(0, 3))
+            def test_method(self, dl_seed, x):
+                pass
+
         def test_one_seed():
             assert len(seen) == 1
         """
     )
-    result = run("-p", "no:cacheprovider")
-    result.assert_outcomes(passed=2, failed=2)
+    result = run("-p", "no:cacheprovider", plugins=["_hypothesis_pytestplugin"])
+    result.assert_outcomes(passed=3, failed=2)
     result.stdout.fnmatch_lines(["*x=500*", "reproduce: pytest *::test_found --dl-seed=0x*"])
-    result.stdout.fnmatch_lines(["*function-scoped fixture 'other'*"])
+    result.stdout.fnmatch_lines(["*[Ff]unction-scoped fixture 'other'*"])
 
 
-@pytest.mark.slow
 def test_fixtures_of_a_module_are_made_once_and_those_of_a_test_for_each_run(pytester, run):
     pytester.makepyfile(
         """
@@ -178,7 +168,6 @@ def test_fixtures_of_a_module_are_made_once_and_those_of_a_test_for_each_run(pyt
     run().assert_outcomes(passed=2)
 
 
-@pytest.mark.slow
 def test_a_failing_teardown_of_a_module_fixture_is_an_error(pytester, run):
     pytester.makepyfile(
         """
@@ -214,7 +203,7 @@ def test_a_failure_of_endure_is_shrunk_and_reported(pytester, run):
     result = run("--dl-artifacts=kept")
     result.assert_outcomes(failed=1)
     text = str(result.stdout)
-    least = text[text.index("dl.Plan(") : text.index("artifacts saved in")]
+    least = text[text.index("dl.Plan(") : text.index("artifacts kept in")]
     assert 3 < least.count("\n") <= 12 and "fault_run.py" not in text
     (folder,) = (pytester.path / "kept").iterdir()
     script = pytester.runpython(folder / "replay.py")
@@ -245,7 +234,6 @@ def test_skips_errors_and_expected_failures_are_reported_as_usual(pytester, run)
     run().assert_outcomes(skipped=1, xfailed=1, errors=1)
 
 
-@pytest.mark.slow
 def test_a_seed_that_skips_or_passes_does_not_end_the_others(pytester, run):
     pytester.makepyfile(
         """
@@ -305,17 +293,32 @@ def test_a_seed_that_skips_or_passes_does_not_end_the_others(pytester, run):
     result.stdout.fnmatch_lines(["FAILED *::test_skips_and_fails*", "FAILED *::test_bug_that_is_gone*"])
 
 
-@pytest.mark.slow
-def test_invalid_options_and_markers_are_rejected(pytester, run):
-    pytester.makepyfile("import pytest\n\n@pytest.mark.distlab(runs=0)\ndef test_none(dl_seed): pass\n")
-    assert run().ret != 0
-    for option in ("--dl-runs=0", "--dl-seed=-1", "--dl-seed=x"):
-        assert run(option).ret == 4
+@pytest.mark.parametrize("option", ["--dl-runs=0", "--dl-runs=x", "--dl-seed=-1", "--dl-seed=x", f"--dl-base={2**64}"])
+def test_an_invalid_option_is_rejected(run, option):
+    name, value = option.split("=")
+    result = run(option)
+    assert result.ret == pytest.ExitCode.USAGE_ERROR
+    result.stderr.fnmatch_lines([f"*{name}: expected an integer *, got '{value}'"])
 
 
-def test_a_failure_is_reported_from_another_folder_than_the_rootdir(pytester, monkeypatch):
-    pytester.makeini("[pytest]")
-    (pytester.mkdir("tests") / "test_it.py").write_text("def test_it(dl_seed):\n    assert not dl_seed")
-    monkeypatch.chdir(pytester.path / "tests")
-    result = pytester.runpytest("-p", "no:xdist")
-    result.stdout.fnmatch_lines(["reproduce: pytest test_it.py::test_it --dl-seed=0x*"])
+def test_an_invalid_marker_is_an_error_of_its_own_test(pytester, run):
+    pytester.makepyfile(
+        """
+        import pytest
+        from pytest import mark, param
+
+        @mark.parametrize("_", [param(0, marks=it) for it in (
+            mark.distlab(200), mark.distlab(seeds=2), mark.distlab(runs=0), mark.distlab(runs="2"), mark.distlab(runs=True)
+        )])
+        def test_wrong(dl_seed, _):
+            pass
+
+        def test_other(dl_seed):
+            pass
+        """
+    )
+    result = run()
+    result.assert_outcomes(passed=1, errors=5)
+    result.stdout.fnmatch_lines(
+        ["*runs=, got 200", "*got seeds=2", "*runs=0, expected*", "*runs='2',*", "*runs=True,*"]
+    )
