@@ -72,7 +72,7 @@ def sample_keys(kind: str = "words", n: int | None = None, seed: int = 0) -> Any
     if kind == "words":
         words = _words()
         count = len(words) if n is None else whole(n, "n", 0, len(words))
-        return words[np.arange(count) * len(words) // max(count, 1)]
+        return words[np.arange(count, dtype=np.int64) * len(words) // max(count, 1)]
     count = 100_000 if n is None else whole(n, "n", 0, _MAX_KEYS)
     if kind == "uuids":
         raw = _random(2 * count, seed).astype("<u8").tobytes()

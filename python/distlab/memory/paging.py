@@ -561,7 +561,7 @@ def miss_ratio_curve(refs: _Refs, *, page_bits: int = 0) -> Curve:
     """
     pages, bits = _references(refs, page_bits)
     faults = _core.paging_misses(pages, bits)
-    return Curve(np.arange(1, len(faults) + 1), faults, len(pages))
+    return Curve(np.arange(1, len(faults) + 1, dtype=np.int64), faults, len(pages))
 
 
 def stack_distances(refs: _Refs, *, page_bits: int = 0) -> NDArray[np.uint32]:

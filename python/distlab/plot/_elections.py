@@ -121,7 +121,7 @@ def _curve(ax: Axes, name: str, trials: Floats, colour: str) -> None:
     if not len(trials):
         raise ParameterError(f"curves[{name!r}]", trials, "at least one trial")
     finite = np.sort(trials[np.isfinite(trials)])
-    percent = 100 * np.arange(1, len(finite) + 1) / len(trials)
+    percent = 100 * np.arange(1, len(finite) + 1, dtype=np.int64) / len(trials)
     ax.step(finite, percent, where="post", color=colour, linewidth=1.6, label=name)
 
 

@@ -313,7 +313,7 @@ def reference_pattern(
     title = given.optional_text(title, "title")
     kinds = getattr(trace, "kinds", None)
     length, columns = len(addresses), min(_CELLS[0], len(addresses))
-    column = np.arange(length) * columns // length
+    column = np.arange(length, dtype=np.int64) * columns // length
     numbers = addresses >> np.uint64(page_bits)
     codes = np.zeros(length, np.uint8) if kinds is None else np.asarray(kinds)
     # Skip accesses that would draw the same marker as the one before them, which most do.

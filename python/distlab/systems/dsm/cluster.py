@@ -283,7 +283,8 @@ class Dsm(Cluster):
         if name in self._taken():
             raise ParameterError("name", name, "a name that no variable, page or array has")
         try:
-            kind = np.dtype(dtype)
+            # numpy's default integer has 32 bits on some platforms, which would change the layout of the pages.
+            kind = np.dtype(np.int64 if dtype is int or (isinstance(dtype, str) and dtype == "int") else dtype)
         except (TypeError, UnicodeEncodeError):
             raise ParameterTypeError("dtype", dtype, "a type of numpy, such as 'f4'") from None
         if kind.kind not in "biufc":

@@ -210,7 +210,7 @@ def clock_errors(
         raise ParameterError("every", every, f"an interval with at most {MAX_SAMPLES:,} readings in total")
     at = np.array([cluster._world.names.index(node) for node in chosen])
     start = cluster._world.now
-    time = start + step * np.arange(count)
+    time = start + step * np.arange(count, dtype=np.int64)
     columns = {name: np.empty((count, len(chosen)), np.int64) for name in ("hardware_ns", "time_ns", "within_ns")}
     up = np.empty((count, len(chosen)), np.bool_)
     for i, time_ns in enumerate(time.tolist()):
