@@ -5,12 +5,17 @@ Two formats are stored. Neither may change, or existing files would no longer ma
 - :func:`identity_of` is used in the file of a sweep. It covers the code and all captured values, because a sweep must
   not mix the rows of two experiments.
 - :func:`saved_name` is used in a saved cluster. It only distinguishes functions of the same name, such as lambdas.
+
+Both are computed from source code, so they are the same on every Python. Bytecode, which is not, is used only for a
+function without source code. Version 0.2.0 used it for more: :func:`bytecode_identity` and :func:`bytecode_name` return
+what it stored.
 """
 
 from __future__ import annotations
 
 import hashlib
 import inspect
+import sys
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -24,8 +29,12 @@ from .._saved import Savable
 from ..errors import SerializationError
 from .shared_lists import functions_of
 from .sorted_sets import SortedFrozenSet
+from .syntax import syntax_of
 
 PLAIN = (type(None), bool, int, float, complex, str)
+
+FROM_SOURCE = "#source-"
+"""Precedes the checksum in a saved name if that checksum is the same on every Python."""
 
 
 def name_of(function: Any, separator: str = ".") -> str:
@@ -47,9 +56,42 @@ def closure_of(function: FunctionType) -> dict[str, Any]:
 
 
 def saved_name(function: Any) -> str:
-    """Return the name of a function in a saved cluster, with a checksum of its bytecode and captured data."""
+    """Return the name of a function in a saved cluster, with a checksum of its syntax tree and captured data."""
     if isinstance(function, partial):
         return f"{saved_name(function.func)} of {_checksum(_encoded((function.args, function.keywords)))}"
+    name = name_of(function, ":")
+    code = getattr(function, "__code__", None)
+    owner = getattr(function, "__self__", function if code is None else None)  # a method's object, or a callable
+    # The owner of a built-in function is its module. Special attributes differ between Pythons.
+    attributes = {} if isinstance(owner, ModuleType) else getattr(owner, "__dict__", {})
+    state = sorted((at, _described(it)) for at, it in attributes.items() if not at.startswith("__"))
+    if not isinstance(code, CodeType):
+        return f"{name}{FROM_SOURCE}{_checksum(state)}" if state else name
+    if (syntax := syntax_of(code)) is None:
+        return bytecode_name(function)
+    captured = [it for _, it in sorted(closure_of(function).items())]
+    held = _described((function.__defaults__, function.__kwdefaults__, captured))
+    return f"{name}{FROM_SOURCE}{_checksum((syntax, held, state))}"
+
+
+def _described(value: Any) -> Any:
+    """Return the encoding of a value or, for one of the user's functions, its name and syntax tree."""
+    if isinstance(value, list | tuple):
+        return [_described(it) for it in value]
+    if isinstance(value, FunctionType) and not _is_standard(value):
+        return value.__qualname__, syntax_of(value.__code__)
+    return _encoded(value)
+
+
+def _is_standard(function: FunctionType) -> bool:
+    """Return True for a function of the standard library, whose code differs between Pythons."""
+    return str(function.__globals__.get("__name__")).partition(".")[0] in sys.stdlib_module_names
+
+
+def bytecode_name(function: Any) -> str:
+    """Return the name of a function with a checksum of its bytecode and captured data."""
+    if isinstance(function, partial):
+        return f"{bytecode_name(function.func)} of {_checksum(_encoded((function.args, function.keywords)))}"
     name = name_of(function, ":")
     code = getattr(function, "__code__", None)
     owner = getattr(function, "__self__", function if code is None else None)  # a method's object, or a callable
@@ -96,9 +138,18 @@ def text_of(experiment: Callable[..., Any]) -> str:
 def identity_of(experiment: Callable[..., Any]) -> str:
     """Return a digest of an experiment's code and captured values: bound arguments, attributes and closure variables.
 
-    The digest is the same in every process. A value that cannot be pickled, such as a lock, contributes only its type.
+    The digest is the same on every Python. A value that cannot be pickled, such as a lock, contributes only its type.
     Module globals are ignored, because many of them change without affecting the result, such as a start time.
     """
+    return _identity(experiment, _portable_parts)
+
+
+def bytecode_identity(experiment: Callable[..., Any]) -> str:
+    """Return the identity that version 0.2.0 gave an experiment on this Python."""
+    return _identity(experiment, _parts)
+
+
+def _identity(experiment: Callable[..., Any], parts_of: Callable[[Any], list[Any]]) -> str:
     digest, seen, todo = hashlib.sha256(), dict[int, tuple[int, Any]](), list[Any]([experiment])
     while todo:
         value, parts = todo.pop(), list[Any]()
@@ -110,10 +161,30 @@ def identity_of(experiment: Callable[..., Any]) -> str:
             fact = b"again %d" % seen[id(value)][0]
         else:
             seen[id(value)] = len(seen), value  # keep it alive, so that its id is not reused
-            fact, parts = type(value).__qualname__.encode(), _parts(value)
+            fact, parts = type(value).__qualname__.encode(), parts_of(value)
         digest.update(b"%d %d " % (len(fact), len(parts)) + fact)
         todo += reversed(parts)
     return digest.hexdigest()[:16]
+
+
+def _portable_parts(value: Any) -> list[Any]:
+    """Return the parts of a value, without those that differ between Pythons."""
+    if isinstance(value, CodeType) and value.co_name == "<lambda>" and (syntax := syntax_of(value)) is not None:
+        return [syntax]
+    if isinstance(value, FunctionType) and _is_standard(value):  # it may wrap a function of the user
+        return [value.__module__, value.__qualname__, getattr(value, "__wrapped__", None)]
+    if not callable(value) or isinstance(value, FunctionType | type):
+        return _parts(value)
+    owner = value.__self__ if isinstance(value, MethodType) else value
+    generated = _generated_methods(owner if isinstance(owner, type) else type(owner))
+    return [it for it in _parts(value) if not any(it is method for method in generated)]
+
+
+def _generated_methods(kind: type) -> list[FunctionType]:
+    """Return the special methods that Python has added to a class, such as the ``__init__`` of a dataclass."""
+    special = (it for name, it in functions_of(kind).items() if name.startswith("__") and name != "__call__")
+    makers = ("__annotate__", "__create_fn__")
+    return [it for it in special if _is_standard(it) or any(name in it.__code__.co_qualname for name in makers)]
 
 
 def _parts(value: Any) -> list[Any]:

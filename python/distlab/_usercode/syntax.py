@@ -1,12 +1,15 @@
-"""Parses Python source, safely in several threads."""
+"""Parses Python source, safely in several threads, and finds the syntax tree of compiled code."""
 
 from __future__ import annotations
 
 import ast
+import inspect
 from contextlib import suppress
+from functools import lru_cache
+from types import CodeType
 from typing import Any
 
-__all__ = ["parse"]
+__all__ = ["lambda_of", "parse", "syntax_of"]
 
 _RETRIES = 100
 
@@ -21,3 +24,65 @@ def parse(source: str, mode: str = "exec") -> Any:
         with suppress(SystemError):
             return ast.parse(source, mode=mode)
     return ast.parse(source, mode=mode)
+
+
+def lambda_of(code: CodeType, tree: ast.Module) -> ast.Lambda:
+    """Return the lambda that was compiled to ``code``: the innermost one on its line that spans all its positions."""
+    spans = [(line, column) for line, _, column, end in code.co_positions() if line and column is not None and end]
+
+    def contains(it: ast.expr) -> bool:
+        return all((it.lineno, it.col_offset) <= at < (it.end_lineno or 0, it.end_col_offset or 0) for at in spans)
+
+    found = [it for it in ast.walk(tree) if isinstance(it, ast.Lambda) and it.lineno == code.co_firstlineno]
+    if len(found) > 1 and spans:
+        found = [it for it in found if contains(it)][-1:]
+    if len(found) != 1:
+        raise OSError("several lambdas on one line")
+    return found[0]
+
+
+def syntax_of(code: CodeType) -> str | None:
+    """Return the syntax tree of a function as text that is the same on every Python; None if it has no source code."""
+    return _syntax_of(code, code.co_filename)
+
+
+@lru_cache(maxsize=1_024)
+def _syntax_of(code: CodeType, file: str) -> str | None:
+    """``file`` is part of the cache key, because equal code objects may come from different files."""
+    if file == "<string>":  # since Python 3.13, the lines of this name may be those of another string
+        return None
+    try:
+        tree = _module("".join(inspect.findsource(code)[0]))
+        return repr(_plain(lambda_of(code, tree) if code.co_name == "<lambda>" else _definition_of(code, tree)))
+    except (OSError, SyntaxError, ValueError, RecursionError):
+        return None
+
+
+@lru_cache(maxsize=4)
+def _module(source: str) -> ast.Module:
+    tree: ast.Module = parse(source)
+    return tree
+
+
+def _definition_of(code: CodeType, tree: ast.Module) -> ast.AST:
+    """Return the ``def`` statement that was compiled to ``code``."""
+    for it in ast.walk(tree):
+        if isinstance(it, ast.FunctionDef | ast.AsyncFunctionDef) and it.name == code.co_name:
+            lines = [it.lineno, *(decorator.lineno for decorator in it.decorator_list)]
+            if code.co_firstlineno in lines:
+                return it
+    raise OSError("the file has changed")
+
+
+def _plain(node: Any) -> Any:
+    """Return a syntax tree as lists, without positions and without empty fields, which new Pythons add."""
+    if isinstance(node, list):
+        return [_plain(it) for it in node]
+    if isinstance(node, ast.Constant):
+        return ascii(node.value)
+    if isinstance(node, ast.JoinedStr):  # some releases of 3.12 add empty strings
+        return ["JoinedStr", *(_plain(it) for it in node.values if getattr(it, "value", None) != "")]
+    if not isinstance(node, ast.AST):
+        return node
+    fields = sorted((name, it) for name, it in ast.iter_fields(node) if it is not None and it != [] and name != "ctx")
+    return [type(node).__name__, *((name, _plain(it)) for name, it in fields)]

@@ -11,7 +11,7 @@ from typing import IO, Any, Self
 from .. import units
 from .._core import __version__
 from .._saved import write_whole, written
-from .._usercode.digests import identity_of, name_of, text_of
+from .._usercode.digests import bytecode_identity, identity_of, name_of, text_of
 from ..errors import ParameterError, SaveFileError
 from ._pool import Row
 
@@ -76,7 +76,8 @@ class Checkpoint:
                 return f"its {name} is {head.get(name)!r}, but this sweep has {self._head[name]!r}"
         if "identity" not in head:
             return "" if head.get("code") == text_of(self._experiment) else "its code has changed"
-        return "" if head["identity"] == self._head["identity"] else "its code or a captured value has changed"
+        is_same = head["identity"] in (self._head["identity"], bytecode_identity(self._experiment))
+        return "" if is_same else "its code or a captured value has changed"
 
     def __enter__(self) -> Self:
         if self._path is not None:

@@ -16,14 +16,14 @@ from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import partial
-from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
+from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 import numpy as np
 
 from .._usercode.digests import closure_of
 from .._usercode.shared_lists import functions_of
-from .._usercode.syntax import parse
+from .._usercode.syntax import lambda_of, parse
 
 _MAIN = ("__main__", "__mp_main__")
 """The module names of notebooks and scripts, from which a test cannot import."""
@@ -157,7 +157,7 @@ class Definitions:
     def _text(self, name: str, value: Any) -> str:
         """Return the source code that defines a class or function under a name, with the values that it has now."""
         if value.__name__ == "<lambda>":
-            found = _lambda_of(value.__code__, parse("".join(inspect.findsource(value)[0])))
+            found = lambda_of(value.__code__, parse("".join(inspect.findsource(value)[0])))
             self._pin_defaults(found.args, value)
             return f"{name} = {ast.unparse(found)}\n"
         own = textwrap.dedent(_text_of_class(value) if isinstance(value, type) else inspect.getsource(value))
@@ -181,21 +181,6 @@ class Definitions:
         arguments.defaults = [pinned(it) for it in function.__defaults__ or ()]
         arguments.kw_defaults = [pinned(named[it.arg]) if it.arg in named else None for it in arguments.kwonlyargs]
         return True
-
-
-def _lambda_of(code: CodeType, tree: ast.Module) -> ast.Lambda:
-    """Return the lambda that was compiled to ``code``: the innermost one on its line that spans all its positions."""
-    spans = [(line, column) for line, _, column, end in code.co_positions() if line and column is not None and end]
-
-    def contains(it: ast.expr) -> bool:
-        return all((it.lineno, it.col_offset) <= at < (it.end_lineno or 0, it.end_col_offset or 0) for at in spans)
-
-    found = [it for it in ast.walk(tree) if isinstance(it, ast.Lambda) and it.lineno == code.co_firstlineno]
-    if len(found) > 1 and spans:
-        found = [it for it in found if contains(it)][-1:]
-    if len(found) != 1:
-        raise OSError("several lambdas on one line")
-    return found[0]
 
 
 def _copied_names(text: str) -> Iterator[tuple[str, str]]:
