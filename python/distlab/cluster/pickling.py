@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, cast
 
 from .._core import known_classes, saved_body
-from ..mapreduce.job import functions_by_name
+from ..mapreduce.registry import functions_by_name
 from . import programs
 
 if TYPE_CHECKING:

@@ -13,7 +13,8 @@ from .._core import World, later_version
 from .._extras import optional
 from .._saved import make_known
 from ..errors import ParameterError, ParameterTypeError
-from ..mapreduce.job import remember
+from ..mapreduce.functions import is_task_object
+from ..mapreduce.registry import remember, with_given_functions
 from .journal import Journal
 from .options import TraceLevel
 from .programs import give
@@ -98,6 +99,9 @@ def progress_bar(shown: bool, start_ns: int, end_ns: int) -> Iterator[Callable[[
 LATER = "later"
 """Key of the version that saved a cluster. Present only if that version is newer than this one."""
 
+JOBS = "_saved_jobs"
+"""Key of the jobs of a MapReduce cluster."""
+
 PROGRAMS = "programs"
 """Key of the functions that were passed to ``load``, by name. It is added when loading, and never saved."""
 
@@ -105,16 +109,20 @@ PROGRAMS = "programs"
 def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tuple[World, dict[str, Any]]:
     """Return a saved cluster's world and the attributes saved with it. Files of version 0.1.0 have no attributes."""
     listed = units.listed(nodes, "nodes", "a list of classes")
-    functions = [it for it in listed if callable(it) and not isinstance(it, type)]
+    functions = [it for it in listed if (callable(it) and not isinstance(it, type)) or is_task_object(it)]
     programs = {it.__qualname__: it for it in functions if inspect.isfunction(it)}
     give(programs.values())
-    remember(functions, given=True)
+    for it in functions:
+        remember(it, given=True)
     if isinstance(source, bytearray | memoryview):
         source = bytes(source)
     elif not isinstance(source, bytes | str | os.PathLike):
         raise ParameterTypeError("source", source, "the bytes that save() returned, or the path of a file")
     saved = source if isinstance(source, bytes) else units.path(source, "source").read_bytes()
     make_known()
-    world, notes = World.open(saved, [it for it in listed if isinstance(it, type) or not callable(it)])
+    classes = [it for it in listed if isinstance(it, type) or not (callable(it) or is_task_object(it))]
+    world, notes = World.open(saved, classes)
+    if notes and functions and JOBS in notes:
+        notes[JOBS] = with_given_functions(notes[JOBS], functions)
     later = {} if (version := later_version(saved)) is None else {LATER: version}
     return world, {**(notes or {}), **later, PROGRAMS: programs}

@@ -4,7 +4,7 @@ from .hardware import OSDI04, OSDI04_GREP, OSDI04_SORT, Hardware
 from .job import Job, LocalRun
 from .memo import clear_cache, forget
 from .samples import published_jobs, sample_text
-from .tasks import count
+from .tasks import count, input_file
 
 __all__ = [
     "OSDI04",
@@ -16,6 +16,7 @@ __all__ = [
     "clear_cache",
     "count",
     "forget",
+    "input_file",
     "published_jobs",
     "sample_text",
 ]

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import json
 import re
-from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
+from bisect import bisect_left
+from codecs import BOM_UTF8
 from collections.abc import Callable, Iterable, Sequence, Sized
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from hashlib import blake2b
 from typing import Any
 
 from .._core import decode
 from ..errors import ParameterError, ParameterTypeError
 from .keys import Pair, fresh, plain_copy
+from .text import PADDING, Text, decoded, is_utf8, text_of
 
 __all__ = ["FORMATS", "File", "Split", "check_input_size", "given_pairs", "splits_of"]
 
@@ -25,8 +27,8 @@ MAX_TASKS = 1_000_000
 MAX_INPUT_BYTES = 2**30
 """The maximum input size of a job with data, in bytes. All its records are kept in memory."""
 
-PADDING = re.compile(rb"(?:\A|(?<=\n))\0+")
-"""Matches the zeros before a line with which GFS pads a chunk when the next record does not fit."""
+LONE_CR = re.compile(rb"\r(?!\n)")
+"""Matches a carriage return that ends a line by itself, as on classic Mac OS."""
 
 
 @dataclass(frozen=True)
@@ -55,6 +57,10 @@ class Split:
         The position of the split in the file, and its size in bytes.
     is_text : bool
         Whether the values are bytes that must be decoded as text.
+    latin1 : int
+        The number of records that are not valid UTF-8.
+    trailing : int
+        The number of last records that are blank lines at the end of the file.
     """
 
     where: str
@@ -64,12 +70,14 @@ class Split:
     offset: int = 0
     size: int = 0
     is_text: bool = False
+    latin1: int = 0
+    trailing: int = 0
 
     @property
     def digest(self) -> bytes:
         """A hash of the records, used as a cache key."""
         found = blake2b(digest_size=16)
-        for part in self.identity:
+        for part in (*self.identity, self.latin1, self.trailing):
             data = part if isinstance(part, bytes) else str(part).encode(errors="surrogatepass")
             found.update(b"%d:" % len(data))
             found.update(data)
@@ -77,8 +85,8 @@ class Split:
 
     @property
     def read(self) -> Callable[[Any], Any]:
-        """The function that prepares a record's value for ``map``. It raises UnicodeDecodeError for invalid text."""
-        return bytes.decode if self.is_text else fresh
+        """The function that prepares a record's value for ``map``."""
+        return decoded if self.is_text else fresh
 
 
 def _short_names(files: Sequence[File]) -> list[str]:
@@ -100,32 +108,38 @@ def check_input_size(contents: Iterable[Sized], parameter: str) -> None:
         )
 
 
-def splits_of(files: Iterable[File], form: str, chunk_size: int) -> list[Split]:
-    """Split files into map tasks: one per chunk for the format ``"lines"``, and one per file otherwise."""
+def splits_of(files: Iterable[File], form: str, chunk_size: int, encoding: str | None = None) -> list[Split]:
+    """Split files into map tasks: one per chunk for the format ``"lines"``, and one per file otherwise.
+
+    A file that must be decompressed or converted is read by one task, since a chunk of it cannot be decoded alone.
+    """
     splits: list[Split] = []
-    files = list(files)
+    files, room = list(files), MAX_INPUT_BYTES
     if form == "lines" and sum(-(-len(it.data) // chunk_size) for it in files) > MAX_TASKS:
         raise ParameterError("chunk_size", chunk_size, f"a size that gives at most {MAX_TASKS:,} map tasks")
     for file, name in zip(files, _short_names(files), strict=True):
-        if file.data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) and b"\0" in file.data:
-            problem = f"{file.path} starts with the byte order mark of UTF-16 or UTF-32: save it as UTF-8"
-            raise ParameterError("data", file.path, "text in UTF-8", problem)
-        if form == "lines":
-            splits += _lines(file, chunk_size, len(splits))
+        text = text_of(file.path, file.data, encoding, max(room, 0))
+        room -= len(text.data)
+        if form == "lines" and text.is_splittable:
+            splits += _lines(file.path, text, chunk_size, len(splits))
+        elif form == "lines":
+            whole = _lines(file.path, text, len(text.data) + 1, len(splits))
+            splits += [replace(it, size=len(file.data)) for it in whole]
         elif form == "file":
             where = f"map task {len(splits)} ({file.path})"
-            text = PADDING.sub(b"", file.data.removeprefix(BOM_UTF8))
-            records = [(name, text)]
-            identity = ("file", name, text)
-            splits.append(Split(where, records, identity, file.path, 0, len(file.data), True))
+            value = PADDING.sub(b"", text.data.removeprefix(BOM_UTF8))
+            identity = ("file", name, value)
+            latin1 = int(text.has_latin1)
+            splits.append(Split(where, [(name, value)], identity, file.path, 0, len(file.data), True, latin1))
         else:
-            splits.append(stored_pairs(file, len(splits)))
+            splits.append(_stored_pairs(file, text, len(splits)))
     return splits
 
 
-def _lines(file: File, chunk_size: int, before: int) -> list[Split]:
+def _lines(path: str, text: Text, chunk_size: int, before: int) -> list[Split]:
     """Return one split per chunk, with the lines that start in that chunk. The key of a line is its byte offset."""
-    data, found = file.data, []
+    data, found = LONE_CR.sub(b"\n", text.data), []
+    text_end = len(data.rstrip(b"\0\t\n\r "))
     for number, start in enumerate(range(0, len(data), chunk_size)):
         stop = min(start + chunk_size, len(data))
         # The first line begins after a line break, which may be the last byte of the chunk before.
@@ -136,39 +150,43 @@ def _lines(file: File, chunk_size: int, before: int) -> list[Split]:
         block = data[first : len(data) if end < 0 else end] if first < stop else None
         records: list[Pair] = []
         for line in () if block is None else block.split(b"\n"):
-            text = line.lstrip(b"\0")  # strip the padding; see PADDING
-            if (text or not line) and data != BOM_UTF8:
-                value = text.removesuffix(b"\r")
-                records.append((first + len(line) - len(text), value if first else value.removeprefix(BOM_UTF8)))
+            value = line.lstrip(b"\0")  # strip the padding; see PADDING
+            if (value or not line) and data != BOM_UTF8:
+                # Files that were concatenated have a byte-order mark at the start of a later line too.
+                records.append((first + len(line) - len(value), value.removesuffix(b"\r").removeprefix(BOM_UTF8)))
             first += len(line) + 1
-        where = f"map task {before + number} ({file.path}, chunk {number})"
+        where = f"map task {before + number} ({path}, chunk {number})"
         identity = ("nothing",) if block is None else ("lines", records[0][0] if records else 0, block)
         last = max(stop, first - 1) if records else stop  # its last line may end in another chunk
-        found.append(Split(where, records, identity, file.path, start, last - start, True))
+        latin1 = sum(not is_utf8(it) for _, it in records) if text.has_latin1 else 0
+        trailing = len(records) - bisect_left(records, text_end, key=lambda it: it[0])
+        found.append(Split(where, records, identity, path, start, last - start, True, latin1, trailing))
     return found
 
 
-def stored_pairs(file: File, number: int = 0) -> Split:
+def _stored_pairs(file: File, text: Text, number: int) -> Split:
     """Return a split with the pairs of a job's output file, which has a JSON list [key, value] on each line.
 
     For values that JSON cannot represent, a third element holds an exact encoding of the pair.
     """
-    where, records, offset = f"map task {number} ({file.path})", list[Pair](), 0
-    for line in file.data.splitlines(keepends=True):
+    where, records, offset, latin1 = f"map task {number} ({file.path})", list[Pair](), 0, 0
+    for line in text.data.splitlines(keepends=True):
         offset += len(line)
         if not (entry := line.removeprefix(BOM_UTF8).lstrip(b"\0").strip()):
             continue
+        is_latin1 = text.has_latin1 and not is_utf8(entry, errors="surrogatepass")  # as jobs write their output
+        latin1 += is_latin1
         try:
-            key, value, *exact = json.loads(entry)
+            key, value, *exact = json.loads(decoded(entry) if is_latin1 else entry)
             if exact:
-                (text,) = exact
-                key, value = decode(bytes.fromhex(text))
+                (digits,) = exact
+                key, value = decode(bytes.fromhex(digits))
         except Exception:
             allowed = "a file with a JSON list [key, value] in each line"
             problem = f"{where}, byte {offset - len(line)}: expected {allowed}, got {line!r}"
             raise ParameterError("data", file.path, allowed, problem) from None
         records.append((key, value))
-    return Split(where, records, ("pairs", repr(records)), file.path, 0, len(file.data))
+    return Split(where, records, ("pairs", repr(records)), file.path, 0, len(file.data), latin1=latin1)
 
 
 def given_pairs(pairs: Iterable[Any]) -> list[Split]:

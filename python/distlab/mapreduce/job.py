@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import inspect
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import ExitStack
 from functools import partial
-from itertools import takewhile
 from typing import Any, NamedTuple, Self, TypeVar
 
 import numpy as np
@@ -15,13 +15,16 @@ from .. import units
 from .._aliases import aliases
 from .._core import Content, nanoseconds
 from .._saved import Savable
-from .._usercode.digests import saved_name
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration, Size
 from .builtin import built_in
+from .checks import Checks
+from .functions import is_task_object, warn_of_unused_hooks
 from .inputs import FORMATS, MAX_TASKS, File, Split, check_input_size, given_pairs, splits_of
-from .keys import Pair, copied, order
-from .tasks import PAIRS, AttemptSeed, Mapped, Program, Reduced, map_task, reduce_task, run_with_retries
+from .keys import Pair, copied
+from .registry import find_function, remember
+from .tasks import PAIRS, AttemptSeed, Mapped, Program, Reduced, map_task, reduce_task, run_with_retries, unchanged
+from .text import checked_encoding
 
 __all__ = ["Job", "LocalRun", "Model", "checked_executor", "partitions", "run_all", "summed"]
 
@@ -35,30 +38,8 @@ BACKUPS = 0.03
 
 T = TypeVar("T")
 
-functions_by_name: dict[str, Callable[..., Any]] = {}
-"""The functions of jobs, by the names under which saved clusters refer to them."""
-
-
-def remember(functions: Iterable[Any], *, given: bool = False) -> None:
-    """Register functions so that saved clusters can find them. Named functions are found even after an edit.
-
-    With ``given``, the user has passed the functions for a saved cluster, so they may have moved to another module.
-    """
-    for it in functions:
-        functions_by_name[saved_name(it)] = it
-        if "<lambda>" not in getattr(it, "__qualname__", "<lambda>"):
-            plain = saved_name(it).partition("#")[0]
-            functions_by_name[plain] = it
-            if given:
-                functions_by_name[plain.partition(":")[2]] = it
-
-
-def _find_function(name: str) -> Callable[..., Any] | None:
-    """Return the function that a saved cluster refers to or, failing that, a function with the same name."""
-    if name in functions_by_name or " of " in name:
-        return functions_by_name.get(name)
-    plain = name.partition("#")[0]
-    return functions_by_name.get(plain) or functions_by_name.get(plain.partition(":")[2])
+_same = unchanged
+"""The name under which pickled jobs of earlier versions refer to the default reduce function."""
 
 
 class Model(NamedTuple):
@@ -102,27 +83,32 @@ class Job(Savable):
 
     Parameters
     ----------
-    map : callable or str
+    map : callable, class, object or str
         Called with the key and value of each input record; yields (key, value) pairs. Alternatively, the name of a
         built-in job: ``"word_count"``, ``"inverted_index"`` (the files that contain each word), ``"grep:text"`` (the
-        lines that contain ``text``) or ``"identity"``.
-    reduce : callable, optional
+        lines that contain ``text``) or ``"identity"``. For a mapper with state, see the notes.
+    reduce : callable, class or object, optional
         Called with each key and the list of its values; yields pairs, or returns the result for that key. By default,
         the pairs pass through unchanged.
-    combine : callable, optional
+    combine : callable, class or object, optional
         A combiner: like ``reduce``, but applied to the output of each map task before the shuffle.
     partition : callable or mapping, optional
-        Maps each key to the index of its reduce task, from 0. By default, keys are partitioned by their hash.
+        Maps each key to the index of its reduce task, from 0. By default, keys are partitioned by their hash. In
+        this function, ``hash(key)`` is the same in every process.
     reduces : int
         The number of reduce tasks. Each produces one partition of the output.
     format : {"lines", "file", "pairs"}, optional
         How files are divided into records. ``"lines"``: each line, keyed by its byte offset. ``"file"``: the whole
         text, keyed by the file's name (with enough of its path to be unique). ``"pairs"``: pairs in the output format
         of jobs. The default is ``"pairs"`` for the output of a job, and ``"lines"`` otherwise.
+    encoding : str, optional
+        The encoding of input files without a byte-order mark, such as ``"cp1251"``. By default, UTF-8 and UTF-16 are
+        detected, and other lines are read as Latin-1. Files compressed with gzip, bzip2 or xz are decompressed.
     sort_values : bool
         Whether the values of each key are sorted (secondary sort). Otherwise they are in input order.
     skip_bad_records : bool
-        Whether to skip and count the records for which a function raises an exception.
+        Whether to skip and count the records for which a function raises an exception. A file that cannot be read is
+        always an error.
     backups : bool or float
         Whether to start backup tasks (speculative execution) on other machines for the last 3 % of the tasks. A number
         sets another fraction, rounded to thousandths; 1 means all tasks.
@@ -134,6 +120,13 @@ class Job(Savable):
         however often the cluster runs it. Otherwise each attempt is computed separately, with its own random seed.
     attempts
         The old name of ``tries``.
+
+    Notes
+    -----
+    ``map``, ``reduce`` and ``combine`` may each be a class or an object with a method of that name. Each task gets a
+    new instance of the class, or a copy of the object. Its method ``setup()`` is called before the first record, and
+    ``cleanup()`` or ``teardown()`` after the last; both are optional, and may yield pairs. The names of mrjob work too:
+    ``mapper``, ``mapper_init``, ``mapper_final``, and likewise for ``reducer`` and ``combiner``.
 
     Examples
     --------
@@ -147,17 +140,19 @@ class Job(Savable):
     """
 
     model: Model | None = None
+    encoding: str | None = None
 
     @aliases(attempts="tries")
     def __init__(
         self,
-        map: Callable[[Any, Any], Any] | str,  # noqa: A002
-        reduce: Callable[[Any, list[Any]], Any] | None = None,
+        map: Callable[[Any, Any], Any] | str | object,  # noqa: A002
+        reduce: Callable[[Any, list[Any]], Any] | object | None = None,
         *,
-        combine: Callable[[Any, list[Any]], Any] | None = None,
+        combine: Callable[[Any, list[Any]], Any] | object | None = None,
         partition: Callable[[Any], int] | Mapping[Any, int] | None = None,
         reduces: int = 1,
         format: str | None = None,  # noqa: A002
+        encoding: str | None = None,
         sort_values: bool = False,
         skip_bad_records: bool = False,
         backups: bool | float = True,
@@ -173,21 +168,17 @@ class Job(Savable):
                 *(("combine", combine, None), ("partition", partition, None), ("reduces", reduces, 1)),
                 *(("format", format, None), ("sort_values", sort_values, False), ("backups", backups, True)),
                 *(("skip_bad_records", skip_bad_records, False), ("tries", tries, 4)),
-                ("deterministic", deterministic, True),
+                *(("deterministic", deterministic, True), ("encoding", encoding, None)),
             ),
         )
         if isinstance(map, str):
             chosen = built_in(map)
             map, reduce, format = chosen.map, reduce or chosen.reduce, format or chosen.format  # noqa: A001
-        for name, function in (("map", map), ("reduce", reduce), ("combine", combine)):
-            if not callable(function) and (name == "map" or function is not None):
-                raise ParameterTypeError(name, function, PAIRS)
-        if partition is not None and not callable(partition) and not isinstance(partition, Mapping):
-            raise ParameterTypeError("partition", partition, "a function of a key, or a mapping of keys to partitions")
+        _check_functions(map, reduce, combine, partition)
         count = units.count(reduces, "reduces", most=MAX_TASKS)
         self.program = Program(
             map=map,
-            reduce=_same if reduce is None else reduce,
+            reduce=unchanged if reduce is None else reduce,
             combine=combine,
             partition=_key_partitioner(partition, count),
             reduces=count,
@@ -195,17 +186,12 @@ class Job(Savable):
             skip=units.flag(skip_bad_records, "skip_bad_records"),
         )
         self.format = None if format is None else units.choice(format, "format", FORMATS)
-        if isinstance(backups, bool | np.bool_):
-            share = BACKUPS if backups else 0.0
-        else:
-            share = units.probability(backups, "backups")
-        self.backups = round(1_000 * share)
-        if share and not self.backups:
-            raise ParameterError("backups", backups, "0, or a share of 0.001 or more")
+        self.encoding = checked_encoding(encoding)
+        self.backups = _per_mille(backups)
         self.attempts = units.count(tries, "tries", most=10_000)
         self.deterministic = units.flag(deterministic, "deterministic")
         self._saved = {
-            "functions": [None if not callable(it) else saved_name(it) for it in own],
+            "functions": [remember(it) if callable(it) or is_task_object(it) else None for it in own],
             "built_in": by_name,
             "table": dict(partition) if isinstance(partition, Mapping) else None,
             "options": {
@@ -216,9 +202,9 @@ class Job(Savable):
                 "backups": self.backups / 1_000,
                 "attempts": self.attempts,
                 "deterministic": self.deterministic,
+                **_non_default(("encoding", self.encoding, None)),
             },
         }
-        remember(it for it in own if callable(it))
 
     @property
     def tries(self) -> int:
@@ -291,12 +277,12 @@ class Job(Savable):
     @classmethod
     def _from_data(cls, data: Mapping[str, Any]) -> Self:
         """Restore a saved job. Its functions must be registered in this process."""
-        functions = [None if it is None else _find_function(it) for it in data["functions"]]
+        functions = [None if it is None else find_function(it) for it in data["functions"]]
         pairs = zip(data["functions"], functions, strict=True)
         if unknown := [name.partition(":")[2].partition("#")[0] for name, it in pairs if name and it is None]:
             allowed = f"the functions of saved jobs: {', '.join(unknown)}"
             raise ParameterError(
-                "nodes", unknown, allowed, f"expected {allowed}; pass them to dl.load(..., nodes=[...])"
+                "nodes", unknown, allowed, f"expected {allowed}; pass them to dl.load(..., nodes=[...]), in this order"
             )
         mapper: Any = data["built_in"] or functions[0]
         partition: Any = functions[3] or data["table"]
@@ -361,9 +347,12 @@ class Job(Savable):
     def _run(self, splits: list[Split], executor: Any = None) -> LocalRun:
         """Run the job on the given splits, in this process."""
         self._check_size(splits)
-        mapped = self._mapped(splits, executor)
-        reduced = [self._reduced(it, [task.pieces[it] for task in mapped]) for it in range(self.reduces)]
-        self._check(splits, mapped, reduced)
+        with ExitStack() as stack:
+            checks = stack.enter_context(Checks(self.program, splits)) if self.deterministic else None
+            mapped = self._mapped(splits, executor)
+            reduced = [self._reduced(it, [task.pieces[it] for task in mapped]) for it in range(self.reduces)]
+            if checks is not None:
+                checks.run(mapped, reduced, lambda at: map_task(self.program, splits[at]))
         return LocalRun(splits, mapped, reduced)
 
     def _check_size(self, splits: list[Split]) -> None:
@@ -384,7 +373,7 @@ class Job(Savable):
         if isinstance(data, Mapping):
             check_input_size((it for it in data.values() if isinstance(it, Content)), "data")
             files = [File(units.text(name, "data", "names of files"), _bytes(it)) for name, it in data.items()]
-            return splits_of(sorted(files, key=lambda it: it.path), form or "lines", chunk_size)
+            return splits_of(sorted(files, key=lambda it: it.path), form or "lines", chunk_size, self.encoding)
         return given_pairs(units.listed(data, "data", "a mapping of names to texts, a list of pairs, or a LocalRun"))
 
     def _mapped(self, splits: Iterable[Split], executor: Any = None, seed: int = 0) -> list[Mapped]:
@@ -394,48 +383,12 @@ class Job(Savable):
 
     def _reduced(self, partition: int, pieces: Iterable[list[Pair]], seed: int = 0) -> Reduced:
         """Run a reduce task."""
-        pieces = [it for it in pieces if it]
-        if not pieces:
-            return Reduced([], {})
-        run = partial(reduce_task, self.program, partition, pieces)
+        run = partial(reduce_task, self.program, partition, [it for it in pieces if it])
         return run_with_retries(run, self._seeds(f"reduce {partition}", seed))
 
     def _seeds(self, task: str, seed: int) -> list[AttemptSeed | None]:
         """Return the random seed of each attempt of a task. A deterministic job has one attempt, without a seed."""
         return [None] if self.deterministic else [AttemptSeed(seed, task, at) for at in range(1, self.attempts + 1)]
-
-    def _check(
-        self,
-        splits: list[Split],
-        mapped: list[Mapped],
-        reduced: list[Reduced],
-        repeat: Callable[[int], Mapped] | None = None,
-    ) -> None:
-        """Rerun the smallest map task that has output, and raise an error if its result differs.
-
-        The reduce function is checked on the first key of the smallest reduce task. ``repeat`` reruns a map task.
-        """
-        nonempty = [at for at, it in enumerate(mapped) if any(it.pieces)]
-        if not self.deterministic or not nonempty:
-            return
-        chosen = min(nonempty, key=lambda at: (splits[at].size, at))
-        again = map_task(self.program, splits[chosen]) if repeat is None else repeat(chosen)
-        if repr(again.pieces) != repr(mapped[chosen].pieces):
-            allowed = "a function that gives the same for the same input, or deterministic=False"
-            problem = f"expected {allowed}, got another result for {splits[chosen].where} the second time"
-            raise ParameterError("map", self.program.map, allowed, problem)
-        filled = [at for at, it in enumerate(reduced) if it.pairs]
-        if not filled or self.program.reduce is _same:
-            return
-        chosen = min(filled, key=lambda at: len(reduced[at].pairs))
-        pieces = [it.pieces[chosen] for it in mapped if it.pieces[chosen]]
-        first = min(order(it[0][0]) for it in pieces)
-        group = [list(takewhile(lambda pair: order(pair[0]) == first, it)) for it in pieces]
-        pairs = reduce_task(self.program, chosen, group).pairs
-        if repr(pairs) != repr(reduced[chosen].pairs[: len(pairs)]):
-            allowed = "a function that gives the same for the same input, or deterministic=False"
-            problem = f"expected {allowed}, got another result for the first key of partition {chosen} the second time"
-            raise ParameterError("reduce", self.program.reduce, allowed, problem)
 
     def __repr__(self) -> str:
         if self.model is not None:
@@ -469,14 +422,29 @@ def _run_map_task(program: Program, split: Split, seeds: Iterable[AttemptSeed | 
     return run_with_retries(partial(map_task, program, split), seeds)
 
 
+def _check_functions(mapper: Any, reducer: Any, combiner: Any, partition: Any) -> None:
+    """Check the types of a job's functions."""
+    for name, given in (("map", mapper), ("reduce", reducer), ("combine", combiner)):
+        if not callable(given) and not is_task_object(given, name) and (name == "map" or given is not None):
+            raise ParameterTypeError(name, given, f"{PAIRS}, or a class or object with a method {name}")
+        warn_of_unused_hooks(given, name)
+    if partition is not None and not callable(partition) and not isinstance(partition, Mapping):
+        raise ParameterTypeError("partition", partition, "a function of a key, or a mapping of keys to partitions")
+
+
+def _per_mille(backups: bool | float) -> int:
+    """Return the fraction of remaining tasks at which backup tasks start, in thousandths."""
+    if isinstance(backups, bool | np.bool_):
+        return round(1_000 * BACKUPS) if backups else 0
+    share = units.probability(backups, "backups")
+    if share and not round(1_000 * share):
+        raise ParameterError("backups", backups, "0, or a share of 0.001 or more")
+    return round(1_000 * share)
+
+
 def _non_default(*options: tuple[str, Any, Any]) -> dict[str, Any]:
     """Return a dict of those (name, value, default) options whose value is not the default."""
     return {name: it for name, it, default in options if type(it) is not type(default) or it != default}
-
-
-def _same(key: Any, values: list[Any]) -> Iterator[Pair]:
-    """The identity, which is the default reduce function."""
-    return ((key, value) for value in values)
 
 
 def _key_partitioner(partition: Any, reduces: int) -> Any:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from copy import deepcopy
+from dataclasses import is_dataclass
 from itertools import chain, groupby
 from math import copysign
 from operator import index, itemgetter
@@ -24,6 +26,7 @@ __all__ = [
     "partitioner",
     "plain_copy",
     "sort_by_key",
+    "with_plain_containers",
 ]
 
 Pair = tuple[Any, Any]
@@ -31,6 +34,8 @@ Pair = tuple[Any, Any]
 
 KEYS = "keys that can be ordered: None, numbers, text, bytes, or lists of these"
 ATOMS = frozenset((str, int, float, bool, type(None), bytes))
+MAX_DEPTH = 100
+"""The nesting depth up to which containers are converted."""
 _KEY = itemgetter(0)
 
 
@@ -86,11 +91,31 @@ def plain_copy(value: Any, what: str) -> Any:
         return value
     if (kind is list or kind is tuple) and all(type(it) in ATOMS for it in value):
         return kind(value)
-    try:
+    with suppress(SerializationError):
         return decode(encode(value))
+    try:
+        return decode(encode(with_plain_containers(value)))
     except SerializationError as error:
         where = error.parameter.removeprefix("value")
         raise SerializationError(f"{what}{where}", error.value, error.allowed, error.problem) from None
+
+
+def with_plain_containers(value: Any, outer: tuple[int, ...] = ()) -> Any:
+    """Return a value in which subclasses of dict, list and set, such as Counter, are replaced by their base types.
+
+    ``outer`` has the ids of the enclosing containers. A cyclic or very deep value is left for the encoder to reject.
+    """
+    if type(value) in ATOMS or id(value) in outer or len(outer) > MAX_DEPTH or is_dataclass(value):
+        return value
+    outer = (*outer, id(value))
+    if isinstance(value, dict):
+        return {key: with_plain_containers(it, outer) for key, it in value.items()}
+    if isinstance(value, list | tuple):
+        items = [with_plain_containers(it, outer) for it in value]
+        if isinstance(value, list):
+            return items
+        return value._make(items) if hasattr(value, "_make") else tuple(items)
+    return set(value) if isinstance(value, set) else value
 
 
 def fresh(value: Any) -> Any:

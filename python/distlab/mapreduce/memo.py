@@ -19,7 +19,7 @@ from .._core import encode
 from .._usercode.digests import closure_of
 from ..errors import SerializationError
 
-__all__ = ["TaskCache", "clear_cache", "forget", "memoized", "task_cache"]
+__all__ = ["TaskCache", "clear_cache", "forget", "is_installed", "memoized", "names_in", "task_cache"]
 
 CAPACITY = 100
 """The capacity of the cache. The least recently used result is evicted first."""
@@ -197,7 +197,7 @@ class _Walker:
     def visit(self, it: Any, where: tuple[str, ...], names: Iterable[str] = ()) -> None:
         """Record an object. Of a module, record only the attributes in ``names``."""
         if isinstance(it, FunctionType | type | ModuleType):
-            if _is_installed(it):
+            if is_installed(it):
                 self.found[where] = _ByIdentity(it)
                 return
         elif not isinstance(it, MethodType):
@@ -229,17 +229,17 @@ class _Walker:
             self.visit(inner, (*where, name), names)
 
     def _function(self, it: FunctionType, where: tuple[str, ...]) -> None:
-        if not EXTERNAL_NAMES.isdisjoint(_names(it.__code__)):
+        if not EXTERNAL_NAMES.isdisjoint(names_in(it.__code__)):
             raise ValueError(f"{it.__qualname__} may depend on external state")
         self.found[where] = it.__code__
         self.visit((it.__defaults__, it.__kwdefaults__, vars(it)), (*where, "its own"))
         for name, inner in closure_of(it).items():
-            self.visit(inner, (*where, name), _names(it.__code__))
-        for name in _names(it.__code__):
+            self.visit(inner, (*where, name), names_in(it.__code__))
+        for name in names_in(it.__code__):
             if name in it.__globals__:
-                self.visit(it.__globals__[name], (*where, name), _names(it.__code__))
+                self.visit(it.__globals__[name], (*where, name), names_in(it.__code__))
             elif (module := _imported(name, it)) is not None:
-                self.visit(module, (*where, name), _names(it.__code__))
+                self.visit(module, (*where, name), names_in(it.__code__))
 
     def _class(self, it: type, where: tuple[str, ...]) -> None:
         self.found[where] = _ByIdentity(it)
@@ -268,10 +268,10 @@ class _Walker:
 
 
 @cache
-def _names(code: CodeType) -> tuple[str, ...]:
+def names_in(code: CodeType) -> tuple[str, ...]:
     """Return the global and attribute names that a function and its nested functions use."""
     inner = (it for it in code.co_consts if isinstance(it, CodeType))
-    return tuple(sorted(set(code.co_names).union(*map(_names, inner))))
+    return tuple(sorted(set(code.co_names).union(*map(names_in, inner))))
 
 
 def _imported(name: str, function: FunctionType) -> ModuleType | None:
@@ -280,7 +280,7 @@ def _imported(name: str, function: FunctionType) -> ModuleType | None:
     return sys.modules.get(name) or sys.modules.get(f"{package}.{name}")
 
 
-def _is_installed(it: Any) -> bool:
+def is_installed(it: Any) -> bool:
     """Return True if an object belongs to the standard library or an installed package, and so will not change."""
     if isinstance(it, type) and not it.__flags__ & HEAP_TYPE:
         return True

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections import ChainMap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -11,10 +12,11 @@ from typing import Any
 
 from .. import units
 from .._core import Content, encode
+from .checks import Checks
 from .inputs import Split
 from .job import Job, run_all, summed
 from .keys import Pair, copied, is_plain
-from .memo import task_cache
+from .memo import TaskCache, task_cache
 from .tasks import (
     AttemptSeed,
     Emitted,
@@ -86,6 +88,35 @@ def _done(program: Program, split: Split, emitted: Emitted | None) -> MapResult:
     return MapResult(emitted, combine_and_partition(program, split, emitted))
 
 
+def _cache_key(split: Split, digest: bytes, uses_path: bool) -> bytes:
+    """Return the key of a task's result. Splits with equal records share it, unless a function asks for their path."""
+    return digest + repr(split.path).encode() if uses_path else digest
+
+
+def _cached(results: Mapping[bytes, MapResult], split: Split, digest: bytes) -> MapResult | None:
+    return results.get(digest) or results.get(_cache_key(split, digest, True))
+
+
+def _map_results(
+    program: Program, splits: list[Split], digests: list[bytes], emitted: TaskCache, mapped: TaskCache, executor: Any
+) -> list[MapResult]:
+    """Return the result of each map task. Only tasks whose results are not cached are run, and equal ones only once."""
+    known = ChainMap[bytes, MapResult]({}, mapped.results)
+    found = [_cached(known, *it) for it in zip(splits, digests, strict=True)]
+    for by_path in (False, True):  # the first round shows which results depend on the path
+        new: dict[bytes, tuple[Split, bytes]] = {}
+        for split, digest, result in zip(splits, digests, found, strict=True):
+            if result is None:
+                new.setdefault(_cache_key(split, digest, by_path), (split, digest))
+        tasks = [
+            (it[0], None if (half := _cached(emitted.results, *it)) is None else half.emitted) for it in new.values()
+        ]
+        for (split, digest), done in zip(new.values(), run_all(partial(_done, program), tasks, executor), strict=True):
+            known[_cache_key(split, digest, done.mapped.uses_path)] = done
+        found = [it or _cached(known, split, digest) for it, split, digest in zip(found, splits, digests, strict=True)]
+    return [it for it in found if it is not None]
+
+
 class Plan:
     """The results of a job's tasks on a given input.
 
@@ -125,19 +156,11 @@ class Plan:
         with (
             task_cache([program.map], ("emitted", program.skip)) as emitted,
             task_cache(functions, ("mapped", program.skip, program.reduces)) as mapped,
+            Checks(program, splits) as checks,
         ):
             digests = [it.digest for it in splits]
-            known = {it: found for it in digests if (found := mapped.results.get(it)) is not None}
-            new = dict[bytes, Split]()
-            for digest, split in zip(digests, splits, strict=True):
-                if digest not in known:
-                    new.setdefault(digest, split)
-            tasks = [
-                (it, None if (found := emitted.results.get(at)) is None else found.emitted) for at, it in new.items()
-            ]
-            for digest, done in zip(new, run_all(partial(_done, program), tasks, executor), strict=True):
-                known[digest] = emitted.results[digest] = mapped.results[digest] = done
-            self._done = [known[it] for it in digests]  # keeps the weak cache entries alive
+            # These references keep the weak cache entries alive.
+            self._done = _map_results(program, splits, digests, emitted, mapped, executor)
             self._mapped = [it.mapped for it in self._done]
             self._reduce()
 
@@ -146,7 +169,10 @@ class Plan:
                     program, splits[at], self._done[at].emitted if emitted.is_checked else emit(program, splits[at])
                 )
 
-            self.job._check(splits, self._mapped, self._reduced, repeat)
+            checks.run(self._mapped, self._reduced, repeat)
+            for split, digest, done in zip(splits, digests, self._done, strict=True):
+                emitted.results[_cache_key(split, digest, done.emitted.uses_path)] = done
+                mapped.results[_cache_key(split, digest, done.mapped.uses_path)] = done
             emitted.is_checked |= any(it.emitted.pairs for it in self._done)
 
     @property

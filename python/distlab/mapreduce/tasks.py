@@ -13,8 +13,10 @@ from typing import Any, NamedTuple, TypeVar
 from .. import units
 from ..errors import ParameterError, ParameterTypeError, SerializationError
 from .builtin import is_trusted
+from .functions import TaskFunctions, for_task, fresh_function, is_task_object
 from .inputs import Split
 from .keys import ATOMS, Pair, fresh, grouped, order, partitioner, plain_copy, sort_by_key
+from .stable_hash import with_stable_hash
 
 __all__ = [
     "Emitted",
@@ -24,21 +26,24 @@ __all__ = [
     "combine_and_partition",
     "count",
     "emit",
+    "input_file",
     "map_task",
     "reduce_task",
     "run_with_retries",
+    "unchanged",
 ]
 
 COUNTERS = (
     *("map_input_records", "map_output_records", "combine_input_records", "combine_output_records"),
     *("reduce_input_groups", "reduce_input_records", "reduce_output_records", "skipped_records"),
+    "latin1_input_records",
 )
 """The built-in counters of every job."""
 
 PAIRS = "a function that yields pairs (key, value)"
 PAIRS_OR_VALUE = f"{PAIRS}, or returns the value of its key"
 
-_task = threading.local()
+_current = threading.local()
 _random_lock = threading.RLock()
 """Protects the global random generator, which all threads share."""
 
@@ -68,9 +73,33 @@ def count(name: str, by: int = 1) -> None:
     if units.name(name, "name", "the name of a counter") in COUNTERS:
         raise ParameterError("name", name, "a name other than those of the built-in counters")
     amount = units.whole(by, "by", "an integer", least=-(2**63), most=2**63 - 1)
-    counters = getattr(_task, "counters", None)
-    if counters is not None:
-        counters[name] += amount
+    task = getattr(_current, "task", None)
+    if task is not None:
+        task.counters[name] += amount
+
+
+def input_file() -> str | None:
+    """Return the path of the file that the current map task reads, for example to tell the tables of a join apart.
+
+    It is None in a reduce task, outside of a job, and if the input is a list of pairs or another job.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> job = dl.Job(lambda at, line: [(line, dl.mapreduce.input_file())], lambda name, paths: paths)
+    >>> job.local({"users.csv": "ann", "orders.csv": "ann"}).output
+    [[('ann', ['orders.csv', 'users.csv'])]]
+    """
+    task: _Task | None = getattr(_current, "task", None)
+    if task is None:
+        return None
+    task.uses_path = True
+    return task.path
+
+
+def unchanged(key: Any, values: list[Any]) -> Iterator[Pair]:
+    """The identity, which is the default reduce function."""
+    return ((key, value) for value in values)
 
 
 T = TypeVar("T", "Mapped", "Reduced")
@@ -88,20 +117,35 @@ class AttemptSeed(NamedTuple):
 class Program:
     """The functions of a job, and the options that tasks need."""
 
-    map: Callable[[Any, Any], Any]
-    reduce: Callable[[Any, list[Any]], Any]
-    combine: Callable[[Any, list[Any]], Any] | None
+    map: Any
+    reduce: Any
+    combine: Any
     partition: Any
     reduces: int
     sort_values: bool
     skip: bool
 
+    @property
+    def functions(self) -> tuple[Any, ...]:
+        """The map, reduce, combine and partition functions."""
+        return self.map, self.reduce, self.combine, self.partition
+
+
+@dataclass
+class _Task:
+    """The running task: its counters, its input file, and whether a function has asked for that file."""
+
+    counters: Counter[str]
+    path: str | None
+    uses_path: bool = False
+
 
 class Emitted(NamedTuple):
-    """The output of the map function on one split, in order, and the counters."""
+    """The output of the map function on one split, the counters, and whether they may depend on the split's path."""
 
     pairs: list[Pair]
     counters: dict[str, int]
+    uses_path: bool
 
 
 class Mapped(NamedTuple):
@@ -110,6 +154,7 @@ class Mapped(NamedTuple):
     pieces: list[list[Pair]]
     counters: dict[str, int]
     failed: int = 0
+    uses_path: bool = False  # whether a function has called input_file()
 
 
 class Reduced(NamedTuple):
@@ -121,15 +166,15 @@ class Reduced(NamedTuple):
 
 
 @contextmanager
-def _counting(seed: AttemptSeed | None) -> Iterator[Counter[str]]:
-    """Collect the counters of the user's functions and, if a seed is given, seed their random numbers."""
-    before, counters = getattr(_task, "counters", None), Counter[str]()
-    _task.counters = counters
+def _running(seed: AttemptSeed | None, path: str | None = None) -> Iterator[_Task]:
+    """Start a task for the user's functions to refer to and, if a seed is given, seed their random numbers."""
+    before, task = getattr(_current, "task", None), _Task(Counter(), path)
+    _current.task = task
     try:
         with nullcontext() if seed is None else _seeded(seed):
-            yield counters
+            yield task
     finally:
-        _task.counters = before
+        _current.task = before
 
 
 @contextmanager
@@ -169,46 +214,57 @@ def run_with_retries(run: Callable[[AttemptSeed | None], T], seeds: Iterable[Att
 
 def map_task(program: Program, split: Split, seed: AttemptSeed | None = None) -> Mapped:
     """Run the map function on the records of a split, and then the combiner."""
-    with _counting(seed) as counters:
-        return _partitioned(program, split, _emitted(program, split, counters), counters)
+    with _running(seed, split.path) as task:
+        return _partitioned(program, split, _emitted(program, split, task.counters), task)
 
 
 def emit(program: Program, split: Split) -> Emitted:
     """Run the first half of a map task: call the map function."""
-    with _counting(None) as counters:
-        return Emitted(_emitted(program, split, counters), counters)
+    with _running(None, split.path) as task:
+        pairs = _emitted(program, split, task.counters)
+        return Emitted(pairs, task.counters, task.uses_path)
 
 
 def combine_and_partition(program: Program, split: Split, emitted: Emitted) -> Mapped:
     """Run the second half of a map task: combine and partition the output of the map function."""
-    with _counting(None) as counters:
-        counters.update(emitted.counters)
-        return _partitioned(program, split, list(emitted.pairs), counters)
+    with _running(None, split.path) as task:
+        task.counters.update(emitted.counters)
+        task.uses_path = emitted.uses_path
+        return _partitioned(program, split, list(emitted.pairs), task)
 
 
 def _emitted(program: Program, split: Split, counters: Counter[str]) -> list[Pair]:
-    """Return the output of the map function for the records of a split."""
-    emitted: list[Pair] = []
-    for key, given in split.records:
+    """Return the output of the map function and its hooks for the records of a split."""
+    with _located(split.where):
+        functions = for_task(program.map, "map")
+        emitted = _hooks(functions.setup)
+    read, text_end = split.read, len(split.records) - split.trailing
+    for number, (key, given) in enumerate(split.records):
         with _located(f"{split.where}, record {key!r}: {_short(given)}"):
-            found = _call(program, "map", counters, fresh(key), given, 1, split.read)
-            if found is None:
-                continue
+            is_trailing = number >= text_end  # editors leave blank lines at the end, which most parsers reject
+            found = _call(functions, "map", program.skip or is_trailing, counters, fresh(key), read(given))
+        if found is not None:
             emitted += found
-        counters["map_input_records"] += 1
+            counters["map_input_records"] += 1
+        elif program.skip:
+            counters["skipped_records"] += 1
+    with _located(split.where):
+        emitted += _hooks(functions.cleanup)
     counters["map_output_records"] += len(emitted)
+    counters["latin1_input_records"] += split.latin1
     return emitted
 
 
-def _partitioned(program: Program, split: Split, emitted: list[Pair], counters: Counter[str]) -> Mapped:
+def _partitioned(program: Program, split: Split, emitted: list[Pair], task: _Task) -> Mapped:
     """Apply the combiner to the output of the map function, and partition the result."""
+    counters = task.counters
     with _located(split.where):
         if program.combine is not None:
             counters["combine_input_records"] += len(emitted)
             emitted = _folded(program, "combine", sort_by_key(emitted), counters)
             counters["combine_output_records"] += len(emitted)
         # Partition after combining, because the combiner may change keys.
-        partition_of = partitioner(program.partition, program.reduces, program.skip)
+        partition_of = partitioner(with_stable_hash(fresh_function(program.partition)), program.reduces, program.skip)
         pieces: list[list[Pair]] = [[] for _ in range(program.reduces + 1)]
         for pair in emitted:
             pieces[partition_of(pair[0])].append(pair)
@@ -216,7 +272,7 @@ def _partitioned(program: Program, split: Split, emitted: list[Pair], counters: 
     for piece in pieces:
         if len(piece) > 1:
             sort_by_key(piece)
-    return Mapped(pieces, {name: it for name, it in counters.items() if it})
+    return Mapped(pieces, {name: it for name, it in counters.items() if it}, uses_path=task.uses_path)
 
 
 def reduce_task(
@@ -224,15 +280,18 @@ def reduce_task(
 ) -> Reduced:
     """Run the reduce function on each key of a partition, given the pieces of the map tasks in order."""
     pairs = sort_by_key([pair for piece in pieces for pair in piece])
-    with _counting(seed) as counters, _located(f"reduce task {partition}"):
-        found = _folded(program, "reduce", pairs, counters)
-        counters["reduce_output_records"] += len(found)
-    return Reduced(found, {name: it for name, it in counters.items() if it})
+    if not pairs and not is_task_object(program.reduce, "reduce"):
+        return Reduced([], {})
+    with _running(seed) as task, _located(f"reduce task {partition}"):
+        found = _folded(program, "reduce", pairs, task.counters)
+        task.counters["reduce_output_records"] += len(found)
+    return Reduced(found, {name: it for name, it in task.counters.items() if it})
 
 
 def _folded(program: Program, name: str, pairs: list[Pair], counters: Counter[str]) -> list[Pair]:
-    """Call the reduce function or the combiner on each key of sorted pairs, with its values."""
-    folded: list[Pair] = []
+    """Call the reduce function or the combiner on each key of sorted pairs, with its values, between its hooks."""
+    functions = for_task(getattr(program, name), name)
+    folded = _hooks(functions.setup)
     for key, values in grouped(pairs):
         records = len(values)
         if not ATOMS.issuperset(map(type, values)):
@@ -241,14 +300,30 @@ def _folded(program: Program, name: str, pairs: list[Pair], counters: Counter[st
             if name == "reduce" and program.sort_values:
                 with units.called("sort_values", "key"):
                     values.sort(key=order)
-            found = _call(program, name, counters, fresh(key), values, records)
+            found = _call(functions, name, program.skip, counters, fresh(key), values)
             if found is None:
+                counters["skipped_records"] += records
                 continue
             folded += found
         if name == "reduce":
             counters["reduce_input_groups"] += 1
             counters["reduce_input_records"] += records
-    return folded
+    return folded + _hooks(functions.cleanup)
+
+
+def _hooks(hooks: Iterable[Callable[[], Any]]) -> list[Pair]:
+    """Call setup or cleanup hooks, and return their pairs. Their exceptions are never skipped as bad records."""
+    pairs: list[Pair] = []
+    for hook in hooks:
+        name = getattr(hook, "__name__", "hook")
+        try:
+            with _located(f"{name}()"):
+                result = hook()
+                if result is not None:
+                    pairs += _pairs(result, name)
+        except _UsageError as usage_error:
+            raise usage_error.error from None
+    return pairs
 
 
 class _UsageError(Exception):
@@ -260,29 +335,21 @@ class _UsageError(Exception):
 
 
 def _call(
-    program: Program,
-    name: str,
-    counters: Counter[str],
-    key: Any,
-    given: Any,
-    records: int,
-    read: Callable[[Any], Any] | None = None,
+    functions: TaskFunctions, name: str, skip: bool, counters: Counter[str], key: Any, given: Any
 ) -> list[Pair] | None:
-    """Call a function on one record or key, and return its pairs; None if it fails and bad records are skipped."""
-    before, function = counters.copy() if program.skip else None, getattr(program, name)
+    """Call a function on one record or key, and return its pairs. With ``skip``, return None if it fails."""
+    before, function = counters.copy() if skip else None, functions.call
     try:
-        result = function(key, given if read is None else read(given))
+        result = function(key, given)
         if is_trusted(function):
             trusted: list[Pair] = result
             return trusted
-        if name == "map" and isinstance(result, set | frozenset):
-            result = sorted(result, key=repr)  # the same order in every process
-        if isinstance(result, Iterator) or (name == "map" and _has_members(result)):
-            return [
-                _checked_pair(pair, name) for pair in result
-            ]  # copy each pair at once: a generator may modify it later
-        if result is None or name == "map":
-            raise _UsageError(ParameterTypeError(name, result, PAIRS if name == "map" else PAIRS_OR_VALUE))
+        if result is None and functions.is_object:  # it may keep its results until the cleanup hook
+            return []
+        if name == "map" or isinstance(result, Iterator):
+            return _pairs(result, name)
+        if result is None:
+            raise _UsageError(ParameterTypeError(name, result, PAIRS_OR_VALUE))
         return [_checked_pair((key, result), name)]
     except _UsageError as usage_error:
         raise usage_error.error from None
@@ -291,8 +358,16 @@ def _call(
             raise
     counters.clear()
     counters.update(before)
-    counters["skipped_records"] += records
     return None
+
+
+def _pairs(result: Any, name: str) -> list[Pair]:
+    """Return the pairs that a function yields or returns. Each is copied at once: a generator may modify it later."""
+    if isinstance(result, set | frozenset):
+        result = sorted(result, key=repr)  # the same order in every process
+    if not isinstance(result, Iterator) and not _has_members(result):
+        raise _UsageError(ParameterTypeError(name, result, PAIRS))
+    return [_checked_pair(pair, name) for pair in result]
 
 
 def _has_members(result: Any) -> bool:

@@ -21,6 +21,7 @@ from ...errors import ParameterError, ParameterTypeError
 from ...mapreduce import Job
 from ...mapreduce.inputs import FORMATS, File, Split, check_input_size, given_pairs, splits_of
 from ...mapreduce.job import checked_executor, partitions
+from ...mapreduce.keys import with_plain_containers
 from ...mapreduce.memo import memoized
 from ...mapreduce.plan import Plan
 from ...units import Bandwidth, Duration
@@ -461,7 +462,7 @@ class MapReduce(Gfs):
             raise ParameterError("input", data, "paths of files, pairs, or a job")
         patterns = [data] if isinstance(data, str) else units.listed(data, "input", "paths of files, pairs, or a job")
         if not patterns or not all(isinstance(it, str) for it in patterns):
-            return [tuple(it) if isinstance(it, list) else it for it in patterns]
+            return [tuple(it) if isinstance(it, list) else it for it in map(with_plain_containers, patterns)]
         files, found = dict.fromkeys(self.files), dict[str, None]()
         for pattern in patterns:
             checked_path(pattern, "input")
@@ -481,8 +482,7 @@ class MapReduce(Gfs):
         """Return the results of a job's tasks. They are memoized across clusters by the functions and the input."""
         job, data = submitted.job, submitted.data
         program = job.program
-        functions = (program.map, program.reduce, program.combine, program.partition)
-        settings = (program.reduces, program.sort_values, program.skip, job.attempts, job.deterministic)
+        settings = (program.reduces, program.sort_values, program.skip, job.attempts, job.deterministic, job.encoding)
         given: Any
         output: list[list[Any]] = []
         if isinstance(data, int):
@@ -507,11 +507,11 @@ class MapReduce(Gfs):
                 return given_pairs(data)
             check_input_size(contents.values(), "input")
             files = [File(path, bytes(it)) for path, it in contents.items()]
-            return splits_of(files, form, self._config["chunk_size"])
+            return splits_of(files, form, self._config["chunk_size"], job.encoding)
 
         if not job.deterministic:
             return Plan(job, splits(), executor, self.seed)
-        return memoized(functions, (settings, given), lambda: Plan(job, splits(), executor))
+        return memoized(program.functions, (settings, given), lambda: Plan(job, splits(), executor))
 
     def _output_pairs(self, number: int) -> list[list[Any]]:
         """Return the output of a job. With nondeterministic functions, this is the output of the winning attempts."""

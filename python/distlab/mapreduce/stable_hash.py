@@ -1,0 +1,63 @@
+"""Makes ``hash(key)`` in a partition function the same in every process.
+
+The paper partitions by ``hash(key) mod R``. Python salts the hash of strings differently in each process, so map tasks
+in two processes would send one key to two reduce tasks, and the same seed would give different runs.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from types import CellType, FunctionType, MethodType
+from typing import Any
+
+from .._usercode.digests import closure_of
+from .keys import default_partition
+from .memo import is_installed, names_in
+
+__all__ = ["with_stable_hash"]
+
+
+def stable_hash(value: Any, /) -> int:
+    """Return the default partitioner's hash for a key that contains text, bytes or None, and otherwise Python's."""
+    if isinstance(value, tuple):
+        return hash(tuple(map(stable_hash, value)))
+    return default_partition(value, 2**31) if isinstance(value, str | bytes | None) else hash(value)
+
+
+def with_stable_hash(function: Any, callers: tuple[Any, ...] = ()) -> Any:
+    """Return a copy of a function in which, as in the user's functions that it calls, ``hash`` is :func:`stable_hash`.
+
+    A function that does not use ``hash`` is returned itself. ``callers`` ends the recursion.
+    """
+    if function is hash:
+        return stable_hash
+    if type(function) is partial:
+        inner, *arguments = (with_stable_hash(it, callers) for it in (function.func, *function.args))
+        is_same = inner is function.func and all(a is b for a, b in zip(arguments, function.args, strict=True))
+        return function if is_same else partial(inner, *arguments, **function.keywords)
+    if isinstance(function, FunctionType):
+        return function if function in callers or is_installed(function) else _rebound(function, (*callers, function))
+    if isinstance(function, type) or not callable(function):
+        return function
+    method = function if isinstance(function, MethodType) else function.__call__
+    if isinstance(method, MethodType) and (inner := with_stable_hash(method.__func__, callers)) is not method.__func__:
+        return MethodType(inner, method.__self__)
+    return function
+
+
+def _rebound(function: FunctionType, callers: tuple[Any, ...]) -> FunctionType:
+    """Return a function with those of its globals and closure variables replaced that lead to ``hash``."""
+
+    def replaced(variables: dict[str, Any]) -> dict[str, Any]:
+        return {name: new for name, it in variables.items() if (new := with_stable_hash(it, callers)) is not it}
+
+    code, scope = function.__code__, function.__globals__
+    named = replaced({it: scope.get(it, hash if it == "hash" else None) for it in names_in(code)})
+    captured = replaced(closure_of(function))
+    if not named and not captured:
+        return function
+    cells = zip(code.co_freevars, function.__closure__ or (), strict=True)
+    closure = tuple(CellType(captured[name]) if name in captured else cell for name, cell in cells)
+    made = FunctionType(code, scope | named, function.__name__, function.__defaults__, closure)
+    made.__kwdefaults__ = function.__kwdefaults__
+    return made
