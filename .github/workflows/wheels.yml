@@ -48,10 +48,14 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v6
+      - name: Collect the licenses of the compiled dependencies, for wheels that are built from the sdist
+        run: python3 .ci/licenses
       - uses: PyO3/maturin-action@v1
         with:
           command: sdist
           args: --out dist
+      - name: Check that the sdist has these licenses
+        run: tar --list --file dist/*.tar.gz | grep '/LICENSE-THIRD-PARTY$'
       - uses: actions/upload-artifact@v6
         with:
           name: sdist
