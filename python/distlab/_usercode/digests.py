@@ -19,7 +19,7 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from types import CodeType, FunctionType, MethodType, ModuleType
+from types import CodeType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any
 from zlib import crc32
 
@@ -62,9 +62,7 @@ def saved_name(function: Any) -> str:
     name = name_of(function, ":")
     code = getattr(function, "__code__", None)
     owner = getattr(function, "__self__", function if code is None else None)  # a method's object, or a callable
-    # The owner of a built-in function is its module. Special attributes differ between Pythons.
-    attributes = {} if isinstance(owner, ModuleType) else getattr(owner, "__dict__", {})
-    state = sorted((at, _described(it)) for at, it in attributes.items() if not at.startswith("__"))
+    state = sorted((at, _described(it)) for at, it in _attributes(owner).items())
     if not isinstance(code, CodeType):
         return f"{name}{FROM_SOURCE}{_checksum(state)}" if state else name
     if (syntax := syntax_of(code)) is None:
@@ -72,6 +70,16 @@ def saved_name(function: Any) -> str:
     captured = [it for _, it in sorted(closure_of(function).items())]
     held = _described((function.__defaults__, function.__kwdefaults__, captured))
     return f"{name}{FROM_SOURCE}{_checksum((syntax, held, state))}"
+
+
+def _attributes(owner: Any) -> dict[str, Any]:
+    """Return an object's attributes and slots, without the special ones, which differ between Pythons."""
+    if isinstance(owner, ModuleType):  # that of a built-in function, whose contents differ between processes
+        return {}
+    classes = [it for it in type(owner).__mro__ if "__slots__" in vars(it)]
+    slots = [name for kind in classes for name, it in vars(kind).items() if isinstance(it, MemberDescriptorType)]
+    found = {**{name: getattr(owner, name, None) for name in slots}, **getattr(owner, "__dict__", {})}
+    return {name: it for name, it in found.items() if not name.startswith("__")}
 
 
 def _described(value: Any) -> Any:

@@ -7,6 +7,7 @@ import sys
 import threading
 from collections import Counter, OrderedDict, defaultdict
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from dataclasses import dataclass
 from functools import partial
 from multiprocessing import get_context
 from unittest.mock import Mock
@@ -86,6 +87,19 @@ def test_each_reduce_task_and_combiner_starts_with_fresh_state():
     assert op.output == op.local().output == [[("a", 1), ("b", 1)], [("xx", 1), ("yy", 1)]]
     assert run(dl.Job(words, combine=reducer), files).output == [[("a", 1), ("b", 1), ("c", 1), ("d", 1)]]
     assert reducer.keys == []
+
+
+def test_saved_jobs_tell_objects_with_slots_apart():
+    @dataclass(slots=True)
+    class Constant:
+        value: int
+
+        def map(self, at, line):
+            yield line, self.value
+
+    mr = dl.MapReduce(3).install({"/a": "x"})
+    assert all(mr.run_until(mr.submit(dl.Job(Constant(it)), "/a", f"/out{it}")) for it in (1, 2))
+    assert [it.output for it in dl.load(mr.save()).jobs] == [[[("x", 1)]], [[("x", 2)]]]
 
 
 def test_a_mock_records_its_calls():
