@@ -42,8 +42,10 @@ class Checks:
             _active.append(self)
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
         _active.remove(self)
+        if isinstance(error, Exception) and (changed := [it for it in self._variables if it.has_changed()]):
+            error.add_note(_explanation(changed))
 
     def run(self, mapped: Sequence[Mapped], reduced: Sequence[Reduced], repeat: Callable[[int], Mapped]) -> None:
         """Raise an error if the results cannot be reproduced. ``repeat`` reruns a map task, given its number."""
@@ -65,15 +67,10 @@ class Checks:
                 raise
             for it in changed:
                 it.restore()  # otherwise the next job would start from the changed values, and might pass
-            names = ", ".join(dict.fromkeys(it.name for it in changed))
-            role, detail = "map", f"a task raised {error!r} the second time"
+            role, detail = "map", f"got {error!r} the second time"
             if isinstance(error, ParameterError) and error.allowed == ALLOWED:
                 role, detail = error.parameter, str(error.problem).removeprefix(f"expected {ALLOWED}, ")
-            problem = (
-                f"expected {ALLOWED}, but {detail.replace('got', 'there was', 1)}. The job changes variables that all "
-                f"its tasks share ({names}), which a real cluster would not share. Keep the state of a task in "
-                "attributes of self: pass a class with a method map or reduce, and each task gets a new instance"
-            )
+            problem = f"expected {ALLOWED}, {detail}. {_explanation(changed)}"
             raise ParameterError(role, getattr(self._program, role), ALLOWED, problem) from error
 
     def _map(self, task: int) -> Mapped:
@@ -143,6 +140,14 @@ class Checks:
             self._repeat_smallest(mapped, reduced, self._map)
         finally:
             _restore(after)
+
+
+def _explanation(changed: Sequence[Variable]) -> str:
+    names = ", ".join(dict.fromkeys(it.name for it in changed))
+    return (
+        f"The job changes variables that all its tasks share ({names}), unlike on a real cluster. To keep state in a "
+        "task, use attributes of self and pass a class with a method map or reduce: each task gets a new instance"
+    )
 
 
 def _sample(tasks: int) -> range:

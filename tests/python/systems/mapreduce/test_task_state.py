@@ -249,6 +249,19 @@ def test_a_reducer_that_depends_on_a_shared_variable_is_refused():
         dl.Job(words, first_only, reduces=2, partition={"a": 0, "b": 1}).local({"t": "a b"})
 
 
+def test_an_exception_names_the_shared_variables_that_the_job_has_changed():
+    headers = []
+
+    def ages(at, line):
+        if headers:
+            yield "age", int(line.split(",")[1])
+        headers.append(line)
+
+    with pytest.raises(ValueError, match="invalid literal") as error:
+        dl.Job(ages).local(TABLES)
+    assert "tasks share (headers)" in error.value.__notes__[-1]
+
+
 def test_harmless_changes_of_shared_variables_are_kept():
     lengths, calls = {}, []
 
