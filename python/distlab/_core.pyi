@@ -822,7 +822,7 @@ def hybrid_next(
 
 _Pairs: TypeAlias = list[tuple[int, int]]
 
-def schedule_tasks(work: Mapping[str, Any]) -> dict[str, Any]:
+def schedule_tasks(work: Mapping[str, Any], timing: Mapping[str, Any]) -> dict[str, Any]:
     """Schedule tasks on cores."""
 
 @final

@@ -5,13 +5,19 @@
 //! ready longest, and a task goes to the back of the queue after each CPU burst. With [`Policy::List`], a
 //! core takes the first ready task of the list (list scheduling, Graham 1969). An explicit order overrides
 //! the policy.
+//!
+//! With a quantum ([`Timing`]), a task is also preempted when its time slice ends, which makes the default
+//! policy round robin. A preempted task queues behind the tasks that become ready at the same instant, as in
+//! Silberschatz, Galvin and Gagne, *Operating System Concepts*, and Stallings, *Operating Systems*.
 use std::collections::VecDeque;
 
 #[doc(hidden)]
 pub use self::CpuBurst as Turn;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::SortedMap;
-use distlab_sim::{Invalid, Time};
+use distlab_sim::{Invalid, SortedMap, SortedSet, Time};
+
+/// Maximum number of preemptions in a schedule.
+const MAX_PREEMPTIONS: u128 = 1_000_000;
 
 /// A scheduling problem: tasks, cores and a policy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +34,16 @@ pub struct Work {
     pub order: Vec<u32>,
     /// The cost of switching a core to another task, in nanoseconds.
     pub switch: Time,
+}
+
+/// The arrival times and the time slices of a scheduling problem.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Timing {
+    /// The arrival time of each task, in nanoseconds. Tasks beyond the end of this list arrive at time 0.
+    pub arrivals: Vec<Time>,
+    /// The length of a time slice, in nanoseconds; `None` disables preemption.
+    pub quantum: Option<Time>,
 }
 
 /// A task.
@@ -72,7 +88,7 @@ pub struct Plan {
     pub finish: Vec<Time>,
 }
 
-/// A CPU burst that ran on a core.
+/// A CPU burst, or one time slice of it, that ran on a core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Turn")]
 pub struct CpuBurst {
@@ -91,10 +107,18 @@ type Core = (Option<(Time, u32)>, Option<u32>);
 
 struct Scheduling<'a> {
     work: &'a Work,
+    quantum: Time,
     now: Time,
-    /// Number of completed bursts of each task. `waits` counts each task's unfinished predecessors.
+    /// Number of completed bursts of each task.
     done: Vec<usize>,
+    /// Number of unfinished predecessors of each task, plus 1 until it has arrived.
     waits: Vec<usize>,
+    /// The part of each task's current CPU burst that has not been dispatched yet, in nanoseconds.
+    remaining: Vec<Time>,
+    /// The tasks that were preempted at `now`, each with its core.
+    preempted: Vec<(u32, usize)>,
+    /// The tasks that have not arrived yet, by arrival time.
+    arrivals: SortedMap<Time, Vec<u32>>,
     ready: VecDeque<u32>,
     /// The state of each core.
     cores: Vec<Core>,
@@ -110,13 +134,35 @@ impl Work {
     /// If some task can never finish, because the dependencies form a cycle or `order` omits it, or if
     /// `order` has too many entries.
     pub fn schedule(&self) -> Result<Plan, Invalid> {
-        let waits: Vec<usize> = self.tasks.iter().map(|it| it.after.len()).collect();
+        self.schedule_with(&Timing::default())
+    }
+
+    /// Simulates the tasks with arrival times and time slices, and returns the schedule.
+    ///
+    /// # Errors
+    /// As [`schedule`](Self::schedule), and if the quantum is so short that the schedule would be too large.
+    pub fn schedule_with(&self, timing: &Timing) -> Result<Plan, Invalid> {
+        let quantum = timing.quantum.unwrap_or(Time::MAX);
+        self.check_size(&timing.arrivals, quantum)?;
+        let mut waits: Vec<usize> = self.tasks.iter().map(|it| it.after.len()).collect();
+        let mut arrivals: SortedMap<Time, Vec<u32>> = SortedMap::new();
+        for (task, time) in timing.arrivals.iter().enumerate().take(waits.len()).filter(|it| *it.1 > 0) {
+            waits[task] += 1;
+            arrivals.entry(*time).or_default().push(task as u32);
+        }
+        // Free cores are taken in order, so the cores beyond these are never used.
+        let usable =
+            self.tasks.iter().filter_map(|it| it.on).fold(waits.len(), |n, it| n.max(it as usize + 1));
         let mut scheduling = Scheduling {
             work: self,
+            quantum,
             now: 0,
             done: vec![0; self.tasks.len()],
+            remaining: vec![0; self.tasks.len()],
+            preempted: Vec::new(),
+            arrivals,
             ready: VecDeque::new(),
-            cores: vec![(None, None); self.cores as usize],
+            cores: vec![(None, None); usable.min(self.cores as usize)],
             devices: SortedMap::new(),
             order: self.order.iter().copied().collect(),
             plan: Plan { runs: Vec::new(), finish: vec![0; self.tasks.len()] },
@@ -141,6 +187,32 @@ impl Work {
         }
         Ok(scheduling.plan)
     }
+
+    /// Refuses a problem whose schedule would have too many time slices, or whose times could overflow.
+    fn check_size(&self, arrivals: &[Time], quantum: Time) -> Result<(), Invalid> {
+        if quantum == 0 {
+            return Err(Invalid::new("quantum", quantum, "a duration above 0"));
+        }
+        let (mut preemptions, mut total) = (0, u128::from(arrivals.iter().copied().max().unwrap_or(0)));
+        for (index, task) in self.tasks.iter().enumerate() {
+            for burst in &task.bursts {
+                let (time, slices) = match *burst {
+                    Burst::Cpu(time) => (time, u128::from(time.div_ceil(quantum).max(1))),
+                    Burst::Io(time) => (time, 0),
+                };
+                preemptions += slices.saturating_sub(1);
+                if preemptions > MAX_PREEMPTIONS {
+                    let allowed = "a longer duration, which causes at most 1,000,000 preemptions";
+                    return Err(Invalid::new("quantum", quantum, allowed));
+                }
+                total += u128::from(time) + slices * u128::from(self.switch);
+                if total > u128::from(Time::MAX) {
+                    return Err(Invalid::new("tasks", index, "tasks that take less than 584 years in total"));
+                }
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Scheduling<'_> {
@@ -149,8 +221,14 @@ impl Scheduling<'_> {
     fn begin(&mut self, task: u32, back: &mut Vec<u32>) {
         let it = task as usize;
         match self.work.tasks[it].bursts.get(self.done[it]) {
-            Some(Burst::Cpu(_)) if self.done[it] > 0 && !self.came_from_device(it) => back.push(task),
-            Some(Burst::Cpu(_)) => self.ready.push_back(task),
+            Some(Burst::Cpu(time)) => {
+                self.remaining[it] = *time;
+                if self.done[it] > 0 && !self.came_from_device(it) {
+                    back.push(task);
+                } else {
+                    self.ready.push_back(task);
+                }
+            }
             Some(Burst::Io(time)) => self.devices.entry(self.now + time).or_default().push(task),
             None => {
                 self.plan.finish[it] = self.now;
@@ -169,39 +247,74 @@ impl Scheduling<'_> {
         matches!(self.work.tasks[task].bursts[self.done[task] - 1], Burst::Io(_))
     }
 
-    /// Assigns ready tasks to free cores, and advances time to the end of the next burst. Returns `false` if
-    /// no burst is in progress.
+    /// Assigns ready tasks to free cores, and advances time to the next arrival or end of a burst or time
+    /// slice. Returns `false` if there is none.
     fn advance(&mut self) -> bool {
+        self.resume_uncontended();
         for core in 0..self.cores.len() {
             if self.cores[core].0.is_none()
                 && let Some(task) = self.choose(core as u32)
             {
-                let Burst::Cpu(time) = self.work.tasks[task as usize].bursts[self.done[task as usize]] else {
-                    unreachable!("a ready task's next burst is a CPU burst");
-                };
-                let others = self.cores[core].1.is_some_and(|it| it != task);
-                let begin = self.now + if others { self.work.switch } else { 0 };
-                self.cores[core] = (Some((begin + time, task)), Some(task));
-                self.plan.runs.push(CpuBurst { task, core: core as u32, begin, end: begin + time });
+                self.dispatch(task, core);
             }
         }
         let computed = self.cores.iter().filter_map(|it| it.0).map(|it| it.0).min();
-        let Some(next) = computed.into_iter().chain(self.devices.keys().next().copied()).min() else {
-            return false;
-        };
+        let firsts = [computed, self.devices.keys().next().copied(), self.arrivals.keys().next().copied()];
+        let Some(next) = firsts.into_iter().flatten().min() else { return false };
         self.now = next;
         let mut ended: Vec<u32> = self.devices.remove(&next).unwrap_or_default();
-        for core in &mut self.cores {
-            ended.extend(core.0.take_if(|it| it.0 == next).map(|it| it.1));
+        for (core, state) in self.cores.iter_mut().enumerate() {
+            match state.0.take_if(|it| it.0 == next) {
+                Some((_, task)) if self.remaining[task as usize] > 0 => self.preempted.push((task, core)),
+                Some((_, task)) => ended.push(task),
+                None => {}
+            }
         }
         ended.sort_unstable();
         let mut back = Vec::new();
+        for task in self.arrivals.remove(&next).unwrap_or_default() {
+            self.waits[task as usize] -= 1;
+            if self.waits[task as usize] == 0 {
+                self.begin(task, &mut back);
+            }
+        }
         for task in ended {
             self.done[task as usize] += 1;
             self.begin(task, &mut back);
         }
         self.ready.extend(back);
+        self.ready.extend(self.preempted.iter().map(|it| it.0));
         true
+    }
+
+    /// Lets each preempted task continue on its core if no other task needs that core. Otherwise the task
+    /// would move to the first free core, and pay for a context switch.
+    fn resume_uncontended(&mut self) {
+        let preempted = std::mem::take(&mut self.preempted);
+        if preempted.is_empty() || self.ready.len() > self.cores.iter().filter(|it| it.0.is_none()).count() {
+            return;
+        }
+        let others = self.ready.len() - preempted.len();
+        self.ready.truncate(others);
+        let wanted: SortedSet<u32> =
+            self.ready.iter().filter_map(|it| self.work.tasks[*it as usize].on).collect();
+        for (task, core) in preempted {
+            if wanted.contains(&(core as u32)) {
+                self.ready.push_back(task);
+            } else {
+                self.dispatch(task, core);
+            }
+        }
+    }
+
+    /// Runs a task on a core until its CPU burst or its time slice ends.
+    fn dispatch(&mut self, task: u32, core: usize) {
+        let time = self.remaining[task as usize].min(self.quantum);
+        self.remaining[task as usize] -= time;
+        let others = self.cores[core].1.is_some_and(|it| it != task);
+        let begin = self.now + if others { self.work.switch } else { 0 };
+        self.cores[core] = (Some((begin + time, task)), Some(task));
+        self.plan.runs.push(CpuBurst { task, core: core as u32, begin, end: begin + time });
     }
 
     fn choose(&mut self, core: u32) -> Option<u32> {

@@ -9,7 +9,7 @@ mod run;
 mod steps;
 mod values;
 
-use distlab_go::runtime::threads::Work;
+use distlab_go::runtime::threads::{Timing, Work};
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::errors::from_invalid;
 use pyo3::import_exception;
@@ -34,8 +34,13 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
 
 /// Schedules tasks on cores, and returns the schedule.
 #[pyfunction]
-fn schedule_tasks<'py>(py: Python<'py>, work: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+fn schedule_tasks<'py>(
+    py: Python<'py>,
+    work: &Bound<'py, PyAny>,
+    timing: &Bound<'py, PyAny>,
+) -> PyResult<Bound<'py, PyAny>> {
     let work: Work = from_python(work, None, "tasks")?;
-    let plan = py.detach(|| work.schedule()).map_err(|it| from_invalid(py, &it))?;
+    let timing: Timing = from_python(timing, None, "timing")?;
+    let plan = py.detach(|| work.schedule_with(&timing)).map_err(|it| from_invalid(py, &it))?;
     to_python(py, None, &plan)
 }
