@@ -1,4 +1,6 @@
 //! Execution of channel operations: send, receive, close and `select`.
+use std::collections::BTreeSet;
+
 use super::channel::{Channel, DISCARDED, Waiter};
 use super::foreign::FOREIGN;
 use super::goroutine::Waits;
@@ -181,6 +183,12 @@ impl Machine {
         let (receivers, senders) =
             (std::mem::take(&mut channel.receivers), std::mem::take(&mut channel.senders));
         let site = channel.site;
+        // A `select` with several cases on this channel completes only one: its first receive, if it has any.
+        let mut released = BTreeSet::new();
+        let [receivers, senders] = [receivers, senders].map(|mut waiters| {
+            waiters.retain(|it| released.insert(it.goroutine));
+            waiters
+        });
         // Go collects the waiters on a stack, so the last one is woken first.
         for sender in senders.into_iter().rev() {
             self.goroutines[sender.goroutine as usize].doomed = true;

@@ -173,7 +173,7 @@ impl Machine {
                 Waits::Mutex(_) | Waits::Reader(_) | Waits::Writer(_) | Waits::Group(_) | Waits::Once(_),
             ) => 0,
             Status::Waits(_) => 1,
-            Status::Ready => 0,
+            Status::Ready => u32::from(goroutine.doomed),
         };
         program.functions[frame.function as usize].line_at(frame.pc.saturating_sub(behind))
     }

@@ -285,7 +285,7 @@ impl Machine {
     }
 
     /// Ends the program with the recorded failure. Foreign goroutines cannot recover from a panic.
-    fn abort_foreign(&mut self) -> Stop {
+    pub(super) fn abort_foreign(&mut self) -> Stop {
         Stop::Aborts(Box::new(match self.trouble.take().expect("a failed instruction records its reason") {
             Failure::Panic(text, _) => Abort::Panic(text),
             Failure::Fatal(text) => Abort::Fatal(text),

@@ -33,7 +33,8 @@ pub(super) struct Goroutine {
     pub(super) holds: SmallVec<[Word; 2]>,
     /// The channels in whose wait queues it is blocked by a `select`.
     pub(super) lines: SmallVec<[Word; 2]>,
-    /// Whether a channel was closed while this goroutine was blocked sending on it.
+    /// Whether a channel was closed while this goroutine was blocked sending on it. If so, it panics when it
+    /// next runs.
     pub(super) doomed: bool,
     /// Remaining computation time after a preemption, in nanoseconds.
     pub(super) work: Time,

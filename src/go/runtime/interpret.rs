@@ -127,15 +127,28 @@ impl Machine {
         fuel: &mut Fuel,
         watch: &mut dyn FnMut() -> bool,
     ) -> Stop {
+        let mut send_failed = self.goroutines[me as usize].doomed;
+        if send_failed {
+            if STEPWISE && fuel.steps == 0 {
+                return Stop::Stepped; // the panic is a step of its own
+            }
+            self.goroutines[me as usize].doomed = false;
+            let Failed = self.panic("send on closed channel");
+        }
         let goroutine = &mut self.goroutines[me as usize];
         if goroutine.foreign.is_some() {
+            if send_failed {
+                return self.abort_foreign();
+            }
             return self.resume_foreign::<STEPWISE>(program, host, me, fuel);
         }
         let mut stack = std::mem::take(&mut goroutine.stack);
         let mut frames = std::mem::take(&mut goroutine.frames);
         let stop = loop {
-            // Without frames, the previous step ended while a panic was unwinding the stack.
-            let paused = if frames.is_empty() {
+            let paused = if std::mem::take(&mut send_failed) {
+                Paused::Failed(false)
+            } else if frames.is_empty() {
+                // The previous step ended while a panic was unwinding the stack.
                 Paused::Unwound
             } else {
                 self.interpret::<STEPWISE>(program, me, &mut stack, &mut frames, fuel)

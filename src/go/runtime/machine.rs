@@ -214,7 +214,7 @@ impl Machine {
         }
         let goroutine = &mut self.goroutines[me as usize];
         (goroutine.number, goroutine.status) = (self.births.len() as u32, Status::Ready);
-        (goroutine.clock, goroutine.place) = (clock, place);
+        (goroutine.clock, goroutine.place, goroutine.doomed) = (clock, place, false);
         enter(program, &mut goroutine.stack, &mut goroutine.frames, Frame { function, ..Frame::default() });
         goroutine.stack[..arguments.len()].copy_from_slice(arguments);
         self.heap.spend(2 + program.functions[function as usize].size() + goroutine.clock.words());

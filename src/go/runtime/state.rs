@@ -240,6 +240,10 @@ impl Machine {
         program: &Program,
         goroutine: &'a Goroutine,
     ) -> Option<(Instr, &'a [Word])> {
+        if goroutine.doomed {
+            // The instruction after the failed send is never reached.
+            return Some((Instr::Panic { value: 0 }, &[]));
+        }
         if let Some(foreign) = &goroutine.foreign {
             return foreign.pending_instr().map(|it| (it, &goroutine.stack[..]));
         }
