@@ -16,7 +16,7 @@ from ..cluster import Cluster
 from ..cluster.options import ClusterOptions, as_data
 from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import Tolerance
-from ..errors import ParameterError
+from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from .sizes import limited_names
 
@@ -32,6 +32,11 @@ MAX_BEHAVIORS = 100_000
 """The maximum number of traitor behaviors that ``every_lie`` enumerates."""
 
 Order = Literal["attack", "retreat"]
+
+Lies = Mapping[str, Mapping[Any, str | None] | Sequence[str]]
+"""The messages of each traitor: orders by receiver or by route, or in sequence."""
+
+ORDERS = ("attack", "retreat")
 
 
 @savable
@@ -85,10 +90,17 @@ class Generals(Cluster):
     order : {"attack", "retreat"}, optional
         The commander's order; random by default.
     traitors : int or list of str, optional
-        The names of the traitors, or their number, in which case they are chosen at random; by default ``rounds``.
-    lie : {"any", "flip", "split"}
+        The names of the traitors, or their number, in which case they are chosen at random; by default ``rounds``
+        of them, or the keys of a mapping ``lie``.
+    lie : {"any", "flip", "split"} or mapping
         The Byzantine behavior of the traitors. They send a random order (``"any"``), the opposite of the correct one
-        (``"flip"``), or attack to even-numbered generals and retreat to the cluster (``"split"``).
+        (``"flip"``), or attack to even-numbered generals and retreat to the others (``"split"``).
+
+        A mapping says what each traitor tells each lieutenant: ``{"g0": {"g1": "attack", "g2": "retreat"}}``. None
+        stands for no message. In place of a lieutenant, a route selects a single message: ``("g0", "g2", "g3", "g1")``
+        is what ``g3`` tells ``g1`` that ``g2`` has heard from ``g0``. Messages that are not listed are truthful, and a
+        traitorous commander's true order is ``order``, or attack. A traitor's entry may also be the list of all its
+        orders, as in :attr:`Verdict.lies`. With ``signed``, an order that a lieutenant has changed is not delivered.
     signed : bool
         Whether messages are signed: the algorithm SM(m), which works with any number of traitors up to ``rounds``.
     timeout : duration
@@ -118,6 +130,11 @@ class Generals(Cluster):
     >>> generals = dl.Generals(4, order="attack", traitors=["g3"], lie="flip").run()
     >>> generals.decisions, generals.metrics["sent"]
     ({'g1': 'attack', 'g2': 'attack'}, 9)
+
+    A commander that tells its lieutenants different things cannot split them:
+
+    >>> dl.Generals(4, lie={"g0": {"g1": "attack", "g2": "retreat", "g3": "attack"}}).run().decisions
+    {'g1': 'attack', 'g2': 'attack', 'g3': 'attack'}
     """
 
     _protocol = "generals"
@@ -141,7 +158,7 @@ class Generals(Cluster):
         rounds: int = 1,
         order: Order | None = None,
         traitors: int | Sequence[str] | None = None,
-        lie: Literal["any", "flip", "split"] = "any",
+        lie: Literal["any", "flip", "split"] | Lies = "any",
         signed: bool = False,
         timeout: Duration = "100ms",
         mutant: str | None = None,
@@ -158,18 +175,23 @@ class Generals(Cluster):
             raise ParameterError("rounds", rounds, allowed)
         if mutant is not None:
             units.choice(mutant, "mutant", self.mutants)
-        self._traitors = self._choose_traitors(names, rounds if traitors is None else traitors, options.get("seed", 0))
+        behavior, scripts = _behavior(lie, names, rounds)
+        if traitors is None:
+            traitors = list(lie) if isinstance(lie, Mapping) else rounds
+        self._traitors = self._choose_traitors(names, traitors, options.get("seed", 0))
+        if isinstance(lie, Mapping) and (self._anybody is not None or not lie.keys() <= set(self._traitors)):
+            raise ParameterError("traitors", traitors, f"None, or names that include those in lie: {', '.join(lie)}")
         self._config = {
             "generals": names,
             "rounds": rounds,
-            "order": None if order is None else units.choice(order, "order", ("attack", "retreat")),
+            "order": None if order is None else units.choice(order, "order", ORDERS),
             "traitors": self._traitors,
-            "lie": units.choice(lie, "lie", ("any", "flip", "split")),
+            "lie": behavior,
             "signed": units.flag(signed, "signed"),
             "wait": units.positive(timeout, "timeout"),
             "mutant": mutant,
         }
-        super().__init__(self._nodes(self._config, {}), **options)
+        super().__init__(self._nodes(self._config, scripts), **options)
 
     def _begin(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
         self._settings = settings
@@ -215,6 +237,22 @@ class Generals(Cluster):
     def decisions(self) -> dict[str, str | None]:
         """The decision of each loyal lieutenant: ``"attack"``, ``"retreat"``, or None if it has not decided yet."""
         return {name: self._decided(name) for name in self.nodes[1:] if name not in self._traitors}
+
+    def received(self, node: str) -> dict[tuple[str, ...], str]:
+        """Return the orders that a lieutenant has received, by their path from the commander; none if it is down.
+
+        An oral message that has timed out appears as ``"retreat"``. Of signed messages, only the first with each order
+        is kept.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Generals(4, order="attack", lie={"g3": {"g1": "retreat"}}).run().received("g1")
+        {('g0',): 'attack', ('g0', 'g2'): 'attack', ('g0', 'g3'): 'retreat'}
+        """
+        state, _ = self._world.state(self._known(node), {"state": {"generals": {"heard": True}}})
+        heard = {} if state is None else state["generals"]["heard"]
+        return {tuple(path): order for path, order in heard.items()}
 
     def _decided(self, node: str) -> str | None:
         decided = self.status(node).get("decided")
@@ -310,10 +348,9 @@ class Generals(Cluster):
         self, traitors: tuple[str, ...], message_counts: Mapping[str, int], config: dict[str, Any]
     ) -> Iterator[Verdict]:
         """Yield the outcome of every behavior of these traitors."""
-        both = ("attack", "retreat")
         loyal = self.nodes[0] not in traitors
-        for order in both if loyal else (None,):
-            for scripts in itertools.product(both, repeat=sum(message_counts[it] for it in traitors)):
+        for order in ORDERS if loyal else (None,):
+            for scripts in itertools.product(ORDERS, repeat=sum(message_counts[it] for it in traitors)):
                 rest, lies = iter(scripts), {}
                 for name in traitors:
                     lies[name] = list(itertools.islice(rest, message_counts[name]))
@@ -333,6 +370,47 @@ class Generals(Cluster):
         [6, 30, 120]
         """
         return [math.perm(len(self.nodes) - 1, it + 1) for it in range(self._config["rounds"] + 1)]
+
+
+def _behavior(lie: Any, names: list[str], rounds: int) -> tuple[Any, dict[str, list[str]]]:
+    """Return the simulator's setting for ``lie``, and the orders of the traitors whose messages are in sequence."""
+    if not isinstance(lie, Mapping):
+        return units.choice(lie, "lie", ("any", "flip", "split")), {}
+    routes: dict[tuple[str, ...], str | None] = {}
+    scripts: dict[str, list[str]] = {}
+    known = set(names)
+    for traitor, orders in lie.items():
+        parameter = f"lie[{traitor!r}]"
+        if traitor not in known:
+            raise ParameterError("lie", traitor, f"a general as each key: one of {', '.join(names[:20])}")
+        count = _messages_sent(len(names), rounds, traitor == names[0])
+        if isinstance(orders, Mapping):
+            for key, order in orders.items():
+                route = _route(key, traitor, names[0], known, rounds)
+                routes[route] = None if order is None else units.choice(order, f"{parameter}[{key!r}]", ORDERS)
+        elif isinstance(orders, Sequence) and not isinstance(orders, str):
+            if len(orders) != count:
+                raise ParameterError(parameter, orders, f"an order for each of the {count:,} messages that it sends")
+            scripts[traitor] = [units.choice(it, parameter, ORDERS) for it in orders]
+        else:
+            raise ParameterTypeError(parameter, orders, "a mapping of lieutenants to orders, or a list of orders")
+    return {"routes": [[list(route), order] for route, order in routes.items()]}, scripts
+
+
+def _route(key: Any, traitor: str, commander: str, names: set[str], rounds: int) -> tuple[str, ...]:
+    """Return the end of the routes that a key of ``lie[traitor]`` selects. A key that selects no message is refused."""
+    parameter = f"lie[{traitor!r}]"
+    if rounds == 0 and traitor != commander:
+        raise ParameterError(parameter, key, "no entry: with rounds=0, only the commander sends messages")
+    if not isinstance(key, tuple):
+        if key not in names or key in (commander, traitor):
+            raise ParameterError(parameter, key, f"a lieutenant other than {traitor}, or a route as a tuple")
+        return traitor, key
+    is_path = 2 <= len(key) <= rounds + 2 and len(names.intersection(key)) == len(key)
+    if not is_path or (key[0], key[-2]) != (commander, traitor):
+        allowed = f"a route of at most {rounds + 2} different generals, from {commander} to {traitor} and its receiver"
+        raise ParameterError(parameter, key, allowed)
+    return key
 
 
 def _has_too_many_messages(generals: int, rounds: int) -> bool:

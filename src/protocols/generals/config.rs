@@ -36,6 +36,10 @@ pub enum Lie {
     Split,
     /// These orders in sequence, and then `Retreat`.
     Said(Vec<Order>),
+    /// An order, or `None` for no message, by the end of a message's route. The route is the path of the order
+    /// followed by its receiver, so `[traitor, receiver]` matches all messages between the two. The longest
+    /// match applies, and a message without a match is sent unchanged.
+    Routes(Vec<(Vec<NodeId>, Option<Order>)>),
 }
 
 /// The configuration of a general.

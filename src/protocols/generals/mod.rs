@@ -187,7 +187,7 @@ impl Node {
         let config = self.config.clone();
         for (number, to) in config.generals.iter().enumerate().filter(|(_, to)| !path.contains(to)) {
             let sent = if config.traitors.contains(&cx.id) {
-                self.lie(cx, number, order, prefix.is_empty())
+                self.lie(cx, &path, number, order)
             } else {
                 Some(order)
             };
@@ -198,19 +198,28 @@ impl Node {
     }
 
     /// Returns the order that a traitor sends to the general with index `to`, or `None` if it sends nothing.
-    fn lie(&mut self, cx: &mut Cx<'_, Self>, to: usize, order: Order, is_commander: bool) -> Option<Order> {
+    /// `path` ends with the traitor.
+    fn lie(&mut self, cx: &mut Cx<'_, Self>, path: &[NodeId], to: usize, order: Order) -> Option<Order> {
         self.lies += 1;
         let sent = match &self.config.lie {
             Lie::Flip => order.opposite(),
             Lie::Split if to.is_multiple_of(2) => Order::Attack,
             Lie::Split => Order::Retreat,
             Lie::Said(all) => all.get(self.lies as usize - 1).copied().unwrap_or_default(),
+            Lie::Routes(routes) => {
+                let receiver = self.config.generals[to];
+                let matches = |route: &[NodeId]| {
+                    route.split_last().is_some_and(|(last, rest)| *last == receiver && path.ends_with(rest))
+                };
+                let longest = routes.iter().filter(|it| matches(&it.0)).max_by_key(|it| it.0.len());
+                longest.map_or(Some(order), |it| it.1)?
+            }
             Lie::Any if cx.choose(2) == 1 => Order::Attack,
             Lie::Any => Order::Retreat,
         };
         // A lieutenant cannot forge the commander's signature, so it withholds an order that it would have to
         // change.
-        (is_commander || !self.config.signed || sent == order).then_some(sent)
+        (path.len() == 1 || !self.config.signed || sent == order).then_some(sent)
     }
 
     /// Handles an oral message: stores and relays the order, and decides once all orders have arrived.
