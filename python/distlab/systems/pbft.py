@@ -21,7 +21,7 @@ from .store import StoreCluster, contents, machine_kind, machine_spec
 
 __all__ = ["Pbft"]
 
-PHASES = ("request", "pre_prepare", "prepare", "commit", "reply")
+PHASES = ("request", "pre_prepare", "prepare", "commit", "reply", "read_only", "read_reply")
 """The kinds of messages that a request needs in normal operation."""
 
 MAX_REPLICAS = 2_000
@@ -36,6 +36,13 @@ def lie_to_clients(cluster: Any) -> None:
 def lie_about_requests(cluster: Any) -> None:
     """Schedule a Byzantine fault in which the primary tampers with client requests."""
     cluster.at("100ms").lie("n0", slight=True, kind="pre_prepare")
+
+
+def delay_commits(cluster: Any) -> None:
+    """Make two replicas execute each request much later than the other two, and start reads and writes of one key."""
+    for node in ("n2", "n3"):
+        cluster.omit(node, receive=1, kind="commit")
+    cluster.workload(["ann", "bob"], rate=100, keys=1, reads=0.9, until="2s")
 
 
 class Pbft(StoreCluster):
@@ -66,6 +73,10 @@ class Pbft(StoreCluster):
         replicas in the list get the second request, and the others the first. With True the split is random, and the
         model checker tries every split. That primary is silent afterwards, so ``tolerance`` allows no further Byzantine
         faults, and does not require all replicas to catch up.
+    read_only_optimization : bool
+        Whether clients send reads directly to all replicas, which takes 2n messages and 2 message delays. A read
+        without a quorum of matching replies is then ordered like a write. To keep the history linearizable, clients
+        wait for a quorum of replies to every request, instead of f + 1.
     check_invariants : bool or list of str
         Whether to check the invariants after every step: SameRequests, OnlyAsked.
     mutant : str, optional
@@ -104,7 +115,8 @@ class Pbft(StoreCluster):
     _request_kinds = PHASES
     _breaking_point = Limit(("lie",), options={"nodes": 4}, weaker={"nodes": 3})
     _roles = ("primary",)
-    _kept = ("_client_config", "_servers")
+    _kept = ("_client_config", "_read_only_optimization", "_servers")
+    _read_only_optimization: bool = False
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
         heals="60s",
@@ -119,10 +131,12 @@ class Pbft(StoreCluster):
         "first_answer",
         "no_dedup",
         "forget_votes",
+        "read_from_few",
     )
     _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
         "first_answer": MutantScenario(begin=lie_to_clients, within=()),
         "trust_primary": MutantScenario(begin=lie_about_requests, within=()),
+        "read_from_few": MutantScenario({"read_only_optimization": True}, begin=delay_commits, within=()),
     }
 
     @aliases(two_faced="equivocate")
@@ -136,6 +150,7 @@ class Pbft(StoreCluster):
         retry: Duration | tuple[Duration, Duration] = "250ms",
         checkpoint: int = 20,
         equivocate: bool | Sequence[str] = False,
+        read_only_optimization: bool = False,
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
@@ -161,12 +176,16 @@ class Pbft(StoreCluster):
             "mutant": mutant,
         }
         self._servers, self._client_config = list(names), config
+        self._read_only_optimization = units.flag(read_only_optimization, "read_only_optimization")
         Cluster.__init__(self, {name: {"pbft": {"server": {"config": config}}} for name in names}, **options)
         # A quorum may now need every correct replica, so each lost message can cost a timeout.
         if equivocation is not None:
             self.tolerance = replace(self.tolerance, heals="10min", alike=(), liars=False)
         elif self.quorum > count - faulty:
             self.tolerance = replace(self.tolerance, heals="10min", liars=False)
+
+    def _new_client(self) -> dict[str, Any]:
+        return {**super()._new_client(), "read_only_optimization": self._read_only_optimization}
 
     @property
     def faulty(self) -> int:

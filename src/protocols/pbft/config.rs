@@ -88,4 +88,6 @@ pub enum Mutant {
     NoDedup,
     /// A replica discards its persisted votes when it restarts.
     ForgetVotes,
+    /// With the read-only optimization, a client accepts f + 1 matching replies to a read.
+    ReadFromFew,
 }

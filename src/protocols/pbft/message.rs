@@ -177,6 +177,22 @@ pub enum Msg {
         /// The state that the requester lacks.
         missed: Arc<Missed>,
     },
+    /// Client to all replicas: a read that is executed without being ordered.
+    ReadOnly {
+        /// The signed request.
+        request: Arc<Request>,
+    },
+    /// A replica's reply to `ReadOnly`.
+    ReadReply {
+        /// The client's lane.
+        lane: u32,
+        /// Sequence number of the operation on that lane.
+        seq: u64,
+        /// Sequence number of the last request that the replica has executed.
+        executed: u64,
+        /// The result of the read.
+        answer: Answer,
+    },
 }
 
 /// A timer.

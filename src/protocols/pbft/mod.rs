@@ -23,6 +23,13 @@
 //! A request takes 2n^2 - n + 1 messages and 5 message delays. A quorum is more than (n + f) / 2 replicas.
 //! That is 2f + 1 for n = 3f + 1, and can be more for a larger n.
 //!
+//! # The read-only optimization
+//! A client may send a read to all replicas, which answer from their current state (section 5.1): 2n messages
+//! and 2 message delays. It needs a quorum of matching replies, and otherwise has the read ordered like a
+//! write. Such clients also wait for a quorum of replies to every ordered request, instead of f + 1. Any two
+//! completed operations then share a correct replica, which keeps the history linearizable. So either all
+//! clients use the optimization, or none.
+//!
 //! # Deviations
 //! - Signatures are simulated; see `proof.rs`.
 //! - Before a replica starts a view change, it retransmits its messages once, in case they were lost.
@@ -30,7 +37,10 @@
 //!   disks.
 //! - A checkpoint copies and hashes the whole state, where the paper has copy-on-write and incremental digests. To bound the
 //!   cost per request, the interval between checkpoints grows with a large state: see `Config::interval`.
-//! - Reads are ordered like any other request; there is no read-only optimization.
+//! - Replies to a read-only request match only if their sequence numbers are equal too. Otherwise a value that
+//!   is written twice lets a lagging and a Byzantine replica confirm a write that no quorum has executed.
+//! - A read is ordered as soon as no quorum of replies can match, without waiting for the client's timeout.
+//! - There is no tentative execution: a replica executes only committed requests.
 mod checkpoints;
 mod client;
 mod config;

@@ -164,8 +164,10 @@ impl Replica {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
-        if let Msg::Request { request } = msg {
-            return self.on_request(cx, from, request);
+        match msg {
+            Msg::Request { request } => return self.on_request(cx, from, request),
+            Msg::ReadOnly { request } => return self.on_read_only(cx, &request),
+            _ => {}
         }
         if !self.config.replicas.contains(&from) || self.is_two_faced(cx.id) {
             return;
@@ -193,7 +195,7 @@ impl Replica {
             Msg::NewView { view } => self.on_new_view(cx, &view),
             Msg::Fetch { executed, stable, view } => self.on_fetch(cx, from, (executed, stable), view),
             Msg::Missed { missed } => self.on_missed(cx, &missed),
-            Msg::Request { .. } | Msg::Reply { .. } => {}
+            Msg::Request { .. } | Msg::Reply { .. } | Msg::ReadOnly { .. } | Msg::ReadReply { .. } => {}
         }
         self.update_timer(cx);
     }
@@ -305,6 +307,21 @@ impl Replica {
             cx.send(primary, Msg::Request { request });
         }
         self.update_timer(cx);
+    }
+
+    /// Answers a read from the current state, which contains only committed requests.
+    fn on_read_only(&self, cx: &mut Cx<'_, Node>, request: &Request) {
+        if !request.is_genuine() {
+            return cx.note("unauthenticated request", 0);
+        }
+        if let replicas::Effect::Op(op) = &request.command.effect
+            && !self.is_two_faced(cx.id)
+        {
+            let (session, answer) = (request.command.session, self.state.machine.query(op));
+            let (lane, seq, executed) = (session.lane, session.seq, self.executed);
+            // The reply waits for the disk, so that a restart cannot take this replica back to an older state.
+            cx.send(session.client, Msg::ReadReply { lane, seq, executed, answer });
+        }
     }
 
     pub(super) fn memory(&self) -> Memory {
