@@ -16,6 +16,9 @@
 //! time is known as soon as a heartbeat arrives. The detector is therefore implemented as a timeout that is
 //! recomputed at each heartbeat. It needs no polling and no floating-point state.
 //!
+//! As in Akka, the window starts with two estimated intervals, a quarter below and above the heartbeat
+//! interval. Without them, the first few intervals would often underestimate the deviation.
+//!
 //! Duplicated and reordered heartbeats are ignored. So is the interval that ends a suspicion, because one
 //! outage would otherwise inflate the timeout. Two such intervals in a row mean that the heartbeat rate has
 //! dropped. The detector then records the shorter one, and discards the older half of its window.
@@ -358,7 +361,7 @@ impl Node {
             Detector::Told { .. } => {}
             Detector::Timeout { timeout, .. } => cx.arm(Timer::Silence(from), Span::exactly(timeout)),
             Detector::Phi(phi) => {
-                let timeout = phi.timeout(self.record_beat(from, number, cx.now(), suspected, phi.window));
+                let timeout = phi.timeout(self.record_beat(from, number, cx.now(), suspected, &phi));
                 cx.arm(Timer::Silence(from), Span::exactly(timeout));
             }
         }
@@ -380,11 +383,16 @@ impl Node {
         number: u64,
         now: Reading,
         suspected: bool,
-        window: u32,
+        phi: &Phi,
     ) -> &Arrivals {
+        let Phi { every, window, .. } = *phi;
         let is_outage = suspected && !self.counts_pauses;
         let rhythm = self.rhythms.entry(from).or_default();
         if let Some(interval) = rhythm.record_beat(number, now, is_outage) {
+            if rhythm.arrivals.is_empty() {
+                rhythm.arrivals.add(every - every / 4, window);
+                rhythm.arrivals.add(every.saturating_add(every / 4), window);
+            }
             let older = rhythm.arrivals.len() as u32 / 2;
             rhythm.arrivals.add(interval, if is_outage { window.min(older + 1) } else { window });
             rhythm.counted += 1;

@@ -120,7 +120,8 @@ class Phi(_HeartbeatDetector):
 
     Phi is -log10 of the probability that the next heartbeat takes even longer than the current silence. At phi 8, that
     probability is one in a hundred million. It is computed from the mean and standard deviation of the recent
-    intervals.
+    intervals. As in Akka, a running detector starts with two estimated intervals, :attr:`first_intervals`, which stay
+    until the window is full.
 
     The interval that ends a suspicion is not recorded, because one outage would otherwise delay the detection of the
     next. Two such intervals in a row mean that heartbeats have become less frequent. The detector then records the
@@ -210,6 +211,23 @@ class Phi(_HeartbeatDetector):
         while (middle := (low + high) / 2) not in (low, high):
             low, high = (middle, high) if _phi_after(middle) < threshold else (low, middle)
         return middle
+
+    @property
+    def first_intervals(self) -> tuple[float, float]:
+        """The two estimated intervals with which a running detector starts, in seconds: the heartbeat's, +-25 %.
+
+        :meth:`phi` and :meth:`timeout` use exactly the intervals that they are given, or these two if there are none.
+        To get the values of a running detector, put these two first.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> detector = dl.Phi(8, heartbeat="1s")
+        >>> detector.first_intervals, round(detector.timeout([*detector.first_intervals, "1s"]), 3)
+        ((0.75, 1.25), 2.146)
+        """
+        every = self.to_data()["phi"]["every"]
+        return units.seconds(every - every // 4), units.seconds(every + every // 4)
 
     def _summary(self, intervals: Iterable[Duration]) -> tuple[float, float]:
         """Return the mean and standard deviation of the recent intervals, in seconds."""

@@ -46,9 +46,10 @@ def phi(given: Any, expect: Any) -> None:
     for interval in [1.0, *intervals]:
         beats.run_for(interval).inject("n1", "n0", {"heartbeats": {"heartbeat": {"beat": {"number": 0}}}})
     last = beats.now
-    beats.run_for(at / 1_000 + 1)
+    timeout = detector.timeout([*detector.first_intervals, *intervals])
+    beats.run_for(timeout + 1)
     found = beats.quality().suspicions
-    assert found["start"][found["observer"] == "n0"][-1] - last == pytest.approx(detector.timeout(intervals), abs=2e-8)
+    assert found["start"][found["observer"] == "n0"][-1] - last == pytest.approx(timeout, abs=2e-8)
 
 
 def phi_deviations(given: Any, expect: Any) -> None:
