@@ -124,7 +124,7 @@ class DetectingCluster(Cluster):
         A suspicion is a mistake (a false positive) if the node was up when it began, even if it was paused or
         partitioned away. A report of :class:`distlab.PerfectDetector` is never a mistake, but may arrive after the node
         has restarted. The comparison uses the trace, so the cluster needs at least ``trace="summary"``, which is the
-        default.
+        default. A SWIM member that has left counts neither as an observer nor as a subject.
 
         Returns
         -------
@@ -139,18 +139,19 @@ class DetectingCluster(Cluster):
         >>> import distlab as dl
         >>> beats = dl.Heartbeats(5, heartbeat="1s", detector=dl.Phi(8), seed=1)
         >>> beats.at("10.25s").crash("n0").run(until="60s").quality()
-        <Quality: detection after 1.31 s, 0 mistakes, right 99.6 % of the time, 3.4 messages/s per node>
+        <Quality: detection after 1.32 s, 0 mistakes, right 99.6 % of the time, 3.4 messages/s per node>
         """
         trace = self._recorded("suspicions")
         replay = _Replay(list(map(str, trace.columns["names"])), self.nodes, self._is_told)
-        for time, kind, label, node, number in _relevant_events(trace.columns, (self._suspects, "trusts")):
+        labels = (self._suspects, "trusts", "leaves", "rejoins")
+        for time, kind, label, node, number in _relevant_events(trace.columns, labels):
             replay.move_to(time)
             replay.note(kind if kind != "note" else label, node, number, self._suspects)
         replay.move_to(self.now)
         return replay.quality(self.metrics["sent"])
 
 
-def _relevant_events(columns: Mapping[str, Any], labels: tuple[str, str]) -> Any:
+def _relevant_events(columns: Mapping[str, Any], labels: tuple[str, ...]) -> Any:
     """Yield the crashes, starts and changes of suspicion in a trace, as (time, kind, label, node, id of the note)."""
     kinds, words = list(map(str, columns["kinds"])), list(map(str, columns["labels"]))
     kind, label = np.asarray(columns["kind"]), np.asarray(columns["label"])
@@ -171,6 +172,7 @@ class _Replay:
         self.names, self.nodes, self.is_perfect = names, [self.numbers[it] for it in nodes], is_perfect
         self.now = 0.0
         self.up = np.ones(count, bool)
+        self.in_group = np.ones(count, bool)
         self.crashed = np.full(count, np.nan)
         self.suspects = np.zeros((count, count), bool)
         self.watched, self.wrong = np.zeros((count, count)), np.zeros((count, count))
@@ -189,13 +191,14 @@ class _Replay:
     def accumulate(self, observers: int | slice, subjects: int | slice) -> None:
         """Add the time since their last change to the totals of some pairs: one pair, one row or one column."""
         pairs = observers, subjects
-        passed = (self.now - self.since[pairs]) * self.up[observers]
+        counts = self.up[observers] & self.in_group[observers] & self.in_group[subjects]
+        passed = (self.now - self.since[pairs]) * counts
         self.watched[pairs] += passed
         self.wrong[pairs] += passed * (self.suspects[pairs] == self.up[subjects])
         self.since[pairs] = self.now
 
     def note(self, what: str, node: int, subject: int, suspects: str) -> None:
-        if what in ("crash", "start"):
+        if what in ("crash", "start", "leaves", "rejoins"):
             self.accumulate(node, slice(None))
             self.accumulate(slice(None), node)
         if what == "crash":
@@ -204,7 +207,7 @@ class _Replay:
             self.downs.append(self.open_downs[node])
             self.undetected -= {(node, subject) for subject in range(len(self.names))}
             self.miss(self.undetected_of(node))  # an earlier crash was never detected
-            for observer in np.flatnonzero(self.up).tolist():
+            for observer in np.flatnonzero(self.up & self.in_group & self.in_group[node]).tolist():
                 if self.suspects[observer, node]:
                     self.detections.setdefault((observer, node), []).append(0.0)  # it was already suspected
                 else:
@@ -212,15 +215,26 @@ class _Replay:
             for other in np.flatnonzero(self.suspects[node]).tolist():
                 self.end(node, other)
         elif what == "start":
-            self.up[node] = True
+            self.up[node] = self.in_group[node] = True
             if not self.is_perfect:
                 self.miss(self.undetected_of(node))
             if down := self.open_downs.pop(node, None):
                 down[2] = self.now
+        elif what == "leaves":
+            self.leave(node)
+        elif what == "rejoins":
+            self.in_group[node] = True
         elif what == suspects:
             self.begin(node, subject)
         else:
             self.end(node, subject)
+
+    def leave(self, node: int) -> None:
+        """End the suspicions by and of a node that leaves the group."""
+        self.in_group[node] = False
+        self.undetected -= {(node, subject) for subject in range(len(self.names))}
+        for pair in [it for it in self.open if node in it]:
+            self.end(*pair)
 
     def undetected_of(self, subject: int) -> set[tuple[int, int]]:
         return self.undetected.intersection((observer, subject) for observer in range(len(self.names)))
@@ -232,7 +246,7 @@ class _Replay:
             self.missed[pair] = self.missed.get(pair, 0) + 1
 
     def begin(self, observer: int, subject: int) -> None:
-        if self.suspects[observer, subject]:
+        if self.suspects[observer, subject] or not (self.in_group[observer] and self.in_group[subject]):
             return
         self.accumulate(observer, subject)
         self.suspects[observer, subject] = True

@@ -32,7 +32,7 @@ class Swim(DetectingCluster):
 
     In each protocol period, a member pings one other member. If no ack arrives in time, it asks a few helpers to ping
     that member indirectly. Without an ack by the end of the period, the member is suspected. It is declared dead unless
-    it refutes the suspicion in time.
+    it refutes the suspicion in time. Members can :meth:`join` and :meth:`leave`.
 
     Parameters
     ----------
@@ -44,14 +44,15 @@ class Swim(DetectingCluster):
         The time that a member waits for an ack before it probes indirectly; by default a third of ``heartbeat``. It
         should exceed one round trip, and the rest of the period should exceed two.
     helpers : int, optional
-        The number of members asked to probe indirectly; by default 3, or fewer in a smaller group.
+        The number of members asked to probe indirectly; by default 3, or fewer if fewer are considered alive.
     targets : {"round robin", "random"}
         The choice of probe targets: all members in turn, in a new random order each round, or a random member.
     alpha, beta : float
         The minimum suspicion timeout is ``alpha * max(1, log10(n))`` periods for n members. Without confirmations from
         other members, the timeout is ``beta`` times as long.
     confirmations : int
-        The number of confirmations at which the suspicion timeout reaches its minimum.
+        The number of confirmations at which the suspicion timeout reaches its minimum. In a group that is too
+        small to provide them all, the minimum applies from the start.
     max_health_multiplier : int
         The limit of Lifeguard's local health multiplier. A member that misses acks may be slow itself, so it stretches
         its periods and timeouts by a factor of up to ``max_health_multiplier + 1``. 0 disables this.
@@ -83,10 +84,10 @@ class Swim(DetectingCluster):
     suspicions to end.
 
     ``message_counts()`` has ``ping`` and ``ack`` for direct probes, and ``ping_req``, ``ping_for`` and ``ack_for`` for
-    indirect ones.
+    indirect ones. ``push_pull`` and ``push_pull_reply`` carry whole member lists, and ``leave`` announces a leave.
 
     See Das, Gupta and Motivala, *SWIM* (2002). The parameters ``alpha``, ``beta``, ``confirmations`` and
-    ``max_health_multiplier`` come from Lifeguard (2017).
+    ``max_health_multiplier`` come from Lifeguard (2017). Joining and leaving follow HashiCorp's memberlist.
 
     Examples
     --------
@@ -114,8 +115,8 @@ class Swim(DetectingCluster):
             {"nodes": 5},
             Plan(
                 [
-                    *((2, {"isolate": {"node": "n1"}}), (6, "heal")),
-                    *((12, {"crash": {"node": "n1"}}), (12.5, {"recover": {"node": "n1"}})),
+                    *((1, {"isolate": {"node": "n1"}}), (4, "heal")),
+                    *((9, {"crash": {"node": "n1"}}), (9.5, {"recover": {"node": "n1"}})),
                 ]
             ),
             within=(),
@@ -157,8 +158,8 @@ class Swim(DetectingCluster):
         wait = max(period // 3, 1) if timeout is None else units.positive(timeout, "timeout")
         if wait >= period:
             raise ParameterError("timeout", timeout, f"shorter than heartbeat ({units.seconds(period):g} s)")
-        helper_count = min(3, most) if helpers is None else units.count(helpers, "helpers", least=0)
-        if helper_count > most:
+        helper_count = 3 if helpers is None else units.count(helpers, "helpers", least=0)
+        if helpers is not None and helper_count > most:
             raise ParameterError("helpers", helpers, f"at most {most}: all members except the prober and its target")
         # The logarithm is rounded so that all platforms get the same timeout.
         least = period * _factor(alpha, "alpha") * max(1.0, round(math.log10(len(names)), 9))
@@ -184,44 +185,58 @@ class Swim(DetectingCluster):
         config, count = self._config, len(self._config["members"])
         allow_recovery(self, config["period"] * (3 * config["revive"] * (config["patience"] + 1) + count))
         # A probe fails if the direct path (two messages) and each indirect path (four messages) all lose one.
-        failing = (1 - (1 - loss) ** 2) * (1 - (1 - loss) ** 4) ** config["helpers"]
+        failing = (1 - (1 - loss) ** 2) * (1 - (1 - loss) ** 4) ** min(config["helpers"], max(count - 2, 0))
         if count * failing > 0.1:
             narrow(self, idle=())
 
     def members(self, node: str) -> dict[str, tuple[str, tuple[int, int]]]:
-        """Return the member list of ``node``; an empty dict if it is down.
+        """Return the member list of ``node``; an empty dict if it is down or has left.
 
         Returns
         -------
         dict of str to (str, (int, int))
-            For each other member, its status (``"alive"``, ``"suspect"`` or ``"dead"``) and its incarnation: the number
-            of its starts, and of its refutations since the last start. An update with a higher incarnation overrides
-            all earlier ones. Within one incarnation, "dead" overrides "suspect", which overrides "alive".
+            For each other member, its status (``"alive"``, ``"suspect"``, ``"dead"`` or ``"left"``) and its
+            incarnation: the number of its starts, and of its refutations and rejoins since the last start. An update
+            with a higher incarnation overrides all earlier ones. Within one incarnation, each status overrides those
+            listed before it.
         """
         state, _ = self._world.state(self._known(node), {"state": {"swim": {"members": True}}})
-        known = {} if state is None else state["swim"]["members"]
+        known = {} if state is None or self._has_left(node) else state["swim"]["members"]
         return {name: (it["standing"], tuple(it["incarnation"])) for name, it in known.items()}
+
+    def _has_left(self, node: str) -> bool:
+        return self.up(node) and self.status(node).get("role") == "left"
 
     @property
     def suspicion_timeouts(self) -> tuple[float, ...]:
         """The suspicion timeout in seconds, for 0, 1, 2, ... confirmations.
+
+        If the group is too small to provide all confirmations, this is only the shortest timeout.
 
         Examples
         --------
         >>> import distlab as dl
         >>> [round(it, 3) for it in dl.Swim(10).suspicion_timeouts]
         [30.0, 17.5, 10.188, 5.0]
+        >>> dl.Swim(3).suspicion_timeouts
+        (5.0,)
         """
-        return tuple(map(units.seconds, self._config["suspicion"]))
+        timeouts = tuple(map(units.seconds, self._config["suspicion"]))
+        confirmers = sum(not self._has_left(it) for it in self.nodes) - 2
+        return timeouts if confirmers >= len(timeouts) - 1 else timeouts[-1:]
 
     @journaled
     def join(self, name: str) -> Self:
-        """Add a member. It starts with the list of the initial members, and announces itself in its pings.
+        """Add a member, or bring back one that has left.
+
+        A new member starts with the list of the initial members or, if one of those is down or has left, of the running
+        members. It learns the rest of the group by exchanging lists with one of them (push-pull), as a member also does
+        after a restart.
 
         Raises
         ------
         ParameterError
-            If the name is taken. A member that has crashed rejoins by itself when it restarts.
+            If a member with that name has not left. A member that has crashed rejoins by itself when it restarts.
 
         Examples
         --------
@@ -229,10 +244,47 @@ class Swim(DetectingCluster):
         >>> swim = dl.Swim(5, seed=1).join("late").run(until="10s")
         >>> all("late" in swim.members(name) for name in swim.nodes if name != "late")
         True
+        >>> swim.join("later").run_for("1s").members("later")["late"]
+        ('alive', (1, 0))
         """
         if units.name(name, "name", "the name of a member") in self._world.names:
-            raise ParameterError("name", name, "a name that is not in use")
-        self._join({name: {"swim": {"config": self._config}}})
+            if not self._has_left(name):
+                raise ParameterError("name", name, "a name that is not in use, or that of a member that has left")
+            self.call(name, {"swim": "rejoin"})
+            return self
+        contacts = self._config["members"]
+        if not all(map(self._is_running, contacts)):
+            contacts = list(filter(self._is_running, self.nodes)) or contacts
+        self._join({name: {"swim": {"config": {**self._config, "members": contacts}}}})
+        return self
+
+    def _is_running(self, node: str) -> bool:
+        return self.up(node) and not self._has_left(node)
+
+    @journaled
+    def leave(self, name: str) -> Self:
+        """Make a member leave the group, so that the others list it as ``"left"`` instead of suspecting it.
+
+        As soon as the cluster runs, the member tells a few others, and stops probing. It answers pings with the same
+        update until you stop it with :meth:`crash`. It joins again through :meth:`join`, or when it restarts.
+
+        Raises
+        ------
+        ParameterError
+            If the member is down, or has already left.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> swim = dl.Swim(5, seed=1).leave("n3").run(until="10s")
+        >>> swim.members("n0")["n3"]
+        ('left', (1, 0))
+        >>> swim.join("n3").run(until="20s").members("n0")["n3"]
+        ('alive', (1, 1))
+        """
+        if not self._is_running(self._known(units.name(name, "name", "the name of a member"))):
+            raise ParameterError("name", name, "a member that is up and has not left")
+        self.call(name, {"swim": "leave"})
         return self
 
 

@@ -17,7 +17,7 @@ pub enum Targets {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The initial members. A node that is not in this list announces itself and joins.
+    /// The members that this node knows when it starts. A node that is not in this list announces itself and joins.
     pub members: Vec<NodeId>,
     /// The protocol period: the interval between probes, in nanoseconds.
     pub period: Time,

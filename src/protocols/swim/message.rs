@@ -12,7 +12,7 @@ impl Incarnation {
     pub const FIRST: Self = Self(1, 0);
 }
 
-/// The status of a member. Within one incarnation, `Dead` overrides `Suspect`, which overrides `Alive`.
+/// The status of a member. Within one incarnation, each status overrides those declared before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[serde(rename = "Standing")]
@@ -24,6 +24,15 @@ pub enum MemberStatus {
     Suspect,
     /// The member did not refute a suspicion in time.
     Dead,
+    /// The member has announced that it leaves the group.
+    Left,
+}
+
+impl MemberStatus {
+    /// Returns `true` for a member that is no longer probed in turn.
+    pub(super) fn is_gone(self) -> bool {
+        self >= Self::Dead
+    }
 }
 
 /// A membership update.
@@ -40,7 +49,7 @@ pub struct MemberUpdate {
     pub by: NodeId,
 }
 
-/// A message between members. Every message carries piggybacked updates.
+/// A message between members. Every probe and acknowledgment carries piggybacked updates.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
@@ -85,6 +94,21 @@ pub enum Msg {
         /// Piggybacked updates.
         news: Vec<MemberUpdate>,
     },
+    /// The sender's member list, and a request for the receiver's.
+    PushPull {
+        /// An update for each member, including the sender.
+        members: Vec<MemberUpdate>,
+    },
+    /// The response to `PushPull`.
+    PushPullReply {
+        /// An update for each member, including the sender.
+        members: Vec<MemberUpdate>,
+    },
+    /// The sender has left the group.
+    Leave {
+        /// The update that says so.
+        news: Vec<MemberUpdate>,
+    },
 }
 
 impl Msg {
@@ -95,9 +119,21 @@ impl Msg {
             | Self::Ack { news, .. }
             | Self::PingReq { news, .. }
             | Self::PingFor { news, .. }
-            | Self::AckFor { news, .. } => news,
+            | Self::AckFor { news, .. }
+            | Self::Leave { news } => news,
+            Self::PushPull { .. } | Self::PushPullReply { .. } => &[],
         }
     }
+}
+
+/// A request to a member from outside the system.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Call {
+    /// Leaves the group. It has no effect on a member that has already left.
+    Leave,
+    /// Joins the group again. It has no effect on a member that has not left.
+    Rejoin,
 }
 
 /// A timer.

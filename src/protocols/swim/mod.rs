@@ -3,7 +3,8 @@
 //!
 //! Follows Das, Gupta and Motivala, *SWIM: Scalable Weakly-consistent Infection-style Process Group
 //! Membership Protocol* (2002); Dadgar, Phillips and Currey, *Lifeguard: Local Health Awareness for More
-//! Accurate Failure Detection* (2017); and the notes, section 2.4.
+//! Accurate Failure Detection* (2017); and the notes, section 2.4. Joining and leaving follow HashiCorp's
+//! memberlist; see `membership.rs`.
 //!
 //! # Invariants
 //! 1. *NobodyAhead*: no member stores a higher incarnation for another member than that member's own.
@@ -23,13 +24,16 @@
 //!  alive           --no ack, direct or indirect [end_probe]--> suspect
 //!  suspect         --no refutation in time [on_suspicion]--> dead
 //!  suspect or dead --the member refutes with a higher incarnation [refute]--> alive
+//!  any             --the member announces that it leaves [leave]--> left
+//!  left            --the member joins again, or restarts [rejoin, on_start]--> alive
 //! ```
 //! With n members up, a period takes 2n messages. Probing a crashed member with k helpers takes 1 + 2k.
 //!
 //! # Lifeguard
 //! - Local health: a member that misses acks may itself be at fault, so it lengthens its periods and timeouts
 //!   until acks arrive again.
-//! - Dynamic suspicion timeout: the timeout shrinks as more members confirm the suspicion.
+//! - Dynamic suspicion timeout: the timeout shrinks as more members confirm the suspicion. As in memberlist,
+//!   the shortest timeout applies if the group is too small to provide all confirmations.
 //! - Buddy system: every message to a suspected member tells it of the suspicion.
 //!
 //! # Deviations
@@ -39,8 +43,14 @@
 //!   other dead forever.
 //! - A member's first round starts at a random position, so that the rounds of different members are not
 //!   synchronized.
+//! - Unlike in memberlist, the periodic exchange of member lists starts only once a member has joined or left,
+//!   so a fixed group sends only the messages of the paper. The lists travel as ordinary messages, not over TCP.
+//! - Entries of members that are dead or have left are never removed.
+//! - The suspicion timeouts and the number of times that an update is piggybacked are configured, and do not
+//!   grow when members join.
 mod config;
 mod invariants;
+mod membership;
 mod message;
 mod updates;
 
@@ -54,9 +64,9 @@ pub use self::MemberStatus as Standing;
 pub use self::MemberUpdate as Rumour;
 pub use config::{Config, Mutant, Targets};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, Ghost, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
+use distlab_sim::{Cx, Ghost, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
 pub use invariants::{INVARIANTS, Monitor};
-pub use message::{Incarnation, MemberStatus, MemberUpdate, Msg, Timer};
+pub use message::{Call, Incarnation, MemberStatus, MemberUpdate, Msg, Timer};
 use smallvec::SmallVec;
 
 /// A member. All fields except `config` are volatile; the disk stores the number of starts.
@@ -71,7 +81,7 @@ pub struct Node {
     /// The member list: an entry for each other member.
     #[serde(default)]
     pub members: SortedMap<NodeId, MemberEntry>,
-    /// The members that are suspect or dead.
+    /// The members that are suspect or dead, or have left.
     #[serde(default)]
     unwell: SortedSet<NodeId>,
     /// The updates to disseminate: for each member, the number of times that its entry has been piggybacked.
@@ -90,6 +100,12 @@ pub struct Node {
     /// not alive.
     #[serde(default)]
     left_alone: u32,
+    /// Whether this member has joined or restarted, and has not received a member list since.
+    #[serde(default)]
+    joining: bool,
+    /// Whether this member has left the group.
+    #[serde(default)]
+    left: bool,
     /// Ghost state for the invariants: the entries of `members` that the last handler changed; `None` if that is not known.
     #[serde(skip)]
     changed: Ghost<Option<SmallVec<[NodeId; 4]>>>,
@@ -123,7 +139,7 @@ struct Probe {
 impl Protocol for Node {
     type Msg = Msg;
     type Timer = Timer;
-    type Call = ();
+    type Call = Call;
     type Reply = ();
     type Disk = Whole<u32>;
     type Monitor = Monitor;
@@ -138,6 +154,7 @@ impl Protocol for Node {
         self.members = others.map(|it| (*it, first.clone())).collect();
         if lives > 1 || !self.config.members.contains(&cx.id) {
             self.news.insert(cx.id, 0);
+            self.joining = true;
         }
         self.begin_round(cx);
         let begun = self.round.len() as u32;
@@ -154,6 +171,9 @@ impl Protocol for Node {
             Msg::Ping { number, .. } => {
                 let news = self.piggyback(cx.id, from);
                 cx.send(from, Msg::Ack { number, news });
+                if !self.members.contains_key(&from) && !self.left {
+                    self.push_pull(cx, from);
+                }
             }
             Msg::PingReq { number, target, .. } => {
                 let news = self.piggyback(cx.id, target);
@@ -173,7 +193,23 @@ impl Protocol for Node {
                     self.misses = self.misses.saturating_sub(1);
                 }
             }
+            Msg::PushPull { members } => self.on_push_pull(cx, from, members),
+            Msg::PushPullReply { members } => {
+                self.merge(cx, members);
+                self.joining = false;
+            }
+            Msg::Leave { .. } => {}
         }
+    }
+
+    fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
+        *self.changed = Some(SmallVec::new());
+        match call {
+            Call::Leave if !self.left => self.leave(cx),
+            Call::Rejoin if self.left => self.rejoin(cx),
+            Call::Leave | Call::Rejoin => {}
+        }
+        cx.reply(op, ());
     }
 
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
@@ -189,11 +225,15 @@ impl Protocol for Node {
     }
 
     fn status(&self, _: &Whole<u32>) -> Status {
-        let dead = self.count(MemberStatus::Dead);
+        if self.left {
+            return vec![("role", "left".into())];
+        }
+        let (dead, left) = (self.count(MemberStatus::Dead), self.count(MemberStatus::Left));
         let facts = [
             ("alive", self.members.len() - self.unwell.len()),
-            ("suspected", self.unwell.len() - dead),
+            ("suspected", self.unwell.len() - dead - left),
             ("dead", dead),
+            ("left", left),
             ("misses", self.misses as usize),
         ];
         facts.into_iter().map(|(name, it)| (name, (it as i64).into())).collect()
@@ -213,6 +253,8 @@ impl Node {
             probe: Probe::default(),
             misses: 0,
             left_alone: 0,
+            joining: false,
+            left: false,
             changed: Ghost(None),
         }
     }
@@ -225,9 +267,18 @@ impl Node {
         self.members.get(&node).is_some_and(|it| it.standing == standing)
     }
 
-    /// Iterates over the other members that are not considered dead.
+    fn is_gone(&self, node: NodeId) -> bool {
+        self.members.get(&node).is_some_and(|it| it.standing.is_gone())
+    }
+
+    /// Iterates over the other members that are considered alive.
+    fn alive(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.members.iter().filter(|(_, it)| it.standing == MemberStatus::Alive).map(|(node, _)| *node)
+    }
+
+    /// Iterates over the other members that are considered alive or suspect.
     fn others(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.members.iter().filter(|(_, it)| it.standing != MemberStatus::Dead).map(|(node, _)| *node)
+        self.members.iter().filter(|(_, it)| !it.standing.is_gone()).map(|(node, _)| *node)
     }
 
     /// Scales a duration by the local health multiplier.
@@ -239,6 +290,7 @@ impl Node {
     fn begin_period(&mut self, cx: &mut Cx<'_, Self>) {
         cx.arm(Timer::Period, self.scaled(self.config.period));
         self.probe_dead_member(cx);
+        self.push_pull_if_due(cx);
         let Some(target) = self.next_target(cx) else { return };
         self.probe = Probe { number: self.probe.number.wrapping_add(1), unanswered: Some(target) };
         let news = self.piggyback(cx.id, target);
@@ -248,12 +300,13 @@ impl Node {
 
     fn next_target(&mut self, cx: &mut Cx<'_, Self>) -> Option<NodeId> {
         if self.config.targets == Targets::Random {
-            let at = cx.choose((self.members.len() - self.count(MemberStatus::Dead)) as u32) as usize;
+            let gone = self.unwell.iter().filter(|it| self.is_gone(**it)).count();
+            let at = cx.choose((self.members.len() - gone) as u32) as usize;
             return self.others().nth(at);
         }
         for _ in 0..2 {
             while let Some(next) = self.round.pop() {
-                if self.unwell.is_empty() || !self.is(next, MemberStatus::Dead) {
+                if self.unwell.is_empty() || !self.is_gone(next) {
                     return Some(next);
                 }
             }
@@ -262,7 +315,7 @@ impl Node {
         None
     }
 
-    /// Starts a round with all members that are not dead, in a new random order.
+    /// Starts a round with all members that are alive or suspect, in a new random order.
     fn begin_round(&mut self, cx: &mut Cx<'_, Self>) {
         self.round = self.others().collect();
         shuffle(cx, &mut self.round, usize::MAX);
@@ -270,7 +323,7 @@ impl Node {
 
     fn probe_indirectly(&mut self, cx: &mut Cx<'_, Self>) {
         let Some(target) = self.probe.unanswered else { return };
-        let mut helpers: Vec<NodeId> = self.others().filter(|it| *it != target).collect();
+        let mut helpers: Vec<NodeId> = self.alive().filter(|it| *it != target).collect();
         shuffle(cx, &mut helpers, self.config.helpers as usize);
         helpers.truncate(self.config.helpers as usize);
         for helper in helpers {
@@ -284,7 +337,7 @@ impl Node {
         let Some(target) = self.probe.unanswered.take() else { return };
         cx.note("no answer", target.0.into());
         self.misses = (self.misses + 1).min(self.config.patience);
-        let Some(known) = self.members.get(&target).filter(|it| it.standing != MemberStatus::Dead) else {
+        let Some(known) = self.members.get(&target).filter(|it| !it.standing.is_gone()) else {
             return;
         };
         let (incarnation, standing) = (known.incarnation, MemberStatus::Suspect);

@@ -42,13 +42,14 @@ impl Node {
                 let soonest = self.config.suspicion.last().copied().unwrap_or(0);
                 cx.arm(Timer::Suspicion(about), Span::exactly(soonest));
             }
-            MemberStatus::Dead => self.mark_dead(cx, about),
+            MemberStatus::Dead => self.mark_gone(cx, about, "declares dead"),
+            MemberStatus::Left => self.mark_gone(cx, about, "learns of a leave"),
         }
     }
 
-    fn mark_dead(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
+    fn mark_gone(&mut self, cx: &mut Cx<'_, Self>, node: NodeId, label: &'static str) {
         self.unwell.insert(node);
-        cx.note("declares dead", node.0.into());
+        cx.note(label, node.0.into());
         cx.disarm(Timer::Suspicion(node));
     }
 
@@ -69,13 +70,16 @@ impl Node {
     }
 
     /// Handles the expiry of the timeout for `enough` confirmations. Declares the suspect dead if it has that
-    /// many, and otherwise waits for the next longer timeout.
+    /// many, or if the group is too small to provide all confirmations. Otherwise waits for the next longer
+    /// timeout.
     pub(super) fn on_suspicion(&mut self, cx: &mut Cx<'_, Self>, node: NodeId) {
+        // The suspect is one of the others, and cannot confirm.
+        let is_small_group = self.others().nth(self.config.max_confirmations()).is_none();
         let Some(known) = self.members.get_mut(&node).filter(|it| it.standing == MemberStatus::Suspect)
         else {
             return;
         };
-        if known.accusers.len() as u32 > known.enough {
+        if is_small_group || known.accusers.len() as u32 > known.enough {
             return self.declare_dead(cx, node);
         }
         known.enough -= 1;
@@ -94,7 +98,7 @@ impl Node {
     /// higher incarnation.
     fn refute(&mut self, cx: &mut Cx<'_, Self>, claimed: Incarnation, standing: MemberStatus) {
         let own = self.incarnation;
-        if standing == MemberStatus::Alive || claimed.0 > own.0 {
+        if standing == MemberStatus::Alive || claimed.0 > own.0 || self.left {
             return;
         }
         if claimed < own {
@@ -113,9 +117,13 @@ impl Node {
     }
 
     /// Returns the updates to piggyback on a message: first any suspicion of the receiver itself, then the
-    /// updates sent least often.
+    /// updates sent least often. A member that has left reports only that.
     pub(super) fn piggyback(&mut self, id: NodeId, to: NodeId) -> Vec<MemberUpdate> {
         let mut updates = Vec::new();
+        if self.left {
+            updates.extend(self.rumour(id, id));
+            return updates;
+        }
         if self.unwell.contains(&to) {
             updates.extend(self.rumour(id, to));
         }
@@ -140,13 +148,13 @@ impl Node {
         updates
     }
 
-    /// Returns the update that describes a member's current entry, or this member as alive.
-    fn rumour(&self, id: NodeId, about: NodeId) -> Option<MemberUpdate> {
+    /// Returns the update that describes a member's current entry, or this member's own status.
+    pub(super) fn rumour(&self, id: NodeId, about: NodeId) -> Option<MemberUpdate> {
         if about == id {
             return Some(MemberUpdate {
                 about,
                 incarnation: self.incarnation,
-                standing: MemberStatus::Alive,
+                standing: if self.left { MemberStatus::Left } else { MemberStatus::Alive },
                 by: id,
             });
         }

@@ -108,6 +108,7 @@ FOUND_BY = {
         "first_answer": "linearizable",
         "no_dedup": "linearizable",
         "forget_votes": "SameRequests",
+        "read_from_few": "linearizable",
     },
 }
 
@@ -227,7 +228,7 @@ def test_a_reordered_heartbeat_is_ignored():
     beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8, pause="1s"), network=DELAY)
     beats.fates("n0", "n1", [*["ok"] * 4, "1001ms"]).at("30.5s").crash("n0")
     (found,) = beats.run(until="60s").quality().suspicions["start"]
-    intervals = ["1s"] * 4 + ["2s"] + ["1s"] * 24
+    intervals = ["0.75s", "1.25s"] + ["1s"] * 4 + ["2s"] + ["1s"] * 24
     assert found == pytest.approx(30.001 + dl.Phi(8, pause="1s").timeout(intervals), abs=1e-3)
 
 
@@ -256,7 +257,7 @@ def test_two_outages_in_a_row_count_as_the_shorter_one():
     beats.fates("n0", "n1", [*["ok"] * 10, *["lost"] * 2, "ok", *["lost"] * 100, *["ok"] * 20, *["lost"] * 99])
     found = beats.run(until="150s").quality().suspicions
     last = found["start"][found["observer"] == "n1"][-1]
-    assert last - 133.001 == pytest.approx(dl.Phi(8).timeout(["1s"] * 5 + ["3s"] + ["1s"] * 19), abs=1e-3)
+    assert last - 133.001 == pytest.approx(dl.Phi(8).timeout(["1s"] * 6 + ["3s"] + ["1s"] * 19), abs=1e-3)
 
 
 def test_an_acceptable_pause_causes_no_suspicion():
@@ -282,11 +283,18 @@ def test_phi_is_not_the_usual_approximation():
 
 
 def test_phi_has_a_timeout_before_the_first_interval():
-    """The mean starts as the heartbeat interval and the deviation as a quarter of it; later the 0.1 s floor applies."""
-    for crash, last, timeout in ((0, 0, 1 + 5.612 * 0.25), (0.5, 0.001, 1 + 5.612 * 0.25), (1.5, 1.001, 1.5612)):
+    """The mean starts as the heartbeat interval and the deviation as a quarter of it, as two samples in the window."""
+    for crash, last, samples in ((0, 0, 2), (0.5, 0.001, 2), (1.5, 1.001, 3), (6.5, 6.001, 8)):
+        timeout = 1 + 5.612 * 0.25 * math.sqrt(2 / samples)
         beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8), network=DELAY)
         (suspected,) = beats.at(crash).crash("n0").run(until="20s").quality().suspicions["start"]
         assert suspected == pytest.approx(last + timeout, abs=0.0015)
+
+
+def test_phi_is_not_eager_to_suspect_after_the_first_few_heartbeats():
+    network = dl.Network(latency=("0ms", "500ms"))
+    runs = (dl.Heartbeats(2, detector=dl.Phi(8), network=network, seed=seed).run(until="10s") for seed in range(200))
+    assert sum(it.metrics["notes"].get("suspects", 0) for it in runs) <= 1
 
 
 def test_phi_is_set_up_as_documented():
@@ -363,9 +371,11 @@ def test_the_sides_of_a_healed_partition_rejoin():
     assert all(standings(swim, name) == {"alive"} for name in swim.nodes)
 
 
-@pytest.mark.parametrize(("members", "lasts"), [(2, 30), (3, 17.5), (4, 10.188)])
-def test_the_suspicion_timeout_depends_on_the_possible_confirmations(members, lasts):
-    swim = dl.Swim(members, network=DELAY, seed=3, patience=0).at("5.5s").crash("n0").run(until="80s")
+@pytest.mark.parametrize(("members", "lasts"), [(2, 5), (3, 5), (4, 5), (5, 5)])
+def test_a_suspicion_does_not_wait_for_more_confirmations_than_the_group_can_provide(members, lasts):
+    swim = dl.Swim(members, network=DELAY, seed=3, patience=0)
+    assert len(swim.suspicion_timeouts) == (4 if members == 5 else 1)
+    swim.at("5.5s").crash("n0").run(until="80s")
     times = {label: [row["time"] for row in swim.trace.rows("note", label)] for label in ("suspects", "declares dead")}
     assert min(times["declares dead"]) - min(times["suspects"]) == pytest.approx(lasts, abs=0.003)
 
