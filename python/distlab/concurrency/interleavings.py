@@ -23,7 +23,7 @@ _MAX_SHOWN_STEPS = 40
 """The maximum number of steps that the text of an interleaving shows."""
 
 _WITHOUT_STEPS = {0: "the program has already ended", 1: "the only step is the return of the main function"}
-"""The reason why a program has nothing to check, by its number of steps."""
+"""Maps a program's number of steps to the reason why exploring it is vacuous."""
 
 
 @savable

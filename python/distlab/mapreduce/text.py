@@ -1,6 +1,6 @@
 """Converts input files to text: decompression, encodings, and the rejection of files that are not text.
 
-UTF-8 and UTF-16 are recognized by the package's text reader. As in mrjob, gzip and bzip2 files are decompressed, and a
+UTF-8 and UTF-16 are recognized by the package's text reader. Gzip, bzip2 and xz files are decompressed. As in mrjob, a
 line that is not valid UTF-8 is read as Latin-1. A file that cannot be read is rejected here, before any function is
 called, so ``skip_bad_records`` cannot hide it.
 """

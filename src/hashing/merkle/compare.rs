@@ -220,7 +220,7 @@ enum Presence {
     Both { differ: bool },
 }
 
-/// Merges two sorted buckets, and calls `each` for every key with the buckets that contain it.
+/// Walks two sorted buckets in key order. Calls `each` with every key and its [`Presence`] in the two.
 fn merge<'a>(
     a: impl Iterator<Item = (&'a Location, &'a Pair)>,
     b: impl Iterator<Item = (&'a Location, &'a Pair)>,

@@ -70,7 +70,7 @@ type Decoded = (Arc<str>, Arc<[Json]>);
 pub struct Decoder(Option<Arc<(Codec, Bytes, Decoded)>>);
 
 impl Decoder {
-    /// Returns the same as [`read_request`].
+    /// Decodes a request. Reuses the cached result if only the call number differs from the last request.
     pub fn read(&mut self, codec: Codec, bytes: &Bytes) -> Result<Decoded, DecodeError> {
         if let Some((last_codec, last_bytes, decoded)) = self.0.as_deref()
             && *last_codec == codec

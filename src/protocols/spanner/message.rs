@@ -241,7 +241,7 @@ pub enum Timer {
     Raft(u32, raft::Timer),
     /// A TrueTime timer.
     Time(truetime::Timer),
-    /// A timestamp that the group is waiting for may have passed.
+    /// Checks whether the timestamp that the group with this number is waiting for has passed.
     Passed(u32),
     /// The group's leader advances the safe time.
     Promise(u32),

@@ -174,7 +174,7 @@ pub const fn locking(deadlock: Deadlock) -> Control {
 pub const DETECT: Deadlock = Deadlock::Detect { victim: Victim::Youngest };
 pub const TIMEOUT: Deadlock = Deadlock::Timeout { after: Span { min: 30 * MS, max: 60 * MS } };
 
-/// All concurrency control schemes.
+/// The concurrency control schemes that provide isolation, in several configurations.
 pub const CONTROLS: [Control; 9] = [
     graph(Policy::All, 2 * MS),
     graph(Policy::Validator, 0),

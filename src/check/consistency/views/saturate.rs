@@ -250,7 +250,8 @@ pub(super) fn take_segment<'p>(entries: &Entries, rest: &mut &'p [Forced], segme
     segment_pairs
 }
 
-/// Returns the session, link and forced edges among `ops`, as pairs of indices into it.
+/// Returns the ordering constraints among `ops`, as pairs of indices into `ops`: session order, the
+/// dependencies in `links`, and the forced orders in `pairs`.
 pub(super) fn edges_within(run: &Run<'_>, links: &[u32], ops: &[u32], pairs: &[Forced]) -> Vec<(u32, u32)> {
     let mut sorted: Vec<(u32, u32)> = ops.iter().copied().zip(0..).collect();
     sorted.sort_unstable();
