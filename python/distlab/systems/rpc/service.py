@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dis
 import inspect
 import json
 import math
@@ -10,7 +9,7 @@ import re
 import threading
 from collections.abc import Callable, Generator, Mapping, Sequence
 from functools import lru_cache
-from types import CodeType
+from types import BuiltinFunctionType, FunctionType, MethodType
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -20,6 +19,7 @@ from ..._aliases import aliases
 from ..._core import nanoseconds
 from ...errors import CallFailed, ParameterTypeError
 from ...units import Duration
+from .mutable import assigned_attributes
 
 __all__ = ["Question", "Service", "attributes", "methods", "plain", "refuse_async", "state_of"]
 
@@ -52,7 +52,7 @@ class Service:
 
     Arguments and results are None, bool, int, float, str, and lists and dicts with string keys of these. Methods whose
     names begin with an underscore cannot be called. If a method raises an exception, its changes are undone, and the
-    caller gets the message of the exception.
+    caller gets the message of the exception. JSON writes 2.0 as ``2``, so with that codec it arrives as an int.
 
     A generator method can call other services: ``reply = yield self.call("Bank.pay", 5)``. If such a nested call fails,
     :class:`distlab.CallFailed` is raised at the ``yield``. The method is re-executed from its start with each reply,
@@ -173,7 +173,7 @@ def state_of(kind: type | None, changed: dict[str, Any]) -> dict[str, Any]:
     """Return the ``changed`` attributes of a service, and the class attributes that its methods may assign."""
     if kind is None:
         return changed
-    assigned = _assigned(kind)
+    assigned = assigned_attributes(kind)
     own = [it for it in reversed(kind.__mro__) if it not in (Service, object)]
     names = [name for it in own for name in vars(it) if not name.startswith("__")]
     of_class = {name: inspect.getattr_static(kind, name) for name in names if assigned is None or name in assigned}
@@ -205,6 +205,7 @@ class _ReadTracker(threading.local):
 
 _tracker = _ReadTracker()
 _IMMUTABLE = (type(None), bool, int, float, str, bytes)
+_ROUTINES = (FunctionType, MethodType, BuiltinFunctionType)  # inspect.isroutine differs between versions of Python
 
 
 def _run_tracked(service: Service, run: Callable[[], Any]) -> tuple[Any, bool]:
@@ -221,7 +222,7 @@ def _run_tracked(service: Service, run: Callable[[], Any]) -> tuple[Any, bool]:
 @lru_cache(maxsize=256)
 def _tracking_subclass(kind: Any) -> Any:
     """Return a subclass of ``kind`` that records reads of mutable attributes."""
-    changing = _assigned(kind)
+    changing = assigned_attributes(kind)
 
     def read(self: Service, name: str) -> Any:
         if name.startswith("__") and name != "__dict__":
@@ -231,55 +232,12 @@ def _tracking_subclass(kind: Any) -> Any:
         except AttributeError:
             _tracker.uses = True  # a missing attribute may be added later
             raise
-        if not inspect.isroutine(value) and (changing is None or name in changing or type(value) not in _IMMUTABLE):
+        if type(value) not in _ROUTINES and (changing is None or name in changing or type(value) not in _IMMUTABLE):
             _tracker.uses = True
         return value
 
     names = {"__getattribute__": read, "__module__": kind.__module__, "__qualname__": kind.__qualname__}
     return type(kind.__name__, (kind,), names)
-
-
-@lru_cache(maxsize=256)
-def _assigned(kind: type) -> set[str] | None:
-    """Return the names of the attributes that the methods of a class assign, or None if they cannot be determined."""
-    members = [it for base in kind.__mro__ if base not in (Service, object) for it in vars(base).items()]
-    if any(isinstance(it, property) for _, it in members):
-        return None
-    functions = [it for name, it in members if inspect.isfunction(it) and name != "__init__"]
-    if any(_self_escapes(inspect.unwrap(it).__code__) for it in functions):
-        return None
-    codes = [it.__code__ for outer in functions for it in {outer, inspect.unwrap(outer)}]
-    found: set[str] = set()
-    for code in codes:  # the list grows by the nested functions
-        if {"setattr", "delattr", "vars", "__dict__", "__setattr__"} & set(code.co_names):
-            return None
-        found |= {it.argval for it in dis.get_instructions(code) if it.opname in ("STORE_ATTR", "DELETE_ATTR")}
-        codes += [it for it in code.co_consts if inspect.iscode(it)]
-    return found
-
-
-_SAFE = ("type", "isinstance", "print", "repr", "str")
-
-
-def _self_escapes(code: CodeType, own: str = "") -> bool:
-    """Return whether ``self`` escapes to code that may mutate it. ``own`` is its name in the enclosing method."""
-    own = own or next(iter(code.co_varnames[: code.co_argcount]), "")
-    if not own:
-        return True  # self is part of *args
-    shared = own in code.co_cellvars + code.co_freevars
-    loads = ("LOAD_DEREF",) if shared else ("LOAD_FAST", "STORE_FAST_LOAD_FAST")
-    skipped = ("CACHE", "COPY", "EXTENDED_ARG", "NOP", "PUSH_NULL")
-    steps = [it for it in dis.get_instructions(code) if it.opname not in skipped]
-    for before, it, after in zip([None, *steps], steps, steps[1:], strict=False):
-        loaded = it.argval if isinstance(it.argval, tuple) else (it.argval,)  # some instructions load two variables
-        if not it.opname.startswith(loads) or own not in loaded:
-            continue
-        is_used = loaded[-1] == own and after.opname.endswith(("_ATTR", "_METHOD"))
-        is_safe = before is not None and before.opname == "LOAD_GLOBAL" and before.argval in _SAFE
-        if own in loaded[:-1] or not (is_used or is_safe):
-            return True
-    inner = [it for it in code.co_consts if inspect.iscode(it) and own in it.co_freevars]
-    return any(_self_escapes(it, own) for it in inner)
 
 
 def plain(value: Any, parameter: str, depth: int = 0) -> Any:

@@ -1,0 +1,126 @@
+"""Finds the attributes of a service that its methods may assign.
+
+The result decides which methods wait for each other, so it must be the same in every version of Python and in every
+process. It therefore rests on two facts that the source text fixes: the names that a function mentions, and those of
+them that it assigns as attributes. It never depends on the order or the shape of instructions. The facts are read from
+code objects, because a class that was pickled, or typed at a prompt, has no source text.
+"""
+
+from __future__ import annotations
+
+import dis
+import inspect
+import os
+import sys
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from dataclasses import is_dataclass
+from functools import cached_property, lru_cache, partial, partialmethod
+from pathlib import Path
+from types import CodeType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+__all__ = ["assigned_attributes"]
+
+_DYNAMIC = frozenset(
+    ("setattr", "delattr", "vars", "__dict__", "__setattr__", "__delattr__", "__getattribute__", "exec", "eval")
+)
+"""The names with which code can assign an attribute whose name it computes."""
+
+_NOT_METHODS = ("__init__", "__annotate__", "__annotate_func__")
+"""The functions of a service's class that no call executes. Python 3.14 generates the last two from annotations."""
+
+_LIBRARY_FOLDERS = ("<frozen ", *(f"{it}{os.sep}" for it in (Path(inspect.__file__).parent, Path(__file__).parents[2])))
+"""The prefixes of the file names of Python's own modules and of distlab's."""
+
+
+@lru_cache(maxsize=256)
+def assigned_attributes(service: type) -> frozenset[str] | None:
+    """Return the names of the attributes that a service's methods may assign or delete, or None if any may be.
+
+    This includes assignments in the functions that the methods refer to, directly or through others. Libraries are
+    assumed to assign none: their code differs between versions.
+    """
+    members = [it for base in service.__mro__ for it in vars(base).items()]
+    packages = {base.__module__.partition(".")[0] for base in service.__mro__} - {"distlab", *sys.stdlib_module_names}
+    if any(isinstance(it, property) for _, it in members):
+        return None
+    found: set[str] = set()
+    for mentioned, assigned in _reachable([it for name, it in members if name not in _NOT_METHODS], packages):
+        if mentioned & _DYNAMIC:
+            return None
+        found |= assigned
+    return frozenset(found)
+
+
+def _names(code: CodeType) -> tuple[frozenset[str], frozenset[str]]:
+    """Return the globals and attributes that code mentions, and the attributes that it assigns or deletes.
+
+    Nested functions count, whether or not Python inlines them. ``co_names`` would include some unreachable code.
+    """
+    mentioned, assigned, todo = set(), set(), [code]
+    while todo:
+        for it in dis.get_instructions(todo.pop()):
+            if isinstance(it.argval, CodeType):
+                todo.append(it.argval)
+            elif it.opcode in dis.hasname:
+                mentioned.add(it.argval)
+            if it.opname in ("STORE_ATTR", "DELETE_ATTR"):
+                assigned.add(it.argval)
+    return frozenset(mentioned), frozenset(assigned)
+
+
+def _is_library(function: FunctionType, packages: set[str]) -> bool:
+    """Return whether a function belongs to Python or to an installed package that is not one of ``packages``."""
+    if str(function.__globals__.get("__name__")).partition(".")[0] in packages:
+        return False
+    file = function.__code__.co_filename
+    return file.startswith(_LIBRARY_FOLDERS) or "site-packages" in file or "dist-packages" in file
+
+
+def _reachable(members: Iterable[Any], packages: set[str]) -> Iterator[tuple[frozenset[str], frozenset[str]]]:
+    """Yield :func:`_names` of each of the user's functions that is among ``members``, or that these refer to."""
+    todo: list[tuple[Any, frozenset[str]]] = [(it, frozenset()) for it in members]
+    seen: dict[tuple[int, frozenset[str]], Any] = {}  # keeps the values alive, so that no id is reused
+    while todo:
+        value, names = todo.pop()
+        is_function = isinstance(value, FunctionType)
+        if (key := (id(value), frozenset() if is_function else names)) in seen:
+            continue
+        seen[key] = value
+        if not is_function:
+            todo += [(it, names) for it in _parts(value, names)]
+            continue
+        referred = [*(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()]
+        for cell in value.__closure__ or ():
+            with suppress(ValueError):  # the variable is not assigned yet
+                referred.append(cell.cell_contents)
+        names = frozenset()
+        if not _is_library(value, packages):
+            names, assigned = _names(value.__code__)
+            yield names, assigned
+            referred += [value.__globals__.get(name) for name in names]
+        todo += [(it, names) for it in referred]
+
+
+def _parts(value: Any, names: frozenset[str]) -> Iterable[Any]:
+    """Return the parts of a value that a function can call if it mentions only these ``names``."""
+    if isinstance(value, MethodType | staticmethod | classmethod):
+        return [value.__func__]
+    if isinstance(value, partial | partialmethod):
+        return [value.func, *value.args, *value.keywords.values()]
+    if isinstance(value, cached_property):
+        return [value.func]
+    if isinstance(value, property):
+        return [value.fget, value.fset, value.fdel]
+    if isinstance(value, dict | list | tuple | set | frozenset):
+        return [it for it in (value.values() if isinstance(value, dict) else value) if callable(it)]
+    if isinstance(value, ModuleType):
+        is_standard = value.__name__.partition(".")[0] in sys.stdlib_module_names
+        return [] if is_standard else [vars(value).get(name) for name in names]
+    if type(value).__module__ == "builtins" and not isinstance(value, type) and not hasattr(value, "__dict__"):
+        return []
+    implicit = ["__call__", "__enter__", "__exit__", "__wrapped__"]
+    if isinstance(value, type):
+        implicit.append("__post_init__" if is_dataclass(value) else "__init__")  # not the code that Python generates
+    return [inspect.getattr_static(value, name, None) for name in (*names, *implicit)]
