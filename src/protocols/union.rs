@@ -161,6 +161,25 @@ macro_rules! protocols {
                 match self { $(Self::$Variant(it) =>
                     cx.lift_through(disk::$module, wrap::$module, |cx| it.on_down(cx, node, incarnation)),)* }
             }
+            fn on_kill(&self, cx: &mut Cx<'_, Self>) {
+                match self { $(Self::$Variant(node) => cx.lift_through(disk::$module, wrap::$module, |cx| node.on_kill(cx)),)* }
+            }
+            fn on_message_after_kill(&self, cx: &mut Cx<'_, Self>, from: NodeId, msg: &AnyMsg) {
+                match (self, msg) {
+                    $((Self::$Variant(node), AnyMsg::$Variant(msg)) =>
+                        cx.lift_through(disk::$module, wrap::$module, |cx| node.on_message_after_kill(cx, from, msg)),)*
+                    _ => {}
+                }
+            }
+            fn is_background_timer(&self, timer: &AnyTimer) -> bool {
+                match (self, timer) {
+                    $((Self::$Variant(node), AnyTimer::$Variant(timer)) => node.is_background_timer(timer),)*
+                    _ => false,
+                }
+            }
+            fn is_background_message(msg: &AnyMsg) -> bool {
+                match msg { $(AnyMsg::$Variant(msg) => $module::Node::is_background_message(msg),)* }
+            }
             fn edited(&mut self, disk: &AnyDisk) {
                 match (self, disk) {
                     $((Self::$Variant(node), AnyDisk::$Variant(disk)) => node.edited(disk),)*

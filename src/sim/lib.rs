@@ -25,6 +25,7 @@ mod operation;
 mod pair_set;
 mod protocol;
 mod queue;
+mod random_duration;
 mod rng;
 pub mod sorted;
 mod timers;
@@ -61,6 +62,7 @@ pub use protocol::{
     Order, Part, Protocol, Reading, Span, Status, Step, StepKind, Storage, Time, TimeEstimate, View, Whole,
     Work,
 };
+pub use random_duration::RandomDuration;
 pub use rng::{Probability, Purpose, Rng};
 pub use sorted::{SharedMap, SortedMap, SortedSet};
 pub use trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};

@@ -27,7 +27,7 @@ pub struct Node<P: Protocol> {
     pub(super) state: Option<P>,
     pub(super) content: P::Disk,
     /// The initial state, which every restart begins with.
-    spawned: P,
+    pub(super) spawned: P,
     pub(super) name: String,
 }
 
@@ -40,6 +40,9 @@ pub(super) struct Machine<P: Protocol> {
     pub(super) paused: bool,
     /// Whether the node has crashed and not yet recovered.
     pub(super) down: bool,
+    /// Whether the node is down because only its process was killed. Its operating system then still runs.
+    #[serde(default)]
+    pub(super) killed: bool,
     /// The number of times that the node has started.
     pub(super) incarnation: u32,
     pub(super) clock: Clock,
@@ -116,6 +119,7 @@ impl<P: Protocol> Node<P> {
             incarnation: 0,
             first_start: None,
             down: false,
+            killed: false,
             paused: false,
             waiting: VecDeque::new(),
             resumed: (0, 0),

@@ -11,10 +11,12 @@ use std::hash::Hash;
 use distlab_data::{Deserialize, Serialize};
 use serde::de::DeserializeOwned;
 
+use super::distribution::Distribution;
 use super::ghost::When;
 use super::json::Json;
 use super::lie;
 use super::operation::{Operation, Outcome, Request};
+use super::random_duration::RandomDuration;
 use super::value::Value;
 
 /// The trait bound for all state, messages, timers and requests. Such values can be cloned (to fork a run),
@@ -195,6 +197,12 @@ pub trait Protocol: Data {
     /// Called when a [watched](Cx::watch) node has crashed. `incarnation` is the incarnation that crashed,
     /// numbered as in [`Cx::boots`].
     fn on_down(&mut self, _cx: &mut Cx<'_, Self>, _node: NodeId, _incarnation: u32) {}
+    /// Acts as the operating system when the node's process is killed without a power loss, for example by
+    /// closing its connections. It may send messages, but must not write to the disk, and arms no timer.
+    fn on_kill(&self, _cx: &mut Cx<'_, Self>) {}
+    /// Acts as the operating system when `msg` arrives for a killed process, for example by refusing a
+    /// connection. `self` is the node's initial state, and the limits of [`on_kill`](Self::on_kill) apply.
+    fn on_message_after_kill(&self, _cx: &mut Cx<'_, Self>, _from: NodeId, _msg: &Self::Msg) {}
 
     /// Called after [`World::edit`](crate::World::edit) has changed the state or the disk, so that the node
     /// can recompute derived state.
@@ -208,6 +216,17 @@ pub trait Protocol: Data {
     /// Returns `true` if the node may [watch](Cx::watch) other nodes. The model checker then tracks
     /// incarnation numbers.
     fn watches(&self) -> bool {
+        false
+    }
+    /// Returns `true` if `timer` drives background activity: endless work that no operation waits for, such as
+    /// keep-alive probes on an idle connection. It fires as time passes, but a run without a deadline does not
+    /// wait for it, and the model checker ignores it.
+    fn is_background_timer(&self, _timer: &Self::Timer) -> bool {
+        false
+    }
+    /// Returns `true` if a run may end with `msg` in flight when only
+    /// [background timers](Self::is_background_timer) are armed. This must include the messages that they cause.
+    fn is_background_message(_msg: &Self::Msg) -> bool {
         false
     }
     /// Returns `true` if the handlers call user-supplied code, such as Python functions, which may raise an
@@ -406,6 +425,10 @@ pub trait Backend<P: Protocol> {
     }
     /// Resolves a nondeterministic choice and returns the result.
     fn choose(&mut self, choice: Choice) -> u32;
+    /// Samples a duration (see [`Cx::draw`]). A backend without time returns all durations.
+    fn draw(&mut self, _duration: &RandomDuration) -> Span {
+        Span { min: 0, max: Distribution::LONGEST }
+    }
     /// Returns `true` if all writes so far are durable.
     fn durable(&self) -> bool;
     /// Returns the node's incarnation number (see [`Cx::boots`]).
@@ -524,6 +547,11 @@ impl<'a, P: Protocol> Cx<'a, P> {
             1_000_000.. => true,
             _ => self.backend.choose(Choice::Chance(per_million)) == 1,
         }
+    }
+    /// Returns a span with which to [arm](Self::arm) a timer for a random duration. The simulator returns one
+    /// sample, and the model checker a span of all durations.
+    pub fn draw(&mut self, duration: &RandomDuration) -> Span {
+        self.backend.draw(duration)
     }
     /// Returns the persistent state, including writes that are not yet durable.
     pub fn disk(&self) -> &P::Disk {
@@ -668,6 +696,9 @@ impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend
     forward_effect!(disarm, Disarm(timer: Q::Timer));
     fn choose(&mut self, choice: Choice) -> u32 {
         self.outer.choose(choice)
+    }
+    fn draw(&mut self, duration: &RandomDuration) -> Span {
+        self.outer.draw(duration)
     }
     fn durable(&self) -> bool {
         self.outer.durable()

@@ -72,6 +72,9 @@ pub struct Queue<T> {
     free: Vec<u32>,
     numbers: u64,
     len: usize,
+    /// The slab index at which [`find_slot`](Self::find_slot) starts. Setting it to the last result makes a repeated
+    /// search take constant time.
+    pub(crate) search_from: usize,
 }
 
 /// The serialized form of a [`Queue`].
@@ -111,6 +114,7 @@ impl<T> Default for Queue<T> {
             free: Vec::new(),
             numbers: 1,
             len: 0,
+            search_from: 0,
         }
     }
 }
@@ -164,6 +168,18 @@ impl<T> Queue<T> {
     /// Returns the time of the earliest event.
     pub fn next_at(&self) -> Option<Time> {
         self.front.keys().first().map(|&it| time_of(it))
+    }
+
+    /// Returns the earliest event.
+    #[inline]
+    pub(crate) fn peek(&self) -> Option<&T> {
+        self.front.keys().first().map(|&it| self.event(it))
+    }
+
+    /// Returns the slab index of any event for which `matches` is true. Takes O(n) time.
+    pub(crate) fn find_slot(&self, matches: impl Fn(&T) -> bool) -> Option<usize> {
+        let start = self.search_from.min(self.slab.len());
+        (start..self.slab.len()).chain(0..start).find(|&slot| self.slab[slot].as_ref().is_some_and(&matches))
     }
 
     /// Removes the earliest event, and returns it with its time and sequence number.

@@ -143,6 +143,11 @@ impl<T: Ord + Clone> Timers<T> {
         slot.needs_entry()
     }
 
+    /// Returns the deadline of a timer in world time, or `None` if it is not armed.
+    pub(crate) fn deadline(&self, name: &T) -> Option<Time> {
+        self.slots.get(name).filter(|it| it.due.is_some()).map(|it| it.at)
+    }
+
     /// Arms a timer for a task that completes at world time `at`. Returns `true` if the caller must add an
     /// entry to the event queue.
     pub fn arm_for_work(&mut self, name: T, at: Time, number: u64) -> bool {

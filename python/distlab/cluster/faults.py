@@ -167,7 +167,8 @@ class FaultVerbs:
             The node to crash.
         lose_unsynced : bool
             Whether the machine loses power. If False, only the process is killed (``kill -9``), and the operating
-            system still completes its writes, unless the machine loses power before that.
+            system still completes its writes, unless the machine loses power before that. It also closes the
+            process's TCP connections, and refuses new ones.
         torn : bool
             Whether the first lost write may remain in part (a torn write).
         corrupt : bool

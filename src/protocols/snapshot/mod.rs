@@ -268,6 +268,11 @@ impl<P: Protocol> Snapshot<P> {
     }
 }
 
+/// Wraps an effect of the operating system of a killed process, whose recorder is gone.
+fn unrecorded<P: Protocol>(effect: Effect<P>) -> Option<Effect<Snapshot<P>>> {
+    Some(effect.map(Msg::App, |timer| timer, |reply| reply, |write| write))
+}
+
 impl<P: Protocol> Protocol for Snapshot<P> {
     type Msg = Msg<P>;
     type Timer = P::Timer;
@@ -305,6 +310,20 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     }
     fn on_down(&mut self, cx: &mut Cx<'_, Self>, node: NodeId, incarnation: u32) {
         self.step(cx, |inner, cx| inner.on_down(cx, node, incarnation));
+    }
+    fn on_kill(&self, cx: &mut Cx<'_, Self>) {
+        cx.lift_through(|disk| disk, unrecorded, |cx| self.inner.on_kill(cx));
+    }
+    fn on_message_after_kill(&self, cx: &mut Cx<'_, Self>, from: NodeId, msg: &Msg<P>) {
+        if let Msg::App(msg) | Msg::Red((msg, ..)) = msg {
+            cx.lift_through(|disk| disk, unrecorded, |cx| self.inner.on_message_after_kill(cx, from, msg));
+        }
+    }
+    fn is_background_timer(&self, timer: &P::Timer) -> bool {
+        self.inner.is_background_timer(timer)
+    }
+    fn is_background_message(msg: &Msg<P>) -> bool {
+        matches!(msg, Msg::App(msg) | Msg::Red((msg, ..)) if P::is_background_message(msg))
     }
     fn edited(&mut self, disk: &P::Disk) {
         self.inner.edited(disk);

@@ -105,6 +105,21 @@ impl Host {
         self.with(socket, |connection, at| connection.close(cx, at));
     }
 
+    /// Closes all connections, as the operating system does when their process is killed.
+    pub(crate) fn on_kill(&self, cx: &mut Cx<'_, Node>) {
+        let mut host = self.clone();
+        for (socket, _) in self.connections.iter().filter(|(_, it)| it.state != State::Closed) {
+            host.close(cx, *socket);
+        }
+    }
+
+    /// Answers a segment for a killed process with a RST.
+    pub(crate) fn on_segment_after_kill(cx: &mut Cx<'_, Node>, from: NodeId, (kind, segment): &Msg) {
+        if !kind.is_reset() {
+            refuse(cx, Socket { peer: from, port: segment.port }, *kind, segment);
+        }
+    }
+
     /// Enables or disables keep-alive probes for a connection.
     pub fn set_keep_alive(&mut self, cx: &mut Cx<'_, Node>, socket: Socket, enabled: bool) {
         self.with(socket, |connection, at| connection.set_keep_alive(cx, at, enabled));

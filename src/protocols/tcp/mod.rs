@@ -107,6 +107,14 @@ impl Protocol for Node {
         self.program.advance(&mut self.host, cx);
     }
 
+    fn on_kill(&self, cx: &mut Cx<'_, Self>) {
+        self.host.on_kill(cx);
+    }
+
+    fn on_message_after_kill(&self, cx: &mut Cx<'_, Self>, from: NodeId, msg: &Msg) {
+        Host::on_segment_after_kill(cx, from, msg);
+    }
+
     fn status(&self, (): &()) -> Status {
         let count = |it: u64| Value::Int(i64::try_from(it).unwrap_or(i64::MAX));
         let connection = self.host.connections().values().next_back();

@@ -55,6 +55,18 @@ fn builtin(effect: Effect<AnyNode>) -> Option<Effect<Actor>> {
     Some(effect.map(Msg::Ours, Timer::Ours, Reply::Ours, Write::Ours))
 }
 
+/// Returns the message of a built-in protocol that `msg` is or carries.
+fn builtin_message(msg: &Msg) -> Option<&<AnyNode as Protocol>::Msg> {
+    match msg {
+        Msg::Ours(msg) => Some(msg),
+        Msg::Theirs(_) => None,
+        Msg::Snapshot(msg) => match &**msg {
+            snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => builtin_message(msg),
+            _ => None,
+        },
+    }
+}
+
 const PYTHON: Part<Actor, PyNode> = Part {
     msg: Msg::Theirs,
     timer: Timer::Theirs,
@@ -261,6 +273,22 @@ impl Protocol for Actor {
             Self::Theirs(node) => cx.lift(&PYTHON, |cx| node.on_down(cx, of, incarnation)),
             Self::Snapshot(node) => cx.lift(&SNAPSHOT, |cx| node.on_down(cx, of, incarnation)),
         }
+    }
+    fn on_kill(&self, cx: &mut Cx<'_, Self>) {
+        if let Self::Ours(node) = self.core() {
+            cx.lift_through(Disk::builtin, builtin, |cx| node.on_kill(cx));
+        }
+    }
+    fn on_message_after_kill(&self, cx: &mut Cx<'_, Self>, from: NodeId, msg: &Msg) {
+        if let (Self::Ours(node), Some(msg)) = (self.core(), builtin_message(msg)) {
+            cx.lift_through(Disk::builtin, builtin, |cx| node.on_message_after_kill(cx, from, msg));
+        }
+    }
+    fn is_background_timer(&self, timer: &Timer) -> bool {
+        matches!((self.core(), timer), (Self::Ours(node), Timer::Ours(timer)) if node.is_background_timer(timer))
+    }
+    fn is_background_message(msg: &Msg) -> bool {
+        builtin_message(msg).is_some_and(AnyNode::is_background_message)
     }
     fn watches(&self) -> bool {
         match self {

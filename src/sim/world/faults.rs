@@ -181,6 +181,7 @@ impl<P: Protocol> World<P> {
             interface.receives_until = interface.receives_until.min(free_at);
         }
         self.nodes[id.index()].machine.interface.sends_until = self.core.now;
+        self.nodes[id.index()].machine.killed = false;
         let ran = self.go_down(id);
         let node = &mut self.nodes[id.index()];
         // A power loss after a process crash can still undo the writes that are not yet flushed.
@@ -199,6 +200,7 @@ impl<P: Protocol> World<P> {
 
     /// Crashes a node's process without a power loss.
     fn crash_process(&mut self, id: NodeId, corrupt: bool) -> Result<(), Error> {
+        self.kill(id);
         if !self.go_down(id) {
             return Ok(());
         }
@@ -237,6 +239,7 @@ impl<P: Protocol> World<P> {
         if !std::mem::take(&mut node.machine.down) {
             return Ok(());
         }
+        node.machine.killed = false;
         self.resume_closed_loops(id);
         self.start(id).map(drop)
     }

@@ -2,8 +2,10 @@
 //!
 //! Time is virtual, in integer nanoseconds. Events are ordered only by (time, sequence number), so runs are
 //! deterministic. Clone the world to fork a run, and serialize it to save a checkpoint.
+mod background;
 mod faults;
 mod invariants;
+mod killed;
 mod lies;
 mod manual;
 mod notices;

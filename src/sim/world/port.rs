@@ -7,6 +7,7 @@ use crate::label::label;
 use crate::links::Fate;
 use crate::node::Machine;
 use crate::protocol::{Backend, Choice, Effect, Label, NodeId, OpId, Order, Protocol, Span, Work};
+use crate::random_duration::RandomDuration;
 use crate::rng::Rng;
 use crate::trace::{NO_NODE, RowKind};
 use crate::transfer::Transfer;
@@ -84,6 +85,10 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
             Some(answer) => scripted(answer, choice),
             None => choose(&mut self.machine.rng, choice),
         }
+    }
+
+    fn draw(&mut self, duration: &RandomDuration) -> Span {
+        Span::exactly(duration.distribution().sample(&mut self.machine.timer_rng))
     }
 
     fn durable(&self) -> bool {

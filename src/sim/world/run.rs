@@ -13,7 +13,8 @@ use crate::timers::Due;
 use crate::trace::{NO_NODE, RowKind};
 
 impl<P: Protocol> World<P> {
-    /// Executes the next event, advancing time to it. Returns `false` if there is none.
+    /// Executes the next event, advancing time to it. Returns `false` if there is none, or if only
+    /// [background activity](Protocol::is_background_timer) remains.
     ///
     /// # Errors
     /// Returns [`Error::Manual`] in manual mode, [`Error::Invariant`] for a new or earlier violation,
@@ -21,7 +22,9 @@ impl<P: Protocol> World<P> {
     /// exceeded.
     pub fn step(&mut self) -> Result<bool, Error> {
         self.ensure_runnable()?;
-        while let Some((at, number, event)) = self.core.queue.pop() {
+        while !self.only_background_remains()
+            && let Some((at, number, event)) = self.core.queue.pop()
+        {
             if self.execute(at, number, event)? {
                 return Ok(true);
             }
@@ -30,7 +33,8 @@ impl<P: Protocol> World<P> {
     }
 
     /// Executes all events up to and including `deadline`, and advances time to `deadline`. Returns the
-    /// number of events.
+    /// number of events. With `Time::MAX`, stops when only [background activity](Protocol::is_background_timer)
+    /// remains.
     ///
     /// # Errors
     /// See [`step`](Self::step).
@@ -64,6 +68,9 @@ impl<P: Protocol> World<P> {
         self.ensure_runnable()?;
         let mut left = max_events;
         while self.core.queue.next_at().is_some_and(|at| at <= deadline) {
+            if deadline == Time::MAX && self.only_background_remains() {
+                break;
+            }
             let (at, number, event) = self.core.queue.pop().expect("there is a next event");
             if self.execute(at, number, event)? {
                 *events += 1;
@@ -162,6 +169,9 @@ impl<P: Protocol> World<P> {
         };
         if let Some(why) = lost {
             self.core.record(RowKind::Drop, to, sender, number, || why);
+            if why == "down" && self.nodes[to.index()].machine.killed {
+                self.run_operating_system(to, Some((sender, &msg)));
+            }
             return Ok(());
         }
         self.core.metrics.delivered += 1;

@@ -93,6 +93,14 @@ impl<P: Protocol> Local<P> {
         }
     }
 
+    /// Removes the timers of background activity, which no operation waits for.
+    pub fn drop_background_timers(&mut self) {
+        let Some(state) = &self.state else { return };
+        while let Some(at) = self.timers.iter().position(|it| state.is_background_timer(&it.name)) {
+            remove(&mut self.timers, at);
+        }
+    }
+
     /// Starts a sync if there are unsynced writes and no sync is in progress.
     pub fn begin_sync(&mut self) {
         if self.syncing == 0 {

@@ -1,0 +1,34 @@
+//! The operating system of a node whose process was killed. The machine is still running, so it can close the
+//! process's connections and refuse new ones.
+use super::World;
+use super::port::Port;
+use crate::protocol::{Cx, Effect, NodeId, Protocol};
+
+impl<P: Protocol> World<P> {
+    /// Calls [`Protocol::on_kill`] if the node is running, and marks its process as killed.
+    pub(super) fn kill(&mut self, id: NodeId) {
+        let node = &mut self.nodes[id.index()];
+        node.machine.killed |= !node.machine.down;
+        if node.is_up() {
+            self.run_operating_system(id, None);
+        }
+    }
+
+    /// Calls [`Protocol::on_message_after_kill`] with the message, or [`Protocol::on_kill`] if there is none.
+    #[cold]
+    pub(super) fn run_operating_system(&mut self, id: NodeId, arrived: Option<(NodeId, &P::Msg)>) {
+        let count = self.nodes.len() as u32;
+        let node = &mut self.nodes[id.index()];
+        let state = node.state.as_ref().unwrap_or(&node.spawned);
+        let now = node.machine.clock.reading(self.core.now);
+        let mut port = Port { id, core: &mut self.core, machine: &mut node.machine, count, effects: 0 };
+        Cx::new(id, now, &mut node.content, &mut port).lift_through::<P>(
+            |disk| disk,
+            |it| matches!(it, Effect::Send(..) | Effect::Note(..) | Effect::Remark(..)).then_some(it),
+            |cx| match arrived {
+                Some((from, msg)) => state.on_message_after_kill(cx, from, msg),
+                None => state.on_kill(cx),
+            },
+        );
+    }
+}
