@@ -107,6 +107,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     ] = {}  # the scenario that exposes each mutant, if it needs one
     _breaking_point: ClassVar[Limit | None] = None  # the faults just beyond the fault model
     _loaded: int = 0  # number of workloads started
+    _default_trace: ClassVar[TraceLevel] = "summary"  # a subclass that overrides it passes it to this constructor
     _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded")  # attributes to save, besides those of base classes
     _asked_before: int = 0  # number of operations before the snapshot that this cluster was restored from
 

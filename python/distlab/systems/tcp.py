@@ -280,6 +280,7 @@ class Tcp(Cluster):
         idle=("steps",),
         load={"rate": 4.0},  # request rate appended to the default programs; custom programs get none
     )
+    _default_trace = "full"
     _kept = ("_has_default_programs",)
     _has_default_programs = False
     mutants: ClassVar[tuple[str, ...]] = ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early", "ignore_window")
@@ -339,7 +340,7 @@ class Tcp(Cluster):
         if (a is None) != (b is None):
             raise ParameterError("b" if b is None else "a", None, "a program for both hosts, or for neither")
         steps = {name: _steps(it, name) for name, it in programs.items()}
-        options.setdefault("trace", "full")
+        options.setdefault("trace", self._default_trace)
         first = _initial_sequence_numbers(isn)
         hosts = {name: {"tcp": {"host": {"config": {**config, "isn": first[name]}}}} for name in steps}
         super().__init__(hosts, **options)

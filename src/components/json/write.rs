@@ -1,10 +1,19 @@
 //! Writes JSON as Go's `encoding/json` does: without spaces, with the shortest form of each number, and with
 //! HTML-safe escapes.
+//!
+//! One deviation: a float between 2^53 and 2^63 is written with its exact digits, where Go pads the shortest ones
+//! with zeros. Go reads both as the same float, but a reader without types takes them for different integers.
 use std::io::Write;
 
 use super::{Json, Real};
 
 impl Json {
+    /// Returns JSON text in which every float has a fraction or an exponent, so that a reader without types can
+    /// tell it from an integer.
+    pub fn to_typed_text(&self) -> String {
+        serde_json::to_string(self).expect("JSON values are serializable")
+    }
+
     /// Appends the value to `out` as JSON text.
     pub fn write_text(&self, out: &mut Vec<u8>) {
         match self {
@@ -48,7 +57,9 @@ fn write_float(it: Real, out: &mut Vec<u8>) {
     let (number, size) = (it.get(), it.get().abs());
     let plain = size == 0.0 || (1e-6..1e21).contains(&size);
     // Writing to a vector cannot fail.
-    let _ = if plain {
+    let _ = if (2_f64.powi(53)..=2_f64.powi(63)).contains(&size) {
+        write!(out, "{number:.0}")
+    } else if plain {
         write!(out, "{number}")
     } else {
         let text = format!("{number:e}");

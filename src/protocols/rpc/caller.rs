@@ -1,4 +1,4 @@
-//! The client side: sends a request, and retries it as the semantics and the retry policy allow.
+//! The client side: starts calls, sends their requests and ends them. `retry.rs` decides what follows a failure.
 //!
 //! ```text
 //!   new call [start_call]
@@ -18,7 +18,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Bytes, Cx, NodeId, OpId, Outcome, Reading, SortedMap, Span, Time};
 
 use super::codec;
-use super::config::{Config, Mutant, Retry, Semantics, Transport};
+use super::config::{Config, Mutant, Transport};
 use super::message::{Head, Kind, Packet, Reply, Timer};
 use super::shape::Shape;
 use super::{Node, transport::Lines};
@@ -33,8 +33,10 @@ pub struct Caller {
     pub open: SortedMap<u64, Open>,
     /// The latest known incarnation of each server that has restarted.
     lives: SortedMap<NodeId, u32>,
-    /// The tokens missing from the retry budget, in thousandths.
-    spent: u32,
+    /// The tokens missing from the retry budget of each server, in thousandths.
+    pub(super) spent_by_server: SortedMap<NodeId, u32>,
+    /// The same for all other servers. It is 0, except in files that were saved with one budget for all servers.
+    pub(super) spent: u32,
     /// Number of requests sent, including retries.
     pub sent: u64,
     /// The calls that the last input ended, with their outcomes. Read by the invariant monitor.
@@ -51,23 +53,35 @@ pub struct Open {
     /// The server.
     pub to: NodeId,
     /// The encoded request.
-    body: Bytes,
+    pub(super) body: Bytes,
     /// The server's incarnation as known when the call started.
-    life: u32,
+    pub(super) life: u32,
     /// The call number in the latest request.
-    number: u64,
+    pub(super) number: u64,
     /// Number of requests sent so far.
     pub attempts: u32,
     /// The current backoff interval, in nanoseconds.
-    wait: Time,
+    pub(super) wait: Time,
     /// The timeout of each attempt. With `None`, the backoff interval serves as the timeout.
-    attempt: Option<Time>,
+    pub(super) attempt: Option<Time>,
     /// The deadline of the call, on this node's clock.
-    until: Option<Reading>,
+    pub(super) until: Option<Reading>,
     /// The type that the result must have.
     #[serde(default)]
     shape: Option<Shape>,
-    phase: Phase,
+    pub(super) phase: Phase,
+    /// Number of hedged requests sent so far.
+    #[serde(default)]
+    pub(super) hedges: u32,
+    /// Number of retries after errors of the method.
+    #[serde(default)]
+    pub(super) errors: u32,
+    /// Whether the call may have had an effect under an earlier number, so that it can no longer fail definitely.
+    #[serde(default)]
+    pub(super) uncertain: bool,
+    /// Whether no request with this number has left the node, because no TCP connection has been established.
+    #[serde(default)]
+    pub(super) unsent: bool,
 }
 
 /// The originator of a call.
@@ -83,7 +97,7 @@ pub enum Originator {
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Phase {
+pub(super) enum Phase {
     /// Passing down through the client's stack, which takes `Config::cost`.
     Down,
     /// Waiting for a reply.
@@ -144,12 +158,20 @@ impl Open {
     }
 
     /// Returns the timeout of the current attempt, or `None` if it has none.
-    fn timeout(&self, config: &Config) -> Option<Span> {
+    pub(super) fn timeout(&self, config: &Config) -> Option<Span> {
         match (self.attempt, config.transport) {
             (Some(attempt), _) => Some(Span::exactly(attempt)),
             (None, Transport::Datagrams) => Some(config.retry.spread(self.wait)),
             (None, Transport::Tcp) => None, // TCP delivers, or reports a broken connection
         }
+    }
+}
+
+impl Originator {
+    /// Returns `true` if a call number that it uses has never been used before, and will not be used again. A
+    /// method that is re-executed repeats its nested calls with the same numbers if servers cache replies.
+    pub(super) fn has_unique_numbers(self, config: &Config) -> bool {
+        matches!(self, Self::Op(_)) || !config.semantics.caches_replies()
     }
 }
 
@@ -162,17 +184,10 @@ impl Caller {
     pub(super) fn incarnation_of(&self, server: NodeId) -> u32 {
         self.lives.get(&server).copied().unwrap_or(1)
     }
-
-    /// Returns `true` if the semantics, the attempt limit and the retry budget allow another request.
-    fn may_retry(&self, config: &Config, open: &Open) -> bool {
-        let Retry { tries, budget, .. } = config.retry;
-        let affordable = budget.is_none_or(|it| it.full.saturating_sub(self.spent) > it.full / 2);
-        config.semantics != Semantics::Maybe && tries.is_none_or(|max| open.attempts < max) && affordable
-    }
 }
 
 impl Node {
-    fn session(&self, cx: &Cx<'_, Self>) -> u32 {
+    pub(super) fn session(&self, cx: &Cx<'_, Self>) -> u32 {
         self.session_of(cx.disk())
     }
 
@@ -204,6 +219,10 @@ impl Node {
             until,
             shape: spec.shape,
             phase: Phase::Down,
+            hedges: 0,
+            errors: 0,
+            uncertain: false,
+            unsent: self.config.transport == Transport::Tcp && asker.has_unique_numbers(&self.config),
         };
         self.caller.open.insert(first, open);
         match self.config.cost {
@@ -222,7 +241,7 @@ impl Node {
     }
 
     /// Sends a request, and arms the timers for its timeout and for hedging.
-    fn submit(&mut self, cx: &mut Cx<'_, Self>, first: u64) {
+    pub(super) fn submit(&mut self, cx: &mut Cx<'_, Self>, first: u64) {
         if !self.send_request(cx, first) {
             return;
         }
@@ -238,7 +257,7 @@ impl Node {
     }
 
     /// Sends one request of a call. Returns `false` if it could not be sent and the call has ended.
-    fn send_request(&mut self, cx: &mut Cx<'_, Self>, first: u64) -> bool {
+    pub(super) fn send_request(&mut self, cx: &mut Cx<'_, Self>, first: u64) -> bool {
         let (session, below) = (self.session(cx), self.below(cx));
         let renumbered = self.config.breaks(Mutant::NewNumber).then_some(self.caller.next);
         let Some(open) = self.caller.open.get_mut(&first) else { return false };
@@ -268,51 +287,8 @@ impl Node {
     pub(super) fn on_again(&mut self, cx: &mut Cx<'_, Self>, first: u64) {
         match self.caller.open.get(&first).map(|it| &it.phase) {
             Some(Phase::Resting) => self.submit(cx, first),
-            Some(Phase::Waiting) => self.fail(cx, first, "timeout"),
+            Some(Phase::Waiting) => self.fail(cx, first, "timeout", false),
             _ => {}
-        }
-    }
-
-    /// Handles a failed attempt: schedules a retry, or ends the call if none is allowed.
-    pub(super) fn fail(&mut self, cx: &mut Cx<'_, Self>, first: u64, why: &str) {
-        let config = self.config.clone();
-        if let Some(budget) = config.retry.budget {
-            self.caller.spent = (self.caller.spent + 1_000).min(budget.full);
-        }
-        let Some(open) = self.caller.open.get(&first) else { return };
-        if !self.caller.may_retry(&config, open) {
-            let answer = match config.mutant {
-                Some(Mutant::AssumeDone) => Answer::Done(Json::Null),
-                Some(Mutant::AssumeFailed) => Answer::Failed(why.into()),
-                _ => Answer::Unknown(why.into()),
-            };
-            return self.end(cx, first, answer);
-        }
-        let backs_off = open.attempt.is_some() || config.transport == Transport::Tcp;
-        let Some(open) = self.caller.open.get_mut(&first) else { return };
-        let wait = open.wait;
-        open.wait = config.retry.after(wait);
-        if backs_off {
-            open.phase = Phase::Resting;
-            cx.arm(Timer::Again(first), config.retry.spread(wait));
-        } else {
-            self.submit(cx, first);
-        }
-    }
-
-    /// Sends a hedged request while the first is still outstanding.
-    pub(super) fn on_hedge(&mut self, cx: &mut Cx<'_, Self>, first: u64) {
-        let Some(open) = self.caller.open.get(&first) else { return };
-        if open.phase != Phase::Waiting || !self.caller.may_retry(&self.config, open) {
-            return;
-        }
-        if !self.send_request(cx, first) {
-            return;
-        }
-        let Some(open) = self.caller.open.get(&first) else { return };
-        let is_last = !self.caller.may_retry(&self.config, open);
-        if let Some(span) = open.timeout(&self.config).filter(|_| is_last) {
-            cx.arm(Timer::Again(first), span); // give the last attempt a full timeout
         }
     }
 
@@ -360,25 +336,32 @@ impl Node {
         }
         let (failed, shape) = (!matches!(head.kind, Kind::Done | Kind::Read), open.shape);
         let answer = match codec::read_reply(self.config.codec, &packet.bytes, failed) {
-            Ok(Ok(result)) => match shape.map_or(Ok(()), |it| it.check(&result)) {
-                Ok(()) if head.kind == Kind::Read => Answer::Read(result),
-                Ok(()) => Answer::Done(result),
+            Ok(Ok(result)) => match decode(shape, result) {
+                Ok(result) if head.kind == Kind::Read => Answer::Read(result),
+                Ok(result) => Answer::Done(result),
                 Err(error) => return self.on_type_mismatch(cx, from, head.first, &error),
             },
             Ok(Err(error)) if head.kind == Kind::Failed => Answer::Failed(error),
             Ok(Err(error)) => Answer::Unknown(error),
             Err(damaged) => Answer::Unknown(format!("reading body: {damaged}").into()),
         };
-        if head.kind == Kind::Again && self.caller.may_retry(&self.config, open) {
-            let ends_attempt = open.attempt.is_some() || self.config.transport == Transport::Tcp;
-            if ends_attempt && open.phase == Phase::Waiting {
-                self.fail(cx, head.first, "");
+        match (&answer, head.kind) {
+            (Answer::Done(_) | Answer::Read(_), _) => self.caller.refill_budget(&self.config, from),
+            (Answer::Unknown(error), Kind::Again) if self.caller.may_retry(&self.config, open) => {
+                let ends_attempt = open.attempt.is_some() || self.config.transport == Transport::Tcp;
+                if ends_attempt && open.phase == Phase::Waiting {
+                    self.fail(cx, head.first, error, false);
+                }
+                return;
             }
-            return;
-        }
-        let answered = !matches!(head.kind, Kind::Unknown | Kind::Again);
-        if let Some(budget) = self.config.retry.budget.filter(|_| answered) {
-            self.caller.spent = self.caller.spent.saturating_sub(budget.gain);
+            (_, Kind::Again) => self.caller.spend_budget(&self.config, from),
+            (Answer::Failed(error) | Answer::Unknown(error), _) if self.options.retries_on(error) => {
+                self.caller.spend_budget(&self.config, from);
+                if self.retry_after_error(cx, head.first, answer.outcome()) {
+                    return;
+                }
+            }
+            _ => {}
         }
         self.end_after_layers(cx, head.first, answer);
     }
@@ -403,7 +386,22 @@ impl Node {
 
     /// Ends a call, and delivers the result to its originator.
     pub(super) fn end(&mut self, cx: &mut Cx<'_, Self>, first: u64, answer: Answer) {
-        let Some(open) = self.caller.open.remove(&first) else { return };
+        let Some(open) = self.remove_call(cx, first) else { return };
+        self.caller.ended.push((first, answer.outcome()));
+        let answer = match answer {
+            Answer::Failed(error) if open.uncertain => Answer::Unknown(error),
+            answer => answer,
+        };
+        match open.asker {
+            Originator::Op(op) => cx.reply(op, answer.reply(open.attempts)),
+            Originator::Work(work) => self.on_nested_result(cx, work, answer),
+        }
+    }
+
+    /// Removes a call, and cancels its timers.
+    #[inline]
+    pub(super) fn remove_call(&mut self, cx: &mut Cx<'_, Self>, first: u64) -> Option<Open> {
+        let open = self.caller.open.remove(&first)?;
         cx.disarm(Timer::Again(first));
         if open.until.is_some() {
             cx.disarm(Timer::Deadline(first));
@@ -414,11 +412,14 @@ impl Node {
         if self.config.cost > 0 {
             cx.disarm(Timer::Layers(first));
         }
-        self.stop_keep_alive_if_idle(cx, open.to);
-        self.caller.ended.push((first, answer.outcome()));
-        match open.asker {
-            Originator::Op(op) => cx.reply(op, answer.reply(open.attempts)),
-            Originator::Work(work) => self.on_nested_result(cx, work, answer),
-        }
+        Some(open)
+    }
+}
+
+/// Decodes a result into the expected type, if there is one.
+fn decode(shape: Option<Shape>, result: Json) -> Result<Json, Arc<str>> {
+    match shape {
+        Some(shape) => shape.decode(result),
+        None => Ok(result),
     }
 }

@@ -45,6 +45,11 @@ pub fn request(codec: Codec, id: u64, method: &str, params: &[Json]) -> Bytes {
     })
 }
 
+/// Returns a [`request`] with the call number `id`, or `None` if the bytes are not a valid request.
+pub fn renumbered(codec: Codec, id: u64, bytes: &[u8]) -> Option<Bytes> {
+    read_request(codec, bytes).ok().map(|(method, params)| request(codec, id, &method, &params))
+}
+
 /// Returns a request without the call's number, or `None` if no valid number is in its usual position.
 fn without_number(codec: Codec, mut bytes: &[u8]) -> Option<&[u8]> {
     if codec == Codec::Compact {

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{NodeId, SortedMap, Span, Time};
+use distlab_sim::{NodeId, RandomDuration, SortedMap, Span, Time};
 
 use super::service::split;
 use crate::tcp;
@@ -73,20 +73,21 @@ pub struct Retry {
     pub tries: Option<u32>,
     /// The largest fraction by which a backoff is randomly shortened or lengthened.
     pub jitter: u32,
-    /// The delay after which a second, hedged request is sent if no reply has arrived.
+    /// The delay after which a hedged request is sent if no reply has arrived; see [`Options::more_hedges`].
     pub hedge: Option<Time>,
     /// The retry budget, which prevents retry storms.
     pub budget: Option<Budget>,
 }
 
-/// A token bucket that throttles retries. Each failed request removes 1000, and each reply adds `gain`. No
-/// request is retried while the bucket is half full or less.
+/// A token bucket that throttles retries; a client has one for each server. Each request that fails in a way that
+/// could be retried removes 1000, and each successful call adds `gain`. No request is retried or hedged while the
+/// bucket is half full or less.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Budget {
     /// The capacity of the bucket.
     pub full: u32,
-    /// The amount that each reply adds.
+    /// The amount that each successful call adds.
     pub gain: u32,
 }
 
@@ -157,6 +158,34 @@ impl Config {
     }
 }
 
+/// Further settings of one node; see [`Node::with_options`](super::Node::with_options).
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Options {
+    /// The number of hedged requests that may follow the first hedged request, each after [`Retry::hedge`].
+    pub more_hedges: u32,
+    /// The errors of methods after which a call is retried, like gRPC's retryable status codes. An entry matches a
+    /// whole error message, or a part of it that `": "` delimits.
+    pub retry_on: Vec<Arc<str>>,
+    /// The distribution of the execution time of each method that is not in [`Config::compute`], by name. The entry
+    /// `""` is the default.
+    pub compute: SortedMap<Arc<str>, RandomDuration>,
+}
+
+impl Options {
+    /// Returns `true` if a call is retried after this error of its method.
+    pub(super) fn retries_on(&self, error: &str) -> bool {
+        self.retry_on.iter().any(|it| format!(": {error}: ").contains(&format!(": {it}: ")))
+    }
+
+    /// Returns the distribution of the execution time of `method`, or `None` if `config` has its range.
+    pub(super) fn time_of(&self, config: &Config, method: &str) -> Option<&RandomDuration> {
+        let default = || self.compute.get("").filter(|_| !config.compute.contains_key(method));
+        self.compute.get(method).or_else(default)
+    }
+}
+
 /// A deliberate bug. The code checks for each mutant next to the rule that it breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -175,4 +204,6 @@ pub enum Mutant {
     AssumeDone,
     /// A client reports a definite failure when no reply has arrived.
     AssumeFailed,
+    /// A client that cannot connect reports a definite failure, although an earlier connection carried a request.
+    ForgetSent,
 }

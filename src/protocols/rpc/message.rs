@@ -142,7 +142,7 @@ pub enum Timer {
     Again(u64),
     /// The deadline of this call has passed.
     Deadline(u64),
-    /// The hedged request of this call is due.
+    /// A hedged request of this call is due.
     Hedge(u64),
     /// The request or result of this call has passed through the client's stack.
     Layers(u64),

@@ -1,8 +1,8 @@
 //! Remote procedure calls with four delivery semantics: maybe, at least once, at most once and exactly once.
 //!
 //! Sources: Birrell and Nelson, *Implementing Remote Procedure Calls* (1984); Go's `net/rpc` and
-//! `net/rpc/jsonrpc` for the wire format and error messages; the lecture notes, sections 1.2.1 (definitions
-//! 2.2 to 2.8) and 1.4.2.
+//! `net/rpc/jsonrpc` for the wire format and error messages; gRPC's proposal A6 for hedging, retryable errors and
+//! the retry budget; the lecture notes, sections 1.2.1 (definitions 2.2 to 2.8) and 1.4.2.
 //!
 //! | semantics | client retries | server caches | after a server restart |
 //! |---|---|---|---|
@@ -27,6 +27,9 @@
 //! - A client reports success only after it has received a reply (2: `Node::fail`).
 //! - The state changes of a method that raises an error are discarded (3: `Node::execute`).
 //! - A failure is reported only if the call certainly had no effect (3: `Node::reply_kind`).
+//! - A call that cannot connect fails only if none of its requests has left the client (3: `Node::fail`).
+//! - A call that is retried after an error of its method gets a new number, and the old one stays failed (1, 3:
+//!   `Node::retry_after_error`).
 //! - Late duplicates of a failed request are not executed (3: `Node::on_request`).
 //!
 //! `caller.rs` shows the states of a call, and `server.rs` those of a request.
@@ -36,7 +39,15 @@
 //!   that a call had no effect, because a duplicate of the request may always arrive later.
 //! - The header that accompanies Go's wire format (the client's incarnation, the calls that have ended, the
 //!   remaining deadline) does not count toward a message's size.
-//! - Over TCP, keep-alive probes are sent only while a call is waiting for its reply.
+//! - Only clients send keep-alive probes, and a paused node answers none.
+//! - The operating system of a killed process sends each FIN once, and answers every later segment with a RST. The
+//!   model checker's crashes are all power losses.
+//! - The error of a broken connection is the last part of Go's, without the operation and the addresses.
+//! - A null result is a success. Go's client reports `invalid error <nil>` and shuts down.
+//! - JSON does not tell whole floats from integers, and methods have no types to decode into, so they receive
+//!   integers. Floats between 2^53 and 2^63 are written with their exact digits, where Go pads with zeros.
+//! - Unlike in gRPC, hedged requests all go to one server and are not cancelled when one succeeds, hedging can be
+//!   combined with timeouts and retries, and there is no server pushback.
 mod caller;
 mod codec;
 mod config;
@@ -46,6 +57,7 @@ mod message;
 mod nested;
 mod old_names;
 mod reply_cache;
+mod retry;
 mod server;
 mod service;
 mod shape;
@@ -57,7 +69,7 @@ use std::sync::{Arc, OnceLock};
 
 pub use caller::Caller;
 use caller::{CallSpec, Originator};
-pub use config::{Budget, Codec, Config, Mutant, Retry, Semantics, Transport};
+pub use config::{Budget, Codec, Config, Mutant, Options, Retry, Semantics, Transport};
 pub use disk::{Disk, Write};
 use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
@@ -84,6 +96,8 @@ pub struct Node {
     pub service: Option<Service>,
     /// The client side: its outgoing calls.
     pub caller: Caller,
+    /// The settings beyond `config`.
+    options: Arc<Options>,
     /// The server side: the requests that it is executing.
     desk: ServerState,
     /// Its TCP connections.
@@ -101,6 +115,11 @@ impl Node {
     /// Returns a node that has not started yet.
     pub fn new(config: Arc<Config>, service: Option<Service>) -> Self {
         Self { config, service, ..Self::default() }
+    }
+
+    /// Returns the node with repeated hedging, retryable errors or random execution times.
+    pub fn with_options(self, options: Arc<Options>) -> Self {
+        Self { options, ..self }
     }
 
     /// Returns the session that qualifies the node's call numbers, normally its incarnation. An exactly-once
@@ -165,6 +184,28 @@ impl Protocol for Node {
         cx.remark("call", message::Head { first, session, ..message::Head::default() }.name(cx.id));
         let spec = CallSpec { method: &method, params: &params, deadline, attempt, life: None, shape: wants };
         self.start_call(cx, Originator::Op(op), first, &spec);
+    }
+
+    fn on_kill(&self, cx: &mut Cx<'_, Self>) {
+        cx.lift(&transport::TCP, |cx| self.host.on_kill(cx));
+    }
+
+    fn on_message_after_kill(&self, cx: &mut Cx<'_, Self>, from: NodeId, msg: &Msg) {
+        if let Msg::Segment(segment) = msg {
+            cx.lift(&transport::TCP, |cx| tcp::Host::on_segment_after_kill(cx, from, segment));
+        }
+    }
+
+    /// Returns `true` for the keep-alive timer of a connection on which no call is in progress.
+    fn is_background_timer(&self, timer: &Timer) -> bool {
+        matches!(timer, Timer::Tcp(tcp::Timer::Silence(socket))
+            if self.caller.open.values().all(|it| it.to != socket.peer))
+    }
+
+    /// Returns `true` for a pure ACK, such as a keep-alive probe or its answer. A connection that needs one has a
+    /// retransmission timer armed.
+    fn is_background_message(msg: &Msg) -> bool {
+        matches!(msg, Msg::Segment((tcp::Kind::Ack, _)))
     }
 
     fn status(&self, disk: &Disk) -> Status {

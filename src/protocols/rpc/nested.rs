@@ -145,13 +145,37 @@ impl Node {
         begun.keeps = work.keeps;
         begun.asked.push(new);
         self.caller.next += 1;
-        match self.config.semantics {
-            Semantics::ExactlyOnce => {
-                cx.write(Write::Asks(Box::new((work.key, number + 1, Some(begun)))));
-            }
-            _ => drop(self.desk.asked.insert(work.key, begun)),
-        }
+        self.record_nested_calls(cx, work.key, begun);
         Some(new)
+    }
+
+    fn record_nested_calls(&mut self, cx: &mut Cx<'_, Self>, key: Key, record: Box<UnfinishedMethod>) {
+        match self.config.semantics {
+            Semantics::ExactlyOnce => cx.write(Write::Asks(Box::new((key, self.caller.next, Some(record))))),
+            _ => drop(self.desk.asked.insert(key, record)),
+        }
+    }
+
+    /// Gives the failed nested call of the method `id` a new call number, for a retry. Returns `false` if an earlier
+    /// execution of the method has already continued after that failure, which must then stand.
+    pub(super) fn renumber_nested_call(
+        &mut self,
+        cx: &mut Cx<'_, Self>,
+        id: u64,
+        number: u64,
+        life: u32,
+    ) -> bool {
+        let Some(Work { key, asks: Some((old, _)), .. }) = self.desk.works.get(&id) else { return false };
+        let (key, old) = (*key, *old);
+        if let Some(mut record) = self.asked(cx).get(&key).cloned() {
+            let Some(last) = record.asked.last_mut().filter(|it| it.number == old) else { return false };
+            (last.number, last.life) = (number, life);
+            self.record_nested_calls(cx, key, record);
+        }
+        if let Some(Work { asks: Some((current, _)), .. }) = self.desk.works.get_mut(&id) {
+            *current = number;
+        }
+        true
     }
 
     /// Records the result of a nested call, and re-executes the method that made it.

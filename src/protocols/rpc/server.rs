@@ -154,7 +154,8 @@ impl Node {
             }
         };
         let until = head.left.map(|left| cx.now().saturating_add_unsigned(left));
-        let span = self.config.time_of(&method);
+        let random = self.options.time_of(&self.config, &method);
+        let span = random.map_or_else(|| self.config.time_of(&method), |it| cx.draw(it));
         let (head, told, asks, keeps, touched) = (head.packed(), Vec::new(), None, false, false);
         let work = Work { key, head, via, method, params, until, told, asks, keeps, touched };
         let id = self.desk.count;
@@ -163,7 +164,8 @@ impl Node {
         // One timer covers the stack's cost for both the request and the reply.
         let stack_cost = self.config.cost.saturating_mul(2);
         match span.max.saturating_add(stack_cost) {
-            0 => self.execute(cx, id, work),
+            // The model checker arms a timer for every random duration, so its replays must too.
+            0 if random.is_none() => self.execute(cx, id, work),
             _ => {
                 self.desk.works.insert(id, work);
                 let later = |it: Time| it.saturating_add(stack_cost);

@@ -152,33 +152,42 @@ fn divide(a: i64, b: i64) -> Result<Json, Arc<str>> {
     Ok([("Quo", a.wrapping_div(b).into()), ("Rem", a.wrapping_rem(b).into())].into())
 }
 
-/// Applies `body` to the fields of `{"A": .., "B": ..}`, decoded as in Go: missing fields are 0, and unknown
-/// fields are ignored.
+/// Applies `body` to the fields of `{"A": .., "B": ..}`.
 fn arith(params: &[Json], body: impl FnOnce(i64, i64) -> Result<Json, Arc<str>>) -> MethodResult {
-    let number = |name: &str| match params.first() {
-        Some(Json::Map(entries)) => {
-            let named = entries.iter().rfind(|(it, _)| it.eq_ignore_ascii_case(name));
-            match named.map(|(_, value)| value) {
-                None | Some(Json::Null) => Ok(0),
-                Some(Json::Int(it)) => Ok(*it),
-                Some(other) => {
-                    Err(unmarshal_error(other, true, &format!("struct field Args.{name} of type int")))
-                }
-            }
-        }
-        None | Some(Json::Null) => Ok(0),
-        Some(other) => Err(unmarshal_error(other, false, "value of type main.Args")),
-    };
-    match number("A").and_then(|a| body(a, number("B")?)) {
+    match read_args(params).and_then(|[a, b]| body(a, b)) {
         Ok(result) => MethodResult::Done(result),
         Err(error) => MethodResult::Refused(error),
     }
 }
 
+/// Decodes the fields `A` and `B` as Go does: members are read in their order and their names in any case, the
+/// first error is reported, null and unknown members are ignored, and missing fields are 0.
+fn read_args(params: &[Json]) -> Result<[i64; 2], Arc<str>> {
+    let members = match params.first() {
+        Some(Json::Map(members)) => &members[..],
+        None | Some(Json::Null) => &[],
+        Some(other) => return Err(unmarshal_error(other, false, "value of type main.Args")),
+    };
+    let mut fields = [0; 2];
+    for (name, value) in members {
+        let (field, name) = match &**name {
+            "A" | "a" => (&mut fields[0], "A"),
+            "B" | "b" => (&mut fields[1], "B"),
+            _ => continue,
+        };
+        match value {
+            Json::Null => {}
+            Json::Int(it) => *field = *it,
+            _ => return Err(unmarshal_error(value, true, &format!("struct field Args.{name} of type int"))),
+        }
+    }
+    Ok(fields)
+}
+
 /// Executes a method of a custom service. The command passes the method's name, its arguments and its
 /// completed nested calls as text, and the state machine's answer encodes the result.
 fn run_custom(machine: &mut Custom, name: &str, params: &[Json], told: &[NestedResult]) -> MethodResult {
-    let text = |it: Json| Value::from(&*it.to_string());
+    let text = |it: Json| Value::from(&*it.to_typed_text());
     let told = told.iter().map(|(asked, answer)| {
         let answer = match answer {
             Ok(result) => ["ok".into(), result.clone()],

@@ -1,7 +1,7 @@
 //! The result type that a caller expects. As in Go, a result of another type is a decoding error.
 use std::sync::Arc;
 
-use distlab_components::json::Json;
+use distlab_components::json::{Json, Real};
 use distlab_data::{Deserialize, Serialize};
 
 /// The type of the Go variable that receives a result.
@@ -27,6 +27,15 @@ impl Shape {
             Self::List => "[]interface {}",
             Self::Map => "map[string]interface {}",
         }
+    }
+
+    /// Decodes a value into this type, which turns an integer into a float if a float is expected.
+    pub(super) fn decode(self, value: Json) -> Result<Json, Arc<str>> {
+        self.check(&value)?;
+        Ok(match (self, &value) {
+            (Self::Float, Json::Int(it)) => Real::new(*it as f64).map_or(value, Json::Float),
+            _ => value,
+        })
     }
 
     /// Checks that a value can be decoded into this type. As in Go, null fits every type.

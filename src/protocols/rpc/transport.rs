@@ -19,6 +19,9 @@ pub struct Line {
     count: u16,
     /// Whether it has broken. Under maybe semantics the client does not reconnect, as in Go.
     shut: bool,
+    /// Whether it broke before it was established. The client then dials again, even under maybe semantics.
+    #[serde(default)]
+    dial_failed: bool,
 }
 
 impl Line {
@@ -30,7 +33,7 @@ impl Line {
 }
 
 /// Embeds TCP in an RPC node. TCP writes nothing to disk and replies to no operation.
-const TCP: Part<Node, tcp::Node> = Part {
+pub(super) const TCP: Part<Node, tcp::Node> = Part {
     msg: Msg::Segment,
     timer: Timer::Tcp,
     reply: |_| unreachable!("a TCP host without a program has no operations to reply to"),
@@ -48,7 +51,7 @@ impl Node {
             return true;
         }
         let known = self.caller.lines.get(&to).copied();
-        if known.is_some_and(|it| it.shut && self.config.semantics == Semantics::Maybe) {
+        if known.is_some_and(|it| it.shut && !it.dial_failed && self.config.semantics == Semantics::Maybe) {
             self.end(cx, first, Answer::Failed("connection is shut down".into()));
             return false;
         }
@@ -56,7 +59,8 @@ impl Node {
         let line = match known {
             Some(line) if !line.shut => line,
             _ => {
-                let line = Line { count: known.map_or(0, |it| it.count.wrapping_add(1)), shut: false };
+                let count = known.map_or(0, |it| it.count.wrapping_add(1));
+                let line = Line { count, shut: false, dial_failed: false };
                 self.caller.lines.insert(to, line);
                 cx.lift(&TCP, |cx| host.connect(cx, line.socket(cx.id, to)));
                 line
@@ -67,7 +71,17 @@ impl Node {
             host.set_keep_alive(cx, socket, true);
             host.write(cx, socket, Payload::whole(packet));
         });
+        if !self.is_dialing(socket)
+            && let Some(open) = self.caller.open.get_mut(&first)
+        {
+            open.unsent = false;
+        }
         true
+    }
+
+    /// Returns `true` if the peer has not answered the connection's SYN, so that no data can have left.
+    fn is_dialing(&self, socket: Socket) -> bool {
+        self.host.connection(socket).is_some_and(|it| it.inc.next == 0)
     }
 
     /// Sends a reply by the route on which its request arrived. The reply is lost if that connection has
@@ -93,9 +107,18 @@ impl Node {
 
     /// Handles a TCP segment, and dispatches the messages that it completes.
     pub(super) fn on_segment(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, segment: tcp::Msg) {
-        let (host, mut socket) = (&mut self.host, None);
-        cx.lift(&TCP, |cx| socket = Some(host.on_segment(cx, from, segment)));
-        let Some(socket) = socket else { return };
+        let socket = Socket { peer: from, port: segment.1.port };
+        let was_dialing = self.is_dialing(socket);
+        let host = &mut self.host;
+        cx.lift(&TCP, |cx| {
+            host.on_segment(cx, from, segment);
+        });
+        if was_dialing && !self.is_dialing(socket) {
+            // The requests that were queued during the handshake are leaving.
+            for open in self.caller.open.values_mut().filter(|it| it.to == from && it.attempts > 0) {
+                open.unsent = false;
+            }
+        }
         while let Some(packet) = self.next_packet(cx, socket) {
             match Head::of(&packet).kind {
                 Kind::Request => self.on_request(cx, from, Some(socket), &packet),
@@ -143,21 +166,26 @@ impl Node {
         }
     }
 
-    /// Checks whether a connection has broken, and if so fails the attempts that wait on it.
+    /// Checks whether a connection has broken or the peer has closed it, and if so fails the attempts that wait on
+    /// it.
     fn check_connection(&mut self, cx: &mut Cx<'_, Self>, socket: Socket) {
-        let Some(why) = self.host.connection(socket).and_then(|it| it.broken) else { return };
-        self.host.forget(socket);
+        let failure = |it: &tcp::Connection| it.broken.or(it.inc.ended.then_some(Failure::Ended));
+        let Some(why) = self.host.connection(socket).and_then(failure) else { return };
+        let dial_failed = self.is_dialing(socket);
+        let host = &mut self.host;
+        cx.lift(&TCP, |cx| host.set_keep_alive(cx, socket, false));
+        host.forget(socket);
         let own = |line: &&mut Line| line.socket(cx.id, socket.peer) == socket;
         let Some(line) = self.caller.lines.get_mut(&socket.peer).filter(own) else { return };
-        line.shut = true;
-        let refused = why == Failure::Refused;
+        (line.shut, line.dial_failed) = (true, dial_failed);
+        let error = match why {
+            Failure::Refused => "connection refused",
+            Failure::TimedOut => "connection timed out",
+            Failure::Reset => "connection reset by peer",
+            Failure::Ended => "unexpected EOF",
+        };
         for first in self.waiting_for(socket.peer) {
-            match self.config.semantics {
-                Semantics::Maybe if refused => {
-                    self.end(cx, first, Answer::Failed("connection refused".into()))
-                }
-                _ => self.fail(cx, first, if refused { "connection refused" } else { "unexpected EOF" }),
-            }
+            self.fail(cx, first, error, dial_failed);
         }
     }
 
@@ -174,20 +202,7 @@ impl Node {
         let (host, socket) = (&mut self.host, line.socket(cx.id, server));
         cx.lift(&TCP, |cx| host.set_keep_alive(cx, socket, false));
         for first in self.waiting_for(server) {
-            self.fail(cx, first, why);
-        }
-    }
-
-    /// Turns off keep-alive probes to `server` if no call to it is in progress.
-    pub(super) fn stop_keep_alive_if_idle(&mut self, cx: &mut Cx<'_, Self>, server: NodeId) {
-        if self.config.transport == Transport::Datagrams
-            || self.caller.open.iter().any(|(_, it)| it.to == server)
-        {
-            return;
-        }
-        if let Some(line) = self.caller.lines.get(&server) {
-            let (host, socket) = (&mut self.host, line.socket(cx.id, server));
-            cx.lift(&TCP, |cx| host.set_keep_alive(cx, socket, false));
+            self.fail(cx, first, why, false);
         }
     }
 }

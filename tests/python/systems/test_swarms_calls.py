@@ -10,6 +10,7 @@ def rpc(seed):
     draw = Draw(seed)
     semantics = draw.of("exactly-once", "at-most-once", "at-least-once", "maybe")
     retries = [dl.Retry("20ms"), dl.Retry("50ms", factor=2, most="1s", jitter=0.2), dl.Retry("100ms", hedge="5ms")]
+    retries += [dl.Retry(hedge=0, hedges=2)]
     if semantics == "at-most-once":
         retries += [dl.Retry("50ms", tries=2), dl.Retry("50ms", budget=10)]
     return dl.Rpc(
@@ -19,7 +20,7 @@ def rpc(seed):
         retry=None if semantics == "maybe" else draw.of(None, *retries),
         transport=draw.of("datagrams", "tcp"),
         codec=draw.of("json", "compact"),
-        compute=draw.of(None, "1ms", ("0ms", "30ms")),
+        compute=draw.of(None, "1ms", ("0ms", "30ms"), dl.Exponential("5ms")),
         costs=draw.of(None, {"stub": "10us", "network": "0.1ms"}),
         trace="summary",
         seed=seed,

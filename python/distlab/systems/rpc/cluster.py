@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
-from typing import Any, ClassVar, Literal, Self, Unpack, cast
+from typing import Any, ClassVar, Literal, Self, Unpack
 
 from ... import units
 from ..._aliases import aliases
@@ -19,6 +20,7 @@ from ...cluster.scenarios import Limit, MutantScenario
 from ...cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.workload import Load
 from ...cluster.workload_options import KEY_OPTIONS, Clients, WorkloadOptions, workload_method, workload_of
+from ...distributions import distribution
 from ...errors import ParameterError, ParameterTypeError, SerializationError
 from ...exploring.exploration import Exploration
 from ...units import Duration
@@ -70,7 +72,8 @@ class RpcCall(Op):
     error : str or None
         The reason for a failure or an unknown outcome: the message of the method's exception, ``"timeout"``,
         ``"deadline"``, ``"cancelled"``, ``"restarted"`` (the server restarted and lost its reply cache),
-        ``"unexpected EOF"`` (the connection broke), and so on.
+        ``"unexpected EOF"`` (the server's process was killed), ``"connection refused"``, ``"connection timed out"``,
+        ``"connection reset by peer"``, and so on.
     attempts : int
         The number of requests sent so far.
     stack : CallStack
@@ -208,13 +211,14 @@ class Rpc(Cluster):
     tries : int, optional
         The maximum number of requests for one call under ``"at-most-once"``; 5 by default.
     retry : Retry, optional
-        A retry policy with backoff, jitter, hedging and a retry budget. It replaces ``timeout`` and ``tries``.
+        A retry policy with backoff, jitter, hedging, retryable errors and a retry budget. It replaces ``timeout`` and
+        ``tries``.
     transport : {"datagrams", "tcp"}
         The transport. TCP with ``semantics="maybe"`` behaves like Go's ``net/rpc``: there are no retries and no
         timeout, and a client whose connection has broken never reconnects, so ``tolerance`` excludes crashes.
     codec : {"json", "compact"}
         The wire format: the same bytes as Go's ``net/rpc/jsonrpc``, or a compact binary format.
-    compute : duration, pair of durations, or mapping
+    compute : duration, pair of durations, Distribution, or mapping
         The execution time of methods; 0 by default. A mapping sets it by method, with ``"*"`` for all others.
     costs : mapping of str to duration
         The time that the layers ``"stub"``, ``"library"`` and ``"network"`` take in each direction; none by default.
@@ -257,7 +261,9 @@ class Rpc(Cluster):
     _protocol = "rpc"
     _counts_from_trace = True
     _breaking_point = Limit(("wipe",), within=("lossy",), options={"services": "counter", "clients": 3})
-    _kept = ("_config", "_costs", "_usual", "_faults_until")
+    _default_trace = "full"
+    _kept = ("_config", "_options", "_costs", "_usual", "_faults_until")
+    _options: dict[str, Any] | None = None  # the options of the clients' nodes; None in older files
     _faults_until = 0  # the time of the last planned fault, in nanoseconds
     _usual: list[Any] | None = None  # the default method and arguments of workloads
     tolerance = Tolerance(
@@ -269,7 +275,7 @@ class Rpc(Cluster):
     )
     mutants: ClassVar[tuple[str, ...]] = (
         *("forget_replies", "two_writes", "new_number", "forget_early", "ignore_lives", "assume_done"),
-        "assume_failed",
+        *("assume_failed", "forget_sent"),
     )
     _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
         "two_writes": MutantScenario({"disk": Disk(sync=("0ms", "30ms"))}),
@@ -277,6 +283,9 @@ class Rpc(Cluster):
         **dict.fromkeys(
             ("assume_done", "assume_failed"),
             MutantScenario({"semantics": "at-most-once", "retry": Retry("50ms", tries=2)}),
+        ),
+        "forget_sent": MutantScenario(
+            {"semantics": "at-most-once", "transport": "tcp", "tries": 2, "disk": Disk(sync=("0ms", "100ms"))}
         ),
     }
 
@@ -319,25 +328,32 @@ class Rpc(Cluster):
             units.choice(layer, "costs", LAYERS[1:]): units.seconds(nanoseconds(it, f"costs[{layer!r}]"))
             for layer, it in (costs or {}).items()
         }
+        policy, self._options = _retry(retry, timeout, tries, semantics)
+        spans, distributions = _compute(compute, _method_names(services))
         self._config: dict[str, Any] = {
             "semantics": semantics.replace("-", "_"),
-            "retry": _retry(retry, timeout, tries, semantics),
+            "retry": policy,
             "codec": units.choice(codec, "codec", ("json", "compact")),
             "transport": units.choice(transport, "transport", ("datagrams", "tcp")),
             "services": {name: node for node, (name, _) in by_node.items()},
             "server": next(iter(by_node)),
-            "compute": _compute(compute, _method_names(services)),
+            "compute": spans,
             "cost": sum(nanoseconds(it, "costs") for it in (costs or {}).values()),
             "tcp": {"congestion": "reno", "least": units.SECOND // 5, "keep_alive": {}},
             "mutant": mutant,
         }
         self._usual = next((USUAL[it[0]] for it in by_node.values() if it in BUILT_IN.values()), None)
-        options.setdefault("trace", "full")
-        servers = {node: {"rpc": {"config": self._config, "service": entry}} for node, (_, entry) in by_node.items()}
-        super().__init__({**servers, **{name: {"rpc": {"config": self._config}} for name in names}}, **options)
+        options.setdefault("trace", self._default_trace)
+        server = {"config": self._config, "options": {**self._options, "compute": distributions}}
+        servers = {node: {"rpc": {**server, "service": entry}} for node, (_, entry) in by_node.items()}
+        with _naming_compute(compute):
+            super().__init__({**servers, **dict.fromkeys(names, self._client_node())}, **options)
         if (semantics, transport) == ("maybe", "tcp"):
             hazards = tuple(it for it in self.tolerance.hazards if it not in CRASHES)
             self.tolerance = replace(self.tolerance, hazards=hazards)
+
+    def _client_node(self) -> dict[str, Any]:
+        return {"rpc": {"config": self._config, "options": self._options or {}}}
 
     @property
     def servers(self) -> list[str]:
@@ -357,11 +373,11 @@ class Rpc(Cluster):
         if not name or name in self.servers:
             raise ParameterError("name", name, "a non-empty name that no server has")
         if not self._world.has_node(name):
-            self._join({name: {"rpc": {"config": self._config}}})
+            self._join({name: self._client_node()})
         return RpcClient(self, name)
 
     def run(self, until: Duration | None = None, *, progress: bool = False) -> Self:
-        """Run until a simulated time; with None, until no event is left.
+        """Run until a simulated time; with None, until only keep-alive probes on idle connections are left.
 
         Raises
         ------
@@ -576,8 +592,8 @@ def _service_state(service: Any) -> Any:
     return state_of(machine_class(content["kind"]), decode(content["state"])) if kind == "custom" else content
 
 
-def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> dict[str, Any]:
-    """Return the retry policy as data for the simulator. Reject a policy that contradicts the semantics."""
+def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return the retry policy and its node options as data. Reject a policy that contradicts the semantics."""
     prefix = "" if retry is None else "retry."
     if retry is None:
         if timeout is not None:
@@ -589,7 +605,9 @@ def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> dict[str, An
     elif timeout is not None or tries is not None:
         name, given = ("tries", tries) if timeout is None else ("timeout", timeout)
         raise ParameterError(name, given, "None if retry is given, because retry sets it")
-    data = cast("dict[str, Any]", retry.to_data())
+    data, options = retry.to_data(), retry._options()
+    if semantics == "maybe" and options["retry_on"]:
+        raise ParameterError("retry.on", retry.on, "no errors, since requests are never retried (maybe)")
     retries_forever = semantics in ("at-least-once", "exactly-once")
     for name in ("tries", "budget") if retries_forever else ("hedge", "budget") if semantics == "maybe" else ():
         if data[name] is not None:
@@ -602,8 +620,8 @@ def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> dict[str, An
     if semantics == "maybe" and data["tries"] not in (None, 1):
         raise ParameterError(f"{prefix}tries", retry.tries, "None, since requests are never retried (maybe)")
     if semantics == "at-most-once" and data["tries"] is None:
-        data["tries"] = _DEFAULT_TRIES
-    return data
+        data["tries"] = max(_DEFAULT_TRIES, options["more_hedges"] + 2)
+    return data, options
 
 
 def _method_names(services: Any) -> list[str]:
@@ -618,11 +636,25 @@ def _method_names(services: Any) -> list[str]:
     return found
 
 
-def _compute(compute: Any, known: Sequence[str]) -> dict[str, Any]:
-    if compute is None:
-        return {}
+@contextmanager
+def _naming_compute(compute: Any) -> Iterator[None]:
+    """Report a distribution that the simulator rejects as an error of the parameter ``compute``."""
+    try:
+        yield
+    except ParameterError as error:
+        if ".rpc.options.compute" not in error.parameter:
+            raise
+        raise ParameterError("compute", compute, error.allowed, error.problem) from None
+
+
+def _compute(compute: Any, known: Sequence[str]) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return the execution times by method, split into ranges and other distributions."""
     if isinstance(compute, Mapping):
         for name in compute:
             units.choice(name, "compute", ("*", *known))
-        return {"" if name == "*" else name: units.span(it, f"compute[{name!r}]") for name, it in compute.items()}
-    return {"": units.span(compute, "compute")}
+        given = {"" if name == "*" else name: distribution(it, f"compute[{name!r}]") for name, it in compute.items()}
+    else:
+        given = {} if compute is None else {"": distribution(compute, "compute")}
+    spans = {name: it["uniform"] for name, it in given.items() if "uniform" in it}
+    spans |= {name: {"min": it["constant"], "max": it["constant"]} for name, it in given.items() if "constant" in it}
+    return spans, {name: it for name, it in given.items() if name not in spans}

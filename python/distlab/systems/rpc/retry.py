@@ -7,24 +7,28 @@ from dataclasses import dataclass
 from typing import Any
 
 from ... import units
+from ..._core import nanoseconds
 from ..._setting import Setting
-from ...errors import ParameterError
+from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration
 
 __all__ = ["Retry"]
 
 _THOUSAND = 1_000
+_DEFAULT_FIRST_NS = 100_000_000
+_LONGEST_NS = 2**62
 
 
 @dataclass(frozen=True)
 class Retry(Setting):
-    """A retry policy: exponential backoff, jitter, hedged requests and a retry budget.
+    """A retry policy: exponential backoff, jitter, hedged requests, retryable errors and a retry budget.
 
     Parameters
     ----------
-    first : duration
+    first : duration, optional
         The initial backoff: the time from the first request to the second if no reply arrives. Over TCP, and for calls
-        with ``timeout=``, it is counted from the failure of the first request.
+        with ``timeout=``, it is counted from the failure of the first request. It is 100 ms by default; with ``hedge``,
+        it is long enough for all hedged requests.
     factor : float
         The factor by which the backoff grows after each attempt.
     most : duration, optional
@@ -34,10 +38,18 @@ class Retry(Setting):
     jitter : float
         The largest fraction, from 0 to 1, by which a backoff is randomly lengthened or shortened. gRPC uses 0.2.
     hedge : duration, optional
-        The delay after which a second, hedged request is sent if no reply has arrived; no hedging by default.
+        The delay between hedged requests, which are sent while no reply has arrived; no hedging by default. With 0,
+        all are sent at once.
     budget : float or (float, float), optional
-        A token bucket that throttles retries: its size, and the tokens that each reply adds (0.1 by default). Each
-        failed request removes one token. No request is retried while the bucket is half full or less.
+        A token bucket that throttles retries: its size, and the tokens that each successful call adds (0.1 by
+        default). A client has one for each server. Each timeout, broken connection and error in ``on`` removes one
+        token. No request is retried or hedged while the bucket is half full or less.
+    hedges : int, optional
+        The maximum number of hedged requests for one call: ``tries - 1`` by default, or 1 if ``tries`` is not given.
+    on : str or list of str
+        The errors of methods after which a call is retried, like gRPC's ``retryableStatusCodes``; none by default.
+        ``"UNAVAILABLE"`` matches that message, and messages with that part, such as ``"UNAVAILABLE: overloaded"``. If
+        the semantics have no ``tries``, the fifth such error ends the call.
 
     Examples
     --------
@@ -46,13 +58,20 @@ class Retry(Setting):
     [0.1, 0.2, 0.4, 0.8, 1.6, 2.0]
     """
 
-    first: Duration
+    first: Duration | None = None
     factor: float = 1
     most: Duration | None = None
     tries: int | None = None
     jitter: float = 0.0
     hedge: Duration | None = None
     budget: float | tuple[float, float] | None = None
+    hedges: int | None = None
+    on: str | Sequence[str] = ()
+
+    def __post_init__(self) -> None:
+        if isinstance(self.on, list):
+            object.__setattr__(self, "on", tuple(self.on))  # keeps the policy hashable
+        super().__post_init__()
 
     def waits(self, count: int) -> list[float]:
         """Return the first ``count`` backoff intervals (at most 1,000,000) in seconds, without jitter."""
@@ -66,29 +85,50 @@ class Retry(Setting):
     def to_data(self) -> dict[str, Any]:
         """Return the settings as data for the simulator."""
         factor = units.real(self.factor, "retry.factor", "a number from 1 to 1,000", least=1.0, most=1000.0)
-        allowed = "a number of requests from 1 to 1,000,000, or None"
-        first = units.positive(self.first, "retry.first")
         most = None if self.most is None else units.positive(self.most, "retry.most")
+        hedge = None if self.hedge is None else nanoseconds(self.hedge, "retry.hedge")
+        hedging = (hedge or 0) * (self._options()["more_hedges"] + 2)
+        default = min(max(_DEFAULT_FIRST_NS, hedging), most or _LONGEST_NS)
+        first = default if self.first is None else units.positive(self.first, "retry.first")
         if most is not None and most < first:
             raise ParameterError("retry.most", self.most, f"at least retry.first ({self.first})")
         return {
             "first": first,
             "factor": round(factor * _THOUSAND),
             "most": most,
-            "tries": None
-            if self.tries is None
-            else units.whole(self.tries, "retry.tries", allowed, least=1, most=10**6),
+            "tries": _requests(self.tries, "retry.tries"),
             "jitter": round(units.real(self.jitter, "retry.jitter", "a number from 0 to 1", most=1.0) * _THOUSAND),
-            "hedge": None if self.hedge is None else units.positive(self.hedge, "retry.hedge"),
+            "hedge": hedge,
             "budget": self._budget(),
         }
+
+    def _options(self) -> dict[str, Any]:
+        """Return the settings that the simulator keeps in a node's options."""
+        tries, hedges = _requests(self.tries, "retry.tries"), _requests(self.hedges, "retry.hedges")
+        if hedges is not None and self.hedge is None:
+            raise ParameterError("retry.hedges", self.hedges, "None, unless retry.hedge gives their delay")
+        if hedges is not None and tries is not None and hedges >= tries:
+            raise ParameterError("retry.hedges", self.hedges, f"fewer than retry.tries ({tries})")
+        allowed = "an error message such as 'UNAVAILABLE', or a list of them"
+        errors = [self.on] if isinstance(self.on, str) else self.on
+        if not isinstance(errors, Sequence) or not all(isinstance(it, str) for it in errors):
+            raise ParameterTypeError("retry.on", self.on, allowed)
+        if "" in errors:
+            raise ParameterError("retry.on", self.on, allowed)
+        more = 0 if self.hedge is None else max(0, (hedges or (tries or 2) - 1) - 1)
+        return {"more_hedges": more, "retry_on": [units.text(it, "retry.on") for it in errors]}
 
     def _budget(self) -> dict[str, int] | None:
         if self.budget is None:
             return None
-        allowed = "a number of tokens above 0 and at most 1,000,000, or a pair of that and the tokens per reply"
+        allowed = "a number of tokens above 0 and at most 1,000,000, or a pair of that and the tokens per success"
         full, gain = self.budget if isinstance(self.budget, Sequence) and len(self.budget) == 2 else (self.budget, 0.1)
         full, gain = (units.real(it, "retry.budget", allowed, most=1e6) for it in (full, gain))
         if not full:
             raise ParameterError("retry.budget", self.budget, allowed)
         return {"full": round(full * _THOUSAND), "gain": round(gain * _THOUSAND)}
+
+
+def _requests(count: int | None, parameter: str) -> int | None:
+    allowed = "a number of requests from 1 to 1,000,000, or None"
+    return None if count is None else units.whole(count, parameter, allowed, least=1, most=10**6)

@@ -138,7 +138,12 @@ class _CallRows:
             allowed = "trace limits that keep all rows, because a call's stack is read from the trace"
             raise ParameterError("trace", trace.level, allowed)
         name = column["id"][named[0]] if named else None  # None: the client has not started the call yet
-        self._own = remarks[column["id"][remarks] == name] if named else remarks[:0]
+        names = [name] if named else []
+        if named and "call renumbered" in (labels := list(column["labels"])):  # a retry after an error of the method
+            for row in remarks[column["label"][remarks] == labels.index("call renumbered")]:
+                if column["id"][row] == name:
+                    names.append(name := column["id"][row + 1])
+        self._own = remarks[np.isin(column["id"][remarks], names)]
         self.number = 0 if name is None else int(name) & 0xFF_FFFF_FFFF
 
     def _label(self, row: Any) -> str:

@@ -14,7 +14,7 @@ BROKEN = {
     dl.Rpc: {
         **dict.fromkeys(("forget_replies", "two_writes", "new_number", "forget_early", "ignore_lives"), "RunsOnce"),
         "assume_done": "DoneHasRun",
-        "assume_failed": "FailedHasNotRun",
+        **dict.fromkeys(("assume_failed", "forget_sent"), "FailedHasNotRun"),
     },
     dl.Tcp: {
         "keep_old": "BytesInOrder",
@@ -330,7 +330,7 @@ def test_a_method_runs_on_when_the_connection_has_broken():
     call = rpc.client("ann").call("Counter.Add", 1)
     rpc.run_for("1s")
     rpc.partition(["ann"], ["server"])
-    assert rpc.run_until(call, timeout="5min") and call.error == "unexpected EOF"
+    assert rpc.run_until(call, timeout="5min") and call.error == "connection timed out"
     assert rpc.service_state() == 0
     assert rpc.heal().run().service_state() == 1
 
@@ -341,7 +341,7 @@ def test_a_server_that_restarts_breaks_the_connection_for_good():
     first = ann.call("Counter.Add", 1)
     rpc.at("50ms").crash("server").at("60ms").recover("server")
     rpc.run_until(first, timeout="10min")
-    assert (first.status, first.error) == ("info", "unexpected EOF")
+    assert (first.status, first.error) == ("info", "connection reset by peer")
     later = ann.call("Counter.Add", 1)
     assert rpc.run_until(later) and (later.status, later.error) == ("fail", "connection is shut down")
 
@@ -351,7 +351,7 @@ def test_a_server_that_vanishes_is_noticed_after_150_seconds():
     call = rpc.client("ann").call("Counter.Add", 1)
     rpc.run_for("1s")
     rpc.crash("server")
-    assert rpc.run_until(call, timeout="1h") and call.error == "unexpected EOF"
+    assert rpc.run_until(call, timeout="1h") and call.error == "connection timed out"
     assert 149 < call.latency < 151
 
 
@@ -360,7 +360,7 @@ def test_run_over_tcp_becomes_idle(semantics):
     rpc = dl.Rpc("counter", clients=3, transport="tcp", semantics=semantics, latency="10ms", check_invariants=True)
     load = rpc.workload("Counter.Add", 1, limit=50)
     assert rpc.run().service_state() == 50 and load.counts()["ok"] == 50
-    assert rpc.now < 16  # idle connections without pending calls send no keep-alive probes
+    assert rpc.now < 16  # the run does not wait for the keep-alive probes of idle connections
 
 
 def test_with_data_in_flight_a_dead_server_is_detected_after_924_seconds():
@@ -369,7 +369,7 @@ def test_with_data_in_flight_a_dead_server_is_detected_after_924_seconds():
     assert rpc.run_until(ann.call("Counter.Add", 1))
     rpc.crash("server")
     call = ann.call("Counter.Add", 1)
-    assert rpc.run_until(call, timeout="1h") and call.error == "unexpected EOF"
+    assert rpc.run_until(call, timeout="1h") and call.error == "connection timed out"
     assert call.latency == pytest.approx(924.6, abs=0.1)
 
 
@@ -458,7 +458,9 @@ def test_semantics_over_tcp_hold_under_model_checking():
         assert found.ok and found.complete and found.distinct > 100
 
 
-@pytest.mark.parametrize("mutant", [it for it in dl.Rpc.mutants if it not in ("forget_early", "two_writes")])
+@pytest.mark.parametrize(
+    "mutant", [it for it in dl.Rpc.mutants if it not in ("forget_early", "two_writes", "forget_sent")]
+)
 def test_model_checking_finds_each_mutant(mutant):
     semantics = "at-most-once" if mutant in ("ignore_lives", "assume_done", "assume_failed") else "exactly-once"
     retry = dl.Retry("1s", tries=2) if semantics == "at-most-once" else None
