@@ -7,10 +7,11 @@ use super::diagnostic::{CompileResult, error};
 use super::types::Ty;
 use crate::runtime::{Binary, Function, Instr, Kind, Reg};
 
-/// Register numbers from this one on stand for the argument area, which holds the arguments and results of
-/// calls. [`Builder::finish`] relocates them to follow the function's registers.
+/// First provisional register number of the argument area: the stack words after a function's registers,
+/// which hold the arguments and results of its calls. The number of registers is not known until the function
+/// is complete, so [`Builder::finish`] renumbers these words at the end.
 pub(crate) const ARGUMENT_AREA: Reg = 50_000;
-/// Maximum number of registers, and of instructions, in one function.
+/// Maximum number of registers in one function. `MAX_INSTRUCTIONS` likewise limits its instructions.
 const MAX_REGISTERS: usize = 40_000;
 const MAX_INSTRUCTIONS: usize = 60_000;
 
@@ -110,7 +111,8 @@ impl Builder {
         }
     }
 
-    /// Frees the temporary registers that were allocated since `temporary` had the length `from`.
+    /// Frees the temporary registers of the statement that has ended. `from` is the length that
+    /// `self.temporary` had when the statement began.
     pub(crate) fn end_statement(&mut self, from: usize) {
         let items = self.temporary.split_off(from);
         self.release(items);
@@ -121,7 +123,7 @@ impl Builder {
         self.release(items);
     }
 
-    /// Reserves a word of the argument area, and returns its provisional register number.
+    /// Reserves the word at offset `place` of the argument area, and returns its provisional register number.
     pub(crate) fn argument_slot(&mut self, place: usize) -> Reg {
         let room = &mut self.function.room;
         *room = (*room).max(place as u16 + 1);
@@ -187,8 +189,8 @@ impl Builder {
         self.emit(Instr::Copy { to, from });
     }
 
-    /// Returns a jump that is taken if register `is` equals `when`. A preceding comparison is fused into the
-    /// jump.
+    /// Returns an unpatched jump that is taken if the boolean in register `is` equals `when`. If the previous
+    /// instruction is the `<` or `<=` comparison that computed `is`, it is removed and fused into the jump.
     pub(crate) fn jump_on(&mut self, is: Reg, when: bool) -> Instr {
         let code = &mut self.function.code;
         if code.len() > self.barrier
@@ -239,8 +241,8 @@ impl Builder {
     }
 }
 
-/// Returns `true` if the instruction may write to the argument area. Instructions that other goroutines can
-/// observe must not.
+/// Returns `true` if the instruction's destination may be redirected to the argument area. Only copies and
+/// loads of constants qualify, because `Builder::finish` renumbers the operands of no other instruction.
 fn is_movable(instr: Instr) -> bool {
     matches!(instr, Instr::Int { .. } | Instr::Constant { .. } | Instr::Text { .. } | Instr::Copy { .. })
 }

@@ -9,7 +9,8 @@ use crate::runtime::{Instr, Kind as Word, Reg};
 
 /// The target of a call.
 pub(crate) enum Callee {
-    /// A statically known function: its index, signature, receiver and captured variables.
+    /// A statically known function: its index, its signature, the receiver if it is a method, and the
+    /// registers of its captured variables.
     Function(u32, Signature, Option<Value>, Vec<Reg>),
     Value(Reg, Signature),
     Std(Std),
@@ -35,8 +36,8 @@ const BUILT_IN: [&str; 13] = [
 /// An evaluated argument, and its expression for error messages.
 pub(crate) type Argument<'a> = (Value, &'a Expr);
 
-/// The result of a method lookup: the path of embedded fields, the method (`None` for the standard library),
-/// and the receiver's base type.
+/// The result of a method lookup: the offsets and types of the embedded fields that lead to the receiver, the
+/// method (`None` if it belongs to the standard library), and the receiver's type without its pointer.
 pub(crate) type MethodLookup = (Vec<(u16, Ty)>, Option<Method>, Ty);
 
 impl Compiler {

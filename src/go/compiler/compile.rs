@@ -50,7 +50,8 @@ pub(crate) struct Compiler {
     /// Problems that Go would reject, but whose intent is clear.
     pub(crate) warnings: Vec<CompileError>,
     imported: SortedMap<&'static str, (u32, bool)>,
-    /// The name for the next allocation site.
+    /// The name that race and deadlock reports will use for the next allocated object, normally that of the
+    /// variable being initialized.
     pub(crate) next_name: Option<Arc<str>>,
     /// The names of the variables that receive the values compiled next; an empty string for a target without
     /// a name.
@@ -555,7 +556,7 @@ impl Compiler {
         Ok(self.program.sites.len() as u32 - 1)
     }
 
-    /// Like `site`, for instructions that have only 16 bits for the index.
+    /// Like `site`, for instructions that have only 16 bits for the index. Fails if the index does not fit.
     pub(crate) fn small_site(&mut self, name: &str, at: u32, of: Ty) -> CompileResult<u16> {
         u16::try_from(self.site(name, at, of)?)
             .or_else(|_| error(at, "the program has more than 65535 allocation sites"))

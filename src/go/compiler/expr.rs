@@ -249,7 +249,8 @@ impl Compiler {
         Ok(())
     }
 
-    /// Initializes one field or element of a newly allocated struct or array.
+    /// Initializes the field or element at offset `place` of the newly allocated struct or array in register
+    /// `into`.
     fn fill(&mut self, into: Reg, place: usize, of: Ty, value: &Expr, context: &str) -> CompileResult {
         let mark = self.builder.temporary.len();
         let given = self.expr(value, Some(of))?;
@@ -275,7 +276,8 @@ impl Compiler {
 
     // --- slice expressions, indexing and type assertions ----------------------------------------------
 
-    /// Evaluates the bounds of a slice expression into the argument area.
+    /// Evaluates the three bounds of a slice expression into the argument area. An omitted bound is encoded
+    /// as -1.
     fn bounds(&mut self, items: &[Option<Expr>; 3]) -> CompileResult {
         let mut regs = Vec::new();
         for bound in items {
@@ -422,7 +424,8 @@ impl Compiler {
         }
     }
 
-    /// Compiles a receive. Returns the value, and the register of the comma-ok flag if `with_ok` is set.
+    /// Compiles a channel receive. Returns the value and the register of the comma-ok flag, which is `NO_REG`
+    /// unless `with_ok` is set.
     pub(crate) fn receive(&mut self, of: &Expr, with_ok: bool) -> CompileResult<(Value, Reg)> {
         let channel = self.expr(of, None)?;
         let Form::Channel(_, receives, inner) = *self.types.form(channel.of) else {
@@ -715,7 +718,8 @@ impl Compiler {
         self.reg(value)
     }
 
-    /// Returns the place that the left side of an assignment denotes.
+    /// Returns the location (lvalue) that the left side of an assignment denotes, or an error if it is not
+    /// assignable.
     pub(crate) fn target(&mut self, it: &Expr) -> CompileResult<Place> {
         match self.place_if(it)? {
             Some(place) => Ok(place),

@@ -122,8 +122,8 @@ impl Compiler {
         Ok(())
     }
 
-    /// Gives the next iteration fresh copies of the boxed loop variables, as in Go 1.22. Closures keep the
-    /// old ones.
+    /// Gives the next iteration fresh copies of the heap-allocated loop variables, as in Go 1.22. Closures
+    /// created in earlier iterations keep the old copies.
     fn copy_loop_variables(&mut self, own: &[Name]) -> CompileResult {
         if self.shared_loops {
             return Ok(());

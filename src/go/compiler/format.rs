@@ -1,4 +1,5 @@
-//! Compilation of the arguments of `fmt` functions into format pieces.
+//! Compiles the arguments of `fmt` functions into a list of format pieces, each of which is literal text or a
+//! value with its formatting verb.
 use super::calls::Argument;
 use super::compile::Compiler;
 use super::diagnostic::{CompileResult, error};
@@ -8,7 +9,7 @@ use super::value::{Constant, Operand, Value};
 use crate::runtime::{Piece, Verb};
 
 impl Compiler {
-    /// Returns the pieces for `Println`: spaces between all operands, and a newline.
+    /// Returns the format pieces for `Println`: the operands separated by spaces, then a newline.
     pub(crate) fn spaced(&mut self, arguments: &[Argument]) -> CompileResult<Vec<Piece>> {
         let mut pieces = Vec::new();
         for (number, (value, expr)) in arguments.iter().enumerate() {
@@ -21,7 +22,8 @@ impl Compiler {
         Ok(pieces)
     }
 
-    /// Returns the pieces for `Print`: a space between two operands only if neither is a string.
+    /// Returns the format pieces for `Print`, which puts a space between two operands only if neither is a
+    /// string.
     pub(crate) fn unspaced(&mut self, arguments: &[Argument]) -> CompileResult<Vec<Piece>> {
         let mut pieces = Vec::new();
         let mut after_text = true;
@@ -55,7 +57,7 @@ impl Compiler {
         Ok(())
     }
 
-    /// Returns the pieces for `Printf`. The format must be a constant.
+    /// Returns the format pieces for `Printf`. Fails unless the format string is a constant.
     pub(crate) fn formatted(&mut self, arguments: &[Argument], it: &Expr) -> CompileResult<Vec<Piece>> {
         let Some(((format, first), rest)) = arguments.split_first() else {
             return error(it.at, "not enough arguments in call: have (), want (string, ...any)");
@@ -98,13 +100,13 @@ impl Compiler {
         Ok(pieces)
     }
 
-    /// Adds the pieces to the program's table, and returns their index.
+    /// Adds a list of format pieces to `Program::prints`, and returns the index of the list.
     pub(crate) fn pieces(&mut self, pieces: Vec<Piece>) -> u32 {
         self.program.prints.push(pieces);
         self.program.prints.len() as u32 - 1
     }
 
-    /// Emits code that formats the pieces into a string.
+    /// Emits code that renders the format pieces into a string, and returns that string value.
     pub(crate) fn joined(&mut self, pieces: Vec<Piece>) -> CompileResult<Value> {
         let index = self.pieces(pieces);
         let to = self.temporary(TEXT)?;
@@ -124,7 +126,8 @@ fn text(pieces: &mut Vec<Piece>, more: &str) {
     }
 }
 
-/// Parses the verb that follows a `%`. Returns it with its length in bytes.
+/// Parses the flags, width, precision and verb that follow a `%`. Returns them with their length in bytes,
+/// which is 0 if the verb's letter is missing.
 fn read_verb(rest: &str) -> (Verb, usize) {
     let mut verb = Verb::letter('v');
     let mut chars = rest.char_indices().peekable();

@@ -238,7 +238,8 @@ impl Compiler {
 
     // --- variables ------------------------------------------------------------------------------------
 
-    /// Returns `true` if a variable escapes its register and must be allocated on the heap.
+    /// Returns `true` if the variable declared at source offset `declared` escapes, and so needs a heap cell
+    /// instead of a register. Returns `false` for structs, arrays and locks, which are always on the heap.
     pub(crate) fn needs_box(&self, declared: u32, of: Ty) -> bool {
         if self.types.is_box(of) {
             return false; // values of this type are on the heap anyway

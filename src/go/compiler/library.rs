@@ -43,7 +43,8 @@ pub(crate) enum Std {
     NumCpu,
     NumGoroutine,
     Goexit,
-    /// The atomic functions carry their operand type, `int32` or `int64`.
+    /// `atomic.AddInt32` or `atomic.AddInt64`. This and the next four variants carry the operand type,
+    /// `int32` or `int64`.
     AtomicAdd(Ty),
     AtomicLoad(Ty),
     AtomicStore(Ty),
@@ -55,7 +56,7 @@ pub(crate) enum Std {
     Exit,
 }
 
-/// The supported packages, by import path.
+/// The supported packages: each import path with the package's members by name.
 pub(crate) const PACKAGES: [(&str, &[(&str, Member)]); 10] = {
     use Member::{Duration, Function, Type};
     [

@@ -35,7 +35,7 @@ mod types;
 mod value;
 
 pub use diagnostic::Diagnostic;
-// Earlier names.
+// Earlier names of public items, kept so that existing code compiles.
 #[doc(hidden)]
 pub use {Compiled as Made, Diagnostic as Problem, MAX_SOURCE_BYTES as LONGEST};
 
@@ -55,7 +55,7 @@ pub struct Options {
 /// A compiled program and its warnings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Compiled {
-    /// The program.
+    /// The bytecode program, ready to be executed by the runtime.
     pub program: Program,
     /// Problems that Go would reject or warn about, but whose intent is clear.
     pub warnings: Vec<Diagnostic>,
@@ -64,7 +64,7 @@ pub struct Compiled {
 /// Compiles Go source into a program.
 ///
 /// # Errors
-/// If the source is not valid Go, or uses an unsupported feature.
+/// If the source is not valid Go, uses an unsupported feature, or is longer than `MAX_SOURCE_BYTES`.
 pub fn compile(text: &str, options: &Options) -> Result<Compiled, Diagnostic> {
     if text.len() > MAX_SOURCE_BYTES {
         return Err(Diagnostic {

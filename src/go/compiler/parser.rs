@@ -315,8 +315,8 @@ impl Parser {
         Ok(Signature { parameters, results, variadic })
     }
 
-    /// Parses a parameter list, and returns whether it is variadic. Either all parameters are named or none
-    /// is.
+    /// Parses a parameter list. Returns the parameters, and whether the last one is variadic. Either all
+    /// parameters are named or none is.
     fn parameters(&mut self) -> CompileResult<(Vec<Parameter>, bool)> {
         self.expect("(", "")?;
         let mut variadic = false;

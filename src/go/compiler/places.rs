@@ -22,7 +22,8 @@ pub(crate) enum Place {
     Item(Reg, Reg, Ty),
     /// A map entry: the registers of the map and of the key.
     Entry(Reg, Reg, Ty),
-    /// A boxed value such as a struct or array, by the register that refers to it.
+    /// A boxed value (a struct, array or lock, which is always a heap object): the register that holds the
+    /// reference to it.
     Box(Reg, Ty),
 }
 
@@ -98,6 +99,7 @@ impl Compiler {
     }
 
     /// Returns the offsets and types of the fields that lead to the field `name`, through embedded fields.
+    /// Returns `None` if there is no such field.
     pub(crate) fn field_path(&self, of: Ty, name: &str, depth: u32) -> Option<Vec<(u16, Ty)>> {
         let of = if let Form::Pointer(to) = self.types.form(of) { *to } else { of };
         let Form::Struct(fields) = self.types.form(of) else { return None };
@@ -185,7 +187,8 @@ impl Compiler {
         }
     }
 
-    /// Compiles an index into an integer register. A constant index is checked at compile time.
+    /// Compiles an index expression, and returns its register. A constant index is rejected at compile time
+    /// if it is negative or not below `length`.
     pub(crate) fn index(&mut self, it: &Expr, length: Option<u32>) -> CompileResult<Reg> {
         let value = self.expr(it, Some(INT))?;
         if let Some(number) = value.as_int() {
@@ -237,7 +240,8 @@ impl Compiler {
         Ok(Value::aliased(of, to))
     }
 
-    /// Replaces the result of a map lookup by a new zero value if the key was absent. Boxed types need this.
+    /// Emits code that replaces the result of a map lookup by a newly allocated zero value if the key was
+    /// absent. The lookup yields nil in that case, which is not a valid struct, array or lock.
     fn entry_or_zero(&mut self, to: Reg, of: Ty) -> CompileResult<Value> {
         let present = self.temporary(INT)?;
         self.emit(Instr::Also { to: present });

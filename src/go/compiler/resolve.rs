@@ -28,8 +28,8 @@ pub(crate) struct Variable {
     pub(crate) name: Arc<str>,
     pub(crate) used: bool,
     captured: bool,
-    /// Whether the variable is reassigned. `steps` tells whether that happens between iterations, in a loop
-    /// header.
+    /// Whether the variable may be reassigned, not counting the updates by a loop header. Those (`i++`, or
+    /// the next element of a `range`) set `steps` instead.
     assigned: bool,
     steps: bool,
     /// Whether its address is taken. `has_methods_called` marks method calls, which may take it implicitly.

@@ -138,7 +138,8 @@ impl Compiler {
         self.declare_all(&it.names, values, of, "variable declaration")
     }
 
-    /// Names the next allocations after the variables that they initialize.
+    /// Records the names of the variables being initialized, so that the objects allocated by their
+    /// initializers get these names in reports.
     pub(crate) fn name_values(&mut self, names: &[Name]) {
         self.names = names.iter().map(|it| Arc::clone(&it.text)).collect();
     }

@@ -31,7 +31,7 @@ pub(crate) enum Declaration {
     Type(Name, Expr),
 }
 
-/// `var a, b int = 1, 2`
+/// A variable declaration, such as `var a, b int = 1, 2`.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Variables {
     pub(crate) names: Vec<Name>,
@@ -39,7 +39,7 @@ pub(crate) struct Variables {
     pub(crate) values: Vec<Expr>,
 }
 
-/// `const a, b = 1, 2`. `iota` is the index of this declaration in its group.
+/// A constant declaration, such as `const a, b = 1, 2`. `iota` is the index of this declaration in its group.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Constants {
     pub(crate) names: Vec<Name>,
@@ -89,18 +89,18 @@ pub(crate) enum StatementKind {
     Declares(Vec<Declaration>),
     Expression(Expr),
     Send(Expr, Expr),
-    /// `x++` (1) or `x--` (-1).
+    /// An increment or decrement: the operand, and 1 for `x++` or -1 for `x--`.
     Step(Expr, i128),
-    /// `a, b = 1, 2`
+    /// An assignment, such as `a, b = 1, 2`.
     Assign(Vec<Expr>, Vec<Expr>),
-    /// `a, b := 1, 2`
+    /// A short variable declaration, such as `a, b := 1, 2`.
     Define(Vec<Name>, Vec<Expr>),
-    /// `a += 1`
+    /// A compound assignment, such as `a += 1`. The operator is stored without its `=`.
     Update(Expr, &'static str, Expr),
     Go(Expr),
     Defer(Expr),
     Return(Vec<Expr>),
-    /// `break`, `continue`, `fallthrough`
+    /// A `break`, `continue` or `fallthrough` statement: the keyword and the optional label.
     Leave(&'static str, Option<Name>),
     Block(Block),
     If(Box<If>),
@@ -126,9 +126,9 @@ pub(crate) struct For {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Head {
-    /// `for first; condition; after`
+    /// A loop with three optional clauses: `for first; condition; after`.
     Clauses { first: Option<Statement>, condition: Option<Expr>, after: Option<Statement> },
-    /// `for key, value := range over`
+    /// A range loop: `for key, value := range over`. `defines` is `true` for `:=` and `false` for `=`.
     Range { key: Option<Expr>, value: Option<Expr>, defines: bool, over: Expr },
 }
 
@@ -141,11 +141,11 @@ pub(crate) struct Switch {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Subject {
-    /// `switch {`
+    /// A switch without a tag, whose cases are conditions: `switch {`.
     True,
-    /// `switch x {`
+    /// An expression switch: `switch x {`.
     Value(Expr),
-    /// `switch name := x.(type) {`
+    /// A type switch: `switch name := x.(type) {`. The name is optional.
     Type(Option<Name>, Expr),
 }
 
@@ -168,12 +168,12 @@ pub(crate) struct Communication {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Expr {
     pub(crate) at: u32,
-    /// The height of the expression's tree.
+    /// The height of the expression's tree; 1 for a leaf.
     pub(crate) height: u16,
     pub(crate) kind: Kind,
 }
 
-/// Maximum height of an expression's tree.
+/// Maximum height of an expression's tree. It bounds the recursion of the passes that walk the tree.
 const MAX_EXPR_HEIGHT: u16 = 400;
 
 impl Expr {
@@ -223,7 +223,7 @@ pub(crate) enum Kind {
     Star(Box<Expr>),
     Unary(&'static str, Box<Expr>),
     Binary(&'static str, Box<Expr>, Box<Expr>),
-    /// `x.(T)`
+    /// A type assertion, `x.(T)`.
     Assert(Box<Expr>, Box<Expr>),
     Grouped(Box<Expr>),
 
@@ -244,7 +244,7 @@ pub(crate) enum Kind {
 pub(crate) struct Call {
     pub(crate) callee: Expr,
     pub(crate) arguments: Vec<Expr>,
-    /// `f(list...)`
+    /// Whether the last argument is a slice that is expanded into the variadic parameter, as in `f(list...)`.
     pub(crate) spreads: bool,
     pub(crate) end: u32,
 }

@@ -19,7 +19,7 @@ struct TypeInfo {
     named: bool,
 }
 
-/// The underlying type.
+/// The structure of a type, which the Go specification calls its underlying type.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Form {
     Int {

@@ -10,7 +10,7 @@ use super::types::{
 };
 use crate::runtime::{Instr, Reg};
 
-/// A constant.
+/// A value that is known at compile time.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Constant {
     Int(i128),
@@ -20,7 +20,7 @@ pub(crate) enum Constant {
     Nil,
 }
 
-/// A value with its type.
+/// A compiled expression: its type, and the constant or registers that hold its value.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Value {
     pub(crate) of: Ty,
@@ -30,8 +30,8 @@ pub(crate) struct Value {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Operand {
     Constant(Constant),
-    /// A value in a register that must not be overwritten. For a boxed value, the flag tells whether it is
-    /// freshly created and therefore not aliased.
+    /// A value in a register, which may belong to a variable and so must not be overwritten. The flag is
+    /// `true` if the value was just created, so that a struct or array can be used without copying it.
     Register(Reg, bool),
     /// The results of a call that returns no value or several.
     Results(Vec<(Reg, Ty)>),
@@ -219,7 +219,8 @@ impl Compiler {
         }
     }
 
-    /// Like `reg`, but copies a boxed value that may be aliased.
+    /// Like `reg`, but first copies a struct, array or lock that a variable may still refer to, so that the
+    /// caller gets Go's value semantics.
     pub(crate) fn owned_reg(&mut self, value: &Value) -> CompileResult<Reg> {
         let reg = self.reg(value)?;
         if matches!(value.operand, Operand::Register(_, false)) && self.types.is_box(value.of) {

@@ -1,8 +1,9 @@
 //! The memory limit of a program, which covers everything that the program can make grow.
 //!
-//! Code that allocates or copies reports the number of words with [`Heap::spend`](super::heap::Heap::spend). The number
-//! only has to be roughly right: once enough is spent, garbage is collected and the remaining memory is measured. The
-//! caller of a run is polled for cancellation at the same moment, so a loop of expensive instructions can be stopped.
+//! Code that allocates or copies reports the number of words with [`Heap::spend`](super::heap::Heap::spend).
+//! The number only has to be roughly right: once the total passes a threshold, an audit collects garbage and
+//! measures the memory still in use. Each audit also polls the caller's cancellation callback, so a loop of
+//! expensive instructions can be stopped.
 use super::goroutine::{Deferred, Frame, Goroutine};
 use super::heap::{Key, Object};
 use super::machine::{CreationSite, ExecResult, Failure, Machine};
@@ -23,7 +24,8 @@ pub(super) const fn words_of<T>(count: usize) -> usize {
     count * size_of::<T>() / size_of::<Word>()
 }
 
-/// Returns the words allocated for one zero value of a type, beyond the word that refers to it.
+/// Returns the number of heap words that the zero value of a type occupies, not counting the reference to it.
+/// It is 0 for types that fit into one word.
 pub(super) fn boxed_words(program: &Program, of: TypeId) -> u64 {
     let with_reference = |of: TypeId| boxed_words(program, of).saturating_add(1);
     match program.shape(of) {
@@ -35,7 +37,8 @@ pub(super) fn boxed_words(program: &Program, of: TypeId) -> u64 {
     }
 }
 
-/// Returns `true` if all global variables together, and every other variable by itself, are within the limit.
+/// Returns `true` if the global variables together fit into the memory limit, and so does the value of each
+/// single allocation site.
 pub(super) fn variables_fit(program: &Program) -> bool {
     let globals = program.globals.iter().map(|site| boxed_words(program, program.sites[*site as usize].of));
     globals.fold(0, u64::saturating_add) <= MAX_WORDS

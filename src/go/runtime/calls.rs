@@ -154,7 +154,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Returns `true` if nondeterministic choices are made at random, and not by the model checker.
+    /// Returns `true` if nondeterministic choices are made at random, and `false` if the model checker makes
+    /// them.
     pub(super) fn is_random(&self) -> bool {
         matches!(self.chance, ChoiceSource::Drawn(_))
     }

@@ -11,14 +11,14 @@ use super::program::Kind;
 use super::races::{Clock, Shadow};
 use super::word::Word;
 
-/// Stands for a stack index when the result is discarded.
+/// Sentinel stack index: the result is discarded instead of stored.
 pub(super) const DISCARDED: u32 = u32::MAX;
 
-/// A channel.
+/// The runtime state of a Go channel (`hchan` in Go's runtime).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Channel {
     pub(super) site: u32,
-    /// The representation of the elements as words.
+    /// Whether the elements are plain values, references or tagged Python values.
     pub(super) kind: Kind,
     pub(super) capacity: u32,
     pub(super) buffer: VecDeque<Word>,
@@ -35,7 +35,8 @@ pub(super) struct Channel {
     pub(super) sent: VecDeque<Clock>,
     /// Number of buffer slots that have never been used.
     pub(super) unused: u32,
-    /// For each other free slot, the vector clock of the receiver that emptied it.
+    /// For each buffer slot that was used and is free again, the vector clock of the receiver that emptied
+    /// it.
     pub(super) taken: VecDeque<Clock>,
     /// The vector clock of the goroutine that closed the channel.
     pub(super) closing: Clock,
@@ -50,7 +51,8 @@ pub(super) struct Waiter {
     /// Stack index for the received value. `ok` is the stack index for the comma-ok result.
     pub(super) to: u32,
     pub(super) ok: u32,
-    /// In a `select`, the stack index that receives `case`, the number of this waiter's case.
+    /// In a `select`: the stack index at which `case`, the index of this waiter's case, is stored if that
+    /// case is chosen. `DISCARDED` outside a `select`.
     pub(super) chosen: u32,
     pub(super) case: u32,
 }

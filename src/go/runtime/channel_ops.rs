@@ -28,7 +28,7 @@ impl Machine {
         }
     }
 
-    /// Returns the stack index of a register of the current frame.
+    /// Returns the stack index of a register of the current frame, or `DISCARDED` for `NO_REG`.
     fn on_stack(cx: Context, register: Reg) -> u32 {
         if register == NO_REG { DISCARDED } else { cx.base + u32::from(register) }
     }
@@ -50,7 +50,8 @@ impl Machine {
         Ok(Flow::Stop(Stop::Blocked))
     }
 
-    /// Sends a value if that does not block. Returns `true` if it was sent.
+    /// Sends a value if that does not block. Returns `true` if it was sent, and starts a Go panic if the
+    /// channel is closed.
     fn send_now(&mut self, cx: Context, word: Word, value: Word) -> ExecResult<bool> {
         self.record_channel_access(cx, word, AccessKind::Read);
         let detects_races = self.races.on;
@@ -203,7 +204,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Sends the current time on a timer's channel. The value is dropped if the buffer is full.
+    /// Sends the current time on a timer's channel, with the vector clock of the goroutine that set the
+    /// timer. The value is dropped if the buffer is full.
     pub(super) fn send_time(&mut self, word: Word, clock: &Clock) {
         let now = self.now as Word;
         let Some(channel) = self.channel(word) else { return };

@@ -60,7 +60,8 @@ pub struct Leak {
     pub since: Time,
 }
 
-/// The first goroutine that acquired one lock while holding another, and all locks that it held then.
+/// An edge of the lock order graph: the first goroutine that acquired the one lock while holding the other,
+/// and all locks that it held at that time.
 type Acquisition = (Member, SmallVec<[Word; 2]>);
 
 /// The lock order graph: which locks were acquired while others were held.
@@ -120,9 +121,11 @@ impl Machine {
         }
     }
 
-    /// Returns a cycle of blocked goroutines that starts at `me`, each with the lock that it waits for.
+    /// Returns a cycle of blocked goroutines that starts at `me`, each with the lock that it waits for, or
+    /// `None` if there is no such cycle.
     ///
-    /// A depth-first search without recursion: a chain of waiting goroutines can be longer than a thread's stack allows.
+    /// The depth-first search is iterative, because a long chain of waiting goroutines would overflow the
+    /// native stack.
     fn cycle_from(&self, program: &Program, me: u32) -> Option<Vec<(u32, Word)>> {
         let step = |from: u32| {
             let wanted = self.awaited_lock(program, &self.goroutines[from as usize])?;
@@ -133,7 +136,7 @@ impl Machine {
         while let Some((from, _, holders)) = path.last_mut() {
             match holders.next() {
                 None => drop(path.pop()),
-                // A writer that has announced itself does not block itself.
+                // A writer that waits for readers to leave already owns the writers' mutex: that is no cycle.
                 Some(holder) if holder == *from && self.goroutines[holder as usize].attempt.announced => {}
                 Some(holder) if holder == me => return Some(path.iter().map(|it| (it.0, it.1)).collect()),
                 Some(holder) if seen.insert(holder) => path.extend(step(holder)),

@@ -99,7 +99,8 @@ impl Machine {
         Ok(Flow::Next)
     }
 
-    /// Executes calls, `go`, `defer`, panics and allocations, and passes other instructions on.
+    /// Executes calls, `go`, `defer`, panics and allocations. Delegates other instructions to
+    /// `execute_access`.
     fn execute_call(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult<Flow> {
         let program = cx.program;
         match instr {
@@ -142,7 +143,8 @@ impl Machine {
         Ok(Flow::Next)
     }
 
-    /// Executes accesses to fields, elements, structs and arrays, and passes other instructions on.
+    /// Executes accesses to fields, elements, structs and arrays. Delegates other instructions to
+    /// `execute_container`.
     fn execute_access(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult<Flow> {
         match instr {
             Instr::Inner { to, from, place } => regs[to] = self.inner(regs[from], place.into())?,
@@ -182,7 +184,8 @@ impl Machine {
         Ok(Flow::Next)
     }
 
-    /// Executes operations on slices, maps, channel sizes and interfaces, and passes other instructions on.
+    /// Executes operations on slices, maps and interfaces, and the creation and sizes of channels. Delegates
+    /// other instructions to `execute_runtime`.
     fn execute_container(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult<Flow> {
         let program = cx.program;
         match instr {
@@ -236,7 +239,8 @@ impl Machine {
         Ok(Flow::Next)
     }
 
-    /// Executes timer operations, random numbers and runtime queries, and passes other instructions on.
+    /// Executes timer operations, random numbers and runtime queries. Delegates other instructions to
+    /// `execute_string`.
     fn execute_runtime(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult {
         match instr {
             Instr::SetTimer { timer, duration, every } => {

@@ -5,9 +5,9 @@
 //! goroutines, sorted by their control state, then the objects that they reach, numbered in the order of
 //! their first visit. Equal hashes therefore mean states with the same future.
 //!
-//! With race detection on, two states also differ if a race is still possible in only one of them. Vector
-//! clocks enter the hash only through which accesses they cover, and only for accesses that some goroutine
-//! has not yet synchronized with.
+//! With race detection on, two states also differ if a race is still possible in only one of them. The values
+//! of vector clocks are not hashed. Instead, for each earlier access that some goroutine has not yet
+//! synchronized with, the hash includes which clocks that access happens before.
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 
@@ -25,8 +25,8 @@ use super::timer::Timer;
 use super::word::{NIL, Word, is_reference, literal_index, object, place};
 
 impl State {
-    /// Returns a hash that is equal for states that differ only in numbering. Each `lane` gives an
-    /// independent hash.
+    /// Returns a hash that is equal for states that differ only in the numbering of goroutines and objects.
+    /// `lane` is the seed: different values give independent hashes.
     pub fn fingerprint(&self, program: &Program, lane: u64) -> u64 {
         let mut hasher = StateHasher::new(program, &self.machine, lane);
         hasher.hash.write_u8(u8::from(self.end.is_some()));
@@ -43,7 +43,8 @@ struct StateHasher<'a> {
     program: &'a Program,
     machine: &'a Machine,
     hash: Fingerprint,
-    /// The goroutines' indices in canonical order. `ranks` is the inverse mapping, starting at 1.
+    /// The goroutines' indices in canonical order. `ranks` maps an index to its position in that order,
+    /// counted from 1; 0 marks a vacant slot.
     order: Vec<u32>,
     ranks: Vec<u32>,
     /// The canonical number of each object, starting at 1; 0 if the object has not been visited.
@@ -307,7 +308,8 @@ impl<'a> StateHasher<'a> {
         self.hash.write_u8(0);
     }
 
-    /// Hashes which of the open accesses each vector clock covers.
+    /// Hashes, for each vector clock, which of the accesses in `self.open` (those that can still race) happen
+    /// before it.
     fn happens_before(&mut self) {
         if self.open.is_empty() {
             return;

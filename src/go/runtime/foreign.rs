@@ -1,9 +1,9 @@
 //! Foreign goroutines: functions that a [`Host`] such as Python executes, and that request one operation at a
 //! time.
 //!
-//! The internal state of such a goroutine cannot be copied or compared, but the responses that it has
-//! received can. The function must be deterministic, so its state is identified by the hash of all its
-//! responses, and a copy is made by replaying them.
+//! The host's own state for such a goroutine cannot be copied or compared, but the responses that the
+//! goroutine has received can. The function must be deterministic, so its state is identified by the hash of
+//! all those responses, and a copy is made by replaying them.
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -135,7 +135,7 @@ pub struct Foreign {
     pub answers: u64,
     /// Its current source line.
     pub line: u32,
-    /// The instruction for its pending request.
+    /// The instruction for its pending request; `None` if the host must be resumed to get the next request.
     asked: Option<Instr>,
     pub(super) select: Option<Arc<Select>>,
     /// The text to print, the panic message, or the name of the goroutine to start.
@@ -143,8 +143,8 @@ pub struct Foreign {
     pub(super) starts: u64,
 }
 
-/// Stands for an index into a table of the program when the entry is stored in the goroutine's [`Foreign`]
-/// state.
+/// Sentinel for an instruction's index into a table of the program: the entry is stored in the goroutine's
+/// [`Foreign`] state instead.
 pub(super) const FOREIGN: u32 = u32::MAX;
 
 /// The host has failed. The host itself keeps the details of the error.
@@ -153,8 +153,8 @@ pub struct HostError;
 
 /// Executes the code of foreign goroutines.
 pub trait Host {
-    /// Resumes the goroutine with this number with the response to its previous request, and returns its next
-    /// request.
+    /// Resumes goroutine `number`, passing it `answer` as the response to its previous request, and returns
+    /// its next request.
     ///
     /// # Errors
     /// If the user's code has failed.
@@ -170,7 +170,8 @@ impl Host for NoHost {
     }
 }
 
-/// Register layout of a foreign goroutine: plain integers first, then tagged values.
+/// First register of a foreign goroutine. `NUMBER` and `SIZE` hold plain integers; `VALUE`, `OBJECT` and
+/// `OPERAND` hold tagged Python values.
 const NUMBER: Reg = 0;
 const SIZE: Reg = 1;
 const VALUE: Reg = 4;
@@ -207,7 +208,7 @@ impl Machine {
         self.goroutines[me as usize].foreign = Some(Box::new(foreign));
     }
 
-    /// Runs a foreign goroutine until it stops; the counterpart of `resume`.
+    /// Runs a foreign goroutine until it stops, as `resume` does for a bytecode goroutine.
     pub(super) fn resume_foreign<const STEPWISE: bool>(
         &mut self,
         program: &Program,

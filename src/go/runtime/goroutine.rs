@@ -10,7 +10,8 @@ use super::lock::Attempt;
 use super::races::Clock;
 use super::word::Word;
 
-/// A goroutine. After it has ended, its slot is reused by the next goroutine that starts.
+/// A slot that holds the state of one goroutine. After the goroutine has ended, the slot is reused by a later
+/// one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Goroutine {
     /// The goroutine's number, counted from 1 in order of creation; 0 if the slot is vacant.
@@ -23,7 +24,7 @@ pub(super) struct Goroutine {
     pub(super) attempt: Attempt,
     /// The panic that is unwinding its stack, if any.
     pub(super) panic: Option<Box<Panic>>,
-    /// Meant to mark a goroutine that called `Goexit`. It is never set, and stays for the save format.
+    /// Unused and always `false`. The field is kept so that the save format does not change.
     pub(super) leaves: bool,
     /// Its vector clock. `place` is its slot in all vector clocks, or `None` if the race detector does not
     /// track it.
@@ -31,7 +32,7 @@ pub(super) struct Goroutine {
     pub(super) place: Option<u32>,
     /// The locks that it holds, in order of acquisition.
     pub(super) holds: SmallVec<[Word; 2]>,
-    /// The channels in whose wait queues it is blocked by a `select`.
+    /// While it is blocked in a `select`, the channels in whose wait queues it is.
     pub(super) lines: SmallVec<[Word; 2]>,
     /// Whether a channel was closed while this goroutine was blocked sending on it. If so, it panics when it
     /// next runs.
@@ -75,18 +76,18 @@ pub(super) struct Panic {
     pub(super) recovered: bool,
 }
 
-/// The scheduling status of a goroutine.
+/// Whether a goroutine can run, or why it is blocked.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum Status {
     /// Running or runnable.
     #[default]
     Ready,
-    /// Blocked.
+    /// Blocked for the given reason.
     Waits(Waits),
 }
 
-/// The reason why a goroutine is blocked (`waitReason` in Go's runtime). The word refers to the object that
-/// it blocks on.
+/// The reason why a goroutine is blocked (`waitReason` in Go's runtime). Where a variant holds a word, it is
+/// the reference to the channel, lock or wait group that the goroutine blocks on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs)] // `description` gives Go's name for each variant
 pub enum Waits {

@@ -17,7 +17,8 @@ use super::word::{NIL, Word, is_reference, object, reference};
 /// The smallest heap size, in words, that triggers a garbage collection.
 const MIN_GC_THRESHOLD: usize = 1 << 16;
 
-/// The words that may be allocated or copied between two measurements of all memory.
+/// Number of words that may be allocated or copied between two audits. An audit measures all of the program's
+/// memory and checks it against the limit.
 const AUDIT_INTERVAL: usize = 1 << 23;
 
 /// All objects that the program has allocated.
@@ -65,7 +66,7 @@ pub(super) struct Name {
     pub(super) within: Word,
 }
 
-/// A variable, a struct or an array.
+/// The storage of a variable, a struct or an array: one word for each field or element.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Cells {
     pub(super) words: SmallVec<[Word; 2]>,
@@ -79,7 +80,7 @@ pub(super) struct Cells {
     pub(super) shared: bool,
 }
 
-/// Distinguishes the three uses of [`Cells`].
+/// Tells whether a [`Cells`] object is a variable, a struct or an array.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum Form {
     Variable,
@@ -174,19 +175,21 @@ impl Heap {
         &self.objects
     }
 
-    /// Records that `words` were allocated or copied: see [`super::budget`].
+    /// Records that `words` words were allocated or copied, which brings the next memory audit closer. See
+    /// [`super::budget`].
     #[inline]
     pub(super) fn spend(&mut self, words: usize) {
         self.spent += words;
     }
 
-    /// Returns `true` if all memory has to be measured again.
+    /// Returns `true` if an audit is due: enough has been allocated or copied that all memory must be
+    /// measured again.
     #[inline]
     pub(super) fn needs_audit(&self) -> bool {
         self.spent >= AUDIT_INTERVAL
     }
 
-    /// Starts the next interval between two measurements.
+    /// Resets the count of allocated and copied words after an audit.
     pub(super) fn audited(&mut self) {
         self.spent = 0;
     }

@@ -77,13 +77,14 @@ impl Run {
         &self.machine.output
     }
 
-    /// Returns the number of steps and turns so far: a logical clock that orders events with equal
-    /// timestamps.
+    /// Returns the run's logical clock, which orders events with equal timestamps. It advances each time that
+    /// a goroutine stops running and, with several processors or a step cost, after each step.
     pub fn moments(&self) -> u64 {
         self.moments
     }
 
-    /// Returns a hash of the schedule and the output. Runs with equal fingerprints are identical.
+    /// Returns a hash of the seed, the schedule and the output, for checking that two runs of a program are
+    /// identical.
     pub fn fingerprint(&self) -> u64 {
         use std::hash::Hasher;
         let mut trail = self.trail;

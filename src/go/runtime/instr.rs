@@ -3,14 +3,14 @@
 //! Operands are register numbers of the current function. Operands that do not fit into an instruction, such
 //! as the arguments of a call, are passed in the argument area: the stack words that follow the function's
 //! registers. Every operation that another goroutine could observe is a separate instruction with all its
-//! operands in registers. So no shared state changes between two steps, and no operation is half done when a
-//! step ends.
+//! operands in registers. Such an instruction is called a step: goroutines can be interleaved at any step,
+//! and no shared operation is ever half done at a switch.
 use distlab_data::{Deserialize, Serialize};
 
 /// The number of a register.
 pub type Reg = u16;
 
-/// Stands for a register when a result is discarded or an operand is absent.
+/// Sentinel register number: the result is discarded, or the operand is absent.
 pub const NO_REG: Reg = Reg::MAX;
 
 /// One instruction.
@@ -249,7 +249,7 @@ pub enum Instr {
         a: Reg,
         b: Reg,
     },
-    /// Implements `make` for a slice. The argument area holds the length and the capacity.
+    /// Implements `make` for a slice. The argument area holds the length and the capacity (-1 if omitted).
     MakeSlice {
         to: Reg,
         site: u32,
@@ -272,13 +272,14 @@ pub enum Instr {
         to: Reg,
         of: Reg,
     },
-    /// Extends a slice for `append`. `growth` is an index into the program's `growths`.
+    /// Extends a slice for `append`, reallocating it if necessary. `growth` is an index into
+    /// `Program::growths`, which gives the number of new elements.
     Grow {
         to: Reg,
         slice: Reg,
         growth: u16,
     },
-    /// Stores the element at index `len - back`.
+    /// Stores an appended element at index `len - back` of the slice, after `Grow`.
     StoreLast {
         slice: Reg,
         back: u16,
@@ -387,7 +388,8 @@ pub enum Instr {
         to: Reg,
         channel: Reg,
     },
-    /// Executes a `select` statement. `to` receives the index of the chosen case.
+    /// Executes the `select` statement `Program::selects[index]`. `to` receives the index of the chosen case,
+    /// or the number of cases for `default`.
     Select {
         to: Reg,
         index: u32,
@@ -453,8 +455,8 @@ pub enum Instr {
     Sleep {
         duration: Reg,
     },
-    /// Starts a timer, or a ticker if `every` is set. `timer` refers to a struct with a channel and a timer
-    /// number.
+    /// Starts a timer, or a ticker if `every` is set. `timer` holds the `time.Timer` or `time.Ticker` struct,
+    /// whose fields are the channel and the runtime's number for the timer.
     SetTimer {
         timer: Reg,
         duration: Reg,
@@ -511,7 +513,7 @@ pub enum Instr {
     Print {
         index: u32,
     },
-    /// Like `Print`, but returns the output as a string.
+    /// Like `Print`, but returns the formatted text as a string instead of printing it.
     Format {
         to: Reg,
         index: u32,

@@ -1,8 +1,7 @@
 //! The interpreter loop, function calls and stack unwinding.
 //!
-//! `execute_local` and `execute_fallible` are always inlined into the loop over instructions. Otherwise
-//! `dl.Goroutines` executes 8 % more machine instructions for channel operations, and 50 % more for
-//! arithmetic.
+//! `execute_local` and `execute_fallible` are always inlined into the loop over instructions. Otherwise a run
+//! executes 8 % more machine instructions for channel operations, and 50 % more for arithmetic.
 use std::sync::Arc;
 
 use distlab_sim::Time;
@@ -39,19 +38,20 @@ impl Fuel {
 /// The reason why a goroutine stopped running.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Stop {
-    /// It has used up its steps.
+    /// It has taken as many steps as its `Fuel` allows.
     Stepped,
-    /// It has used up its loop iterations and calls, or was cancelled.
+    /// It has executed as many loop iterations and calls as its `Fuel` allows, or the run was cancelled.
     OutOfFuel,
     /// It is blocked until it is woken.
     Blocked,
     /// It called `runtime.Gosched`.
     Yields,
-    /// It handed a starving mutex to a waiter, and yields so that the waiter runs next.
+    /// It unlocked a mutex in starvation mode, and yields so that the waiter that was handed the mutex runs
+    /// next.
     HandsOff,
-    /// It computes for this duration.
+    /// It starts a simulated computation of this many nanoseconds.
     Works(Time),
-    /// It makes a system call of this duration.
+    /// It starts a blocking system call that lasts this many nanoseconds.
     Syscall(Time),
     /// It has ended.
     Ends,
@@ -81,8 +81,8 @@ pub(super) enum Flow {
     Stop(Stop),
     /// The goroutine blocks, and repeats the instruction when it is woken.
     Again,
-    /// Calls a function. The words in `Machine::handed` are copied to its registers, starting at the given
-    /// one.
+    /// Calls the function with the given index. The words in `Machine::handed` are copied to its registers,
+    /// starting at the register given by the second field.
     Enter(u32, u16),
     /// Like `Enter`, but repeats the current instruction after the call returns.
     EnterAgain(u32, u16),
@@ -107,9 +107,9 @@ enum FrameExit {
     Return,
     /// The goroutine called `runtime.Gosched`.
     Yields,
-    /// The goroutine has used up its steps.
+    /// The goroutine has taken as many steps as its `Fuel` allows.
     Stepped,
-    /// The goroutine has used up its loop iterations and calls.
+    /// The goroutine has executed as many loop iterations and calls as its `Fuel` allows.
     OutOfFuel,
     NeedsGc,
     Failed(bool),
@@ -373,8 +373,9 @@ impl Machine {
     }
 
     /// Unwinds the stack until a deferred call must run or a panic has been recovered, and then returns
-    /// `None`. Returns the `Stop` if the stack is empty. If `steps` is given, this end of the goroutine
-    /// counts as a step of its own.
+    /// `None`. If the stack becomes empty, returns the `Stop` that ends the goroutine or the program. If
+    /// `steps` is given, ending consumes one of these remaining steps, and `Stop::Stepped` is returned if
+    /// none is left.
     fn unwind(
         &mut self,
         program: &Program,

@@ -75,7 +75,7 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    /// Returns this attempt without its position in any queue.
+    /// Returns a copy with all queueing state reset. Only `announced` is kept.
     pub(super) fn unqueued(&self) -> Self {
         Self { announced: self.announced, ..Self::default() }
     }
@@ -185,7 +185,8 @@ impl Mutex {
         self.semaphore = Semaphore::default();
     }
 
-    /// Returns the result of copying the variable: the same state, with an empty wait queue.
+    /// Returns the mutex that results if the Go program copies this one by value: the same state, with an
+    /// empty wait queue.
     pub(super) fn copied(&self) -> Self {
         let state = (self.owner, self.woken, self.starving, self.waiters);
         Self { owner: state.0, woken: state.1, starving: state.2, waiters: state.3, ..Self::default() }
@@ -253,8 +254,9 @@ impl RwMutex {
         !self.announced
     }
 
-    /// Like `write_lock`, but never queues. Used in model checking. The writer's announcement is a step of
-    /// its own, because it blocks later readers.
+    /// Like `write_lock`, but never queues. Used in model checking. If readers hold the lock, the call only
+    /// sets `announced` and returns `false`. That counts as a step of its own, because it blocks later
+    /// readers.
     pub(super) fn write_lock_unqueued(&mut self, me: u32, attempt: &mut Attempt) -> bool {
         if !attempt.announced {
             if self.announced {

@@ -69,8 +69,8 @@ impl Machine {
             self.record_acquire(cx, word);
             return Ok(Flow::Next);
         }
-        // The model checker retries the step when the lock is free. A writer may have announced itself in
-        // this attempt.
+        // The model checker retries the step when the lock is free. A failed attempt by a writer may still
+        // have blocked new readers.
         if !explores {
             self.wait(me, waits);
             self.detect_deadlock(cx.program, me);
@@ -140,7 +140,7 @@ impl Machine {
         let holds = &mut self.goroutines[cx.me as usize].holds;
         *holds = held;
         holds.push(word);
-        // Recording the lock order costs time for each lock that is held.
+        // Count the work of recording the lock order, one unit per held lock, toward the next memory audit.
         self.heap.spend(holds.len());
     }
 

@@ -46,10 +46,10 @@ pub(super) struct Machine {
     pub(super) output: Output,
     pub(super) chance: ChoiceSource,
     pub(super) mode: Mode,
-    /// `GOMAXPROCS`.
+    /// Number of processors (`GOMAXPROCS`).
     pub(super) processors: u32,
-    /// Names of foreign goroutines and objects. Their indices continue after the program's functions or
-    /// sites.
+    /// Names of foreign goroutines and of the objects that they created. A function or allocation site index
+    /// beyond the end of the program's own table refers to this list.
     pub(super) names: Vec<Arc<str>>,
     /// The objects that foreign goroutines created, by handle.
     pub(super) handles: SortedMap<Handle, Word>,
@@ -237,12 +237,12 @@ impl Machine {
         self.vacant.push(me);
     }
 
-    /// Advances the goroutine's vector clock, so that earlier copies of the clock do not cover its later
-    /// accesses.
+    /// Increments the goroutine's own entry of its vector clock, so that its later accesses do not happen
+    /// before copies of the clock that were taken earlier.
     #[inline]
     pub(super) fn tick(&mut self, me: u32) {
         let goroutine = &mut self.goroutines[me as usize];
-        // Every caller has just stored a copy of the clock.
+        // Account for the memory of the copy of this clock that the caller has just stored.
         self.heap.spend(goroutine.clock.words());
         if let Some(place) = goroutine.place {
             goroutine.clock.tick(place);

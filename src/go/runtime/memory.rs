@@ -130,8 +130,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Returns the reference to a nested box. This reference never changes, so reading it does not count as
-    /// an access.
+    /// Returns the reference to the struct, array or lock that is nested at offset `at` of `from`. This
+    /// reference never changes, so reading it does not count as an access.
     #[inline]
     pub(super) fn inner(&mut self, from: Word, at: usize) -> ExecResult<Word> {
         let Object::Cells(cells) = self.heap.get_mut(from) else { return Err(self.nil_pointer()) };
@@ -143,7 +143,7 @@ impl Machine {
         self.inner(from, at).map(|_| from + at as Word)
     }
 
-    /// Checks an array index against the bounds, and returns it as an offset.
+    /// Returns an array index as an offset, or starts a Go panic if it is out of range.
     pub(super) fn element(&mut self, array: Word, index: Word) -> ExecResult<usize> {
         let Object::Cells(cells) = self.heap.get_mut(array) else { return Err(self.nil_pointer()) };
         let length = cells.words.len();
@@ -245,7 +245,7 @@ impl Machine {
 
     // --- whole structs and arrays ---------------------------------------------------------------------
 
-    /// Returns a deep copy of a boxed value.
+    /// Returns a newly allocated copy of a struct, array or lock, including the values nested in it.
     pub(super) fn copy(&mut self, cx: Context, from: Word) -> ExecResult<Word> {
         let (name, copied) = match self.heap.get(from) {
             Object::Cells(cells) => {
@@ -271,7 +271,7 @@ impl Machine {
         Ok(self.heap.add(copied))
     }
 
-    /// Copies the contents of the box `from` into the box `into`.
+    /// Copies the contents of the struct, array or lock `from` into `into`, as a Go assignment does.
     pub(super) fn assign(&mut self, cx: Context, into: Word, from: Word) -> ExecResult {
         let Object::Cells(cells) = self.heap.get(from) else {
             let copy = self.copy(cx, from)?;
@@ -290,7 +290,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Copies one field or element by value, recursing if it is boxed.
+    /// Copies one field or element by value, recursing into a nested struct or array. `into` and `from` are
+    /// each a reference and an offset.
     pub(super) fn transfer(&mut self, cx: Context, into: (Word, usize), from: (Word, usize)) -> ExecResult {
         self.heap.spend(1);
         let is_box = match self.heap.get(from.0) {
@@ -307,10 +308,11 @@ impl Machine {
         self.store(cx, into.0, into.1, word)
     }
 
-    /// Returns whether two structs or arrays are equal. Does not recurse: values of type `any` nest without limit.
+    /// Returns whether two structs or arrays are equal. Uses an explicit stack instead of recursion, because
+    /// values of type `any` can nest without limit.
     pub(super) fn same_boxes(&mut self, cx: Context, a: Word, b: Word) -> ExecResult<bool> {
         let program = cx.program;
-        // Pairs of boxes, each with the index of its next word.
+        // Pairs of structs or arrays being compared, each with the offset of its next word.
         let mut open: SmallVec<[(Word, Word, usize); 4]> = SmallVec::from_slice(&[(a, b, 0)]);
         while let Some((a, b, at)) = open.pop() {
             let Object::Cells(cells) = self.heap.get(a) else { return Err(self.nil_pointer()) };

@@ -24,11 +24,11 @@ pub struct Program {
     pub constants: Vec<Word>,
     /// The string literals.
     pub texts: Vec<Arc<str>>,
-    /// The parsed format of each print or format call.
+    /// The parsed format of each print or format call, indexed by `Instr::Print` and `Instr::Format`.
     pub prints: Vec<Vec<Piece>>,
-    /// The `select` statements.
+    /// The `select` statements, indexed by `Instr::Select`.
     pub selects: Vec<Select>,
-    /// The calls of `append`.
+    /// The allocation site and number of new elements of the calls of `append`, indexed by `Instr::Grow`.
     pub growths: Vec<Growth>,
 }
 
@@ -39,11 +39,12 @@ pub struct Function {
     pub name: Arc<str>,
     /// The source line at which the function begins, starting at 1.
     pub line: u32,
-    /// The instructions.
+    /// The function's bytecode.
     pub code: Vec<Instr>,
     /// The source line of each instruction.
     pub lines: Vec<u32>,
-    /// The representation of each register. Parameters come first, then captured variables.
+    /// For each register, whether it holds a plain value, a reference or a tagged value. Parameters come
+    /// first, then captured variables.
     pub registers: Vec<Kind>,
     /// Number of parameters.
     pub parameters: u16,
@@ -53,7 +54,7 @@ pub struct Function {
     pub room: u16,
     /// The instruction at which execution resumes after a recovered panic.
     pub exit: u32,
-    /// For each instruction, a bit set of the first 64 registers that are live before it; see
+    /// For each instruction, a bit set that tells which of the first 64 registers are live before it; see
     /// [`Program::link`].
     #[serde(skip)]
     live: Vec<u64>,
@@ -140,7 +141,7 @@ pub struct Field {
     pub of: TypeId,
 }
 
-/// An allocation site.
+/// An allocation site: a place in the source that creates a heap object.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Site {
     /// The name of the allocated object in reports, usually that of the variable.
@@ -317,7 +318,8 @@ impl Program {
         self.functions.iter().any(|it| it.reads_time)
     }
 
-    /// Returns `true` if the program's goroutines are foreign. Locations are then source lines.
+    /// Returns `true` if the program's goroutines are executed by a host such as Python. A program-wide
+    /// instruction index (`location`) then holds a source line instead.
     pub fn is_foreign(&self) -> bool {
         self.types.first().is_some_and(|it| it.shape == Shape::Plain)
     }

@@ -131,8 +131,8 @@ impl Shadow {
         write.or(read)
     }
 
-    /// Returns the accesses that at least one of `clocks` does not cover, and that can therefore still race.
-    /// The flag is `true` for a write.
+    /// Returns the recorded accesses that do not happen before all of `clocks`, and that can therefore still
+    /// race. The flag is `true` for a write.
     pub fn open<'a>(&'a self, clocks: &'a [&Clock]) -> impl Iterator<Item = (Access, bool)> + 'a {
         let reads = self.reads.iter().map(|it| (*it, false));
         let all = std::iter::once((self.write, true)).chain(reads);

@@ -27,7 +27,8 @@ pub struct StepDescription {
 /// The reason why a schedule cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReplayError {
-    /// The step at this index is not enabled. The vector lists the steps that are.
+    /// The step at this index of the schedule is not enabled. The vector lists the steps that are enabled at
+    /// that point.
     Impossible(usize, Vec<Step>),
     /// The simulation stopped with an error.
     Fails(Error),
@@ -119,8 +120,8 @@ impl State {
 
 impl Run {
     /// Replays `steps` from the current state. Returns the resulting run and a description of each step. The
-    /// run's timeline holds only these steps, and counts each as one moment. If `synchronous`, time advances
-    /// only when no goroutine can run.
+    /// run's timeline holds only these steps, and each of them advances its logical clock (`moments`) by one.
+    /// If `synchronous`, time advances only when no goroutine can run.
     ///
     /// # Errors
     /// If a step is not enabled, or the simulation stops with an error.

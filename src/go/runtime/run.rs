@@ -37,7 +37,7 @@ pub(super) const TIME_SLICE: Time = 10_000_000;
 pub(super) const SYSCALL_RETAKE_DELAY: Time = 20_000;
 /// Number of loop iterations and calls between two polls for cancellation.
 const POLL_INTERVAL_ROUNDS: u64 = 1 << 20;
-/// Number of turns between two polls for cancellation.
+/// Number of times that a processor is run between two polls for cancellation.
 const POLL_INTERVAL_TURNS: u64 = 1 << 14;
 /// Maximum number of time advances in a call of [`Run::run`] that has neither a time limit nor a step limit.
 const MAX_INSTANTS: u64 = 10_000_000;
@@ -46,7 +46,7 @@ const MAX_INSTANTS: u64 = 10_000_000;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Settings {
-    /// `GOMAXPROCS`.
+    /// Number of processors (`GOMAXPROCS`), from 1 to 256.
     pub processors: u32,
     /// Number of CPU cores; `None` means one for each processor.
     pub cores: Option<u32>,
@@ -54,8 +54,8 @@ pub struct Settings {
     pub others: u32,
     /// The seed of all random choices.
     pub seed: u64,
-    /// The initial scheduling tick (`schedtick`) of the first processor. It determines when the global queue
-    /// is checked.
+    /// The initial scheduling tick (`schedtick`) of the first processor. A processor checks the global queue
+    /// first whenever its tick is a multiple of 61, so this shifts when that happens.
     pub phase: u32,
     /// The order in which a processor searches for work.
     pub order: Order,
@@ -180,7 +180,8 @@ pub struct Run {
     pub(super) global: VecDeque<u32>,
     /// Goroutines whose network wait has ended, until a processor polls the network.
     pub(super) network: VecDeque<u32>,
-    /// The threads in system calls, keyed by end time and goroutine index.
+    /// The thread number of each system call in progress, keyed by the call's end time and the goroutine's
+    /// index.
     pub(super) calls: SortedMap<(Time, u32), u32>,
     pub(super) kernel: Option<Kernel>,
     threads: u32,
@@ -193,7 +194,7 @@ pub struct Run {
     pub(super) rounds: u64,
     /// Number of times that time has advanced.
     pub(super) instants: u64,
-    /// Number of turns and separately scheduled steps so far.
+    /// A logical clock that orders events with equal timestamps; see `Run::moments`.
     pub(super) moments: u64,
     pub(super) timeline: Timeline,
     pub(super) trail: Fingerprint,
@@ -210,7 +211,7 @@ pub(super) struct Processor {
     /// The start time of the current time slice.
     pub(super) slice: Time,
     pub(super) thread: u32,
-    /// The time and the value of `Run::moments` at the start of the current turn.
+    /// The time and the logical clock (`Run::moments`) at which its current goroutine was scheduled.
     pub(super) began: (Time, u64),
     /// Number of consecutive failed attempts to steal work.
     pub(super) looks: u8,
@@ -360,7 +361,8 @@ impl Run {
         self.rng = stream(seed, 1);
     }
 
-    /// Returns a run that continues from a state of the model checker. All its processors start idle.
+    /// Returns a run that continues from a state of the model checker, with this run's program and settings.
+    /// All its processors start idle.
     pub(super) fn resumed_from(&self, mut machine: Machine, end: Option<End>) -> Self {
         let settings = &self.settings;
         machine.mode = Mode::Runs;
@@ -556,7 +558,7 @@ impl Run {
 
     // --- queues ---------------------------------------------------------------------------------------
 
-    /// Puts each new or woken goroutine in turn into the processor's `next` slot, moving the previous
+    /// Puts each new or woken goroutine, in order, into the processor's `next` slot, and moves the previous
     /// occupant to the local queue.
     #[inline]
     pub(super) fn enqueue_woken(&mut self, index: u32) {
@@ -695,8 +697,8 @@ impl Run {
                 State::Works(me, left) => (me, left),
                 State::Idle | State::Calls(..) => continue,
             };
-            // This is the caller of `GOMAXPROCS`, or a goroutine that the stop-the-world pause has
-            // interrupted.
+            // The removed processor was running a goroutine: the caller of `GOMAXPROCS`, or one that the
+            // stop-the-world pause has interrupted.
             self.machine.goroutines[me as usize].work = work;
             self.global.push_front(me);
         }

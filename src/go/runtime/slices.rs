@@ -28,7 +28,7 @@ impl Machine {
         }
     }
 
-    /// Returns a reference to an element of a slice, or panics if `index` is out of range.
+    /// Returns a reference to an element of a slice, or starts a Go panic if `index` is out of range.
     #[inline]
     pub(super) fn item(&mut self, slice: Word, index: Word) -> ExecResult<Word> {
         let slice = self.slice(slice);
@@ -54,7 +54,8 @@ impl Machine {
         Ok(self.heap.add(Object::Slice(Slice { array, length: length as u32, capacity: capacity as u32 })))
     }
 
-    /// Evaluates a slice expression on an array or a slice. The argument area holds the three bounds.
+    /// Evaluates a slice expression on an array (if `of_array`) or a slice. The argument area holds the three
+    /// bounds; -1 means omitted.
     pub(super) fn part(
         &mut self,
         cx: Context,

@@ -22,10 +22,10 @@ use super::word::Word;
 
 /// Maximum number of loop iterations and calls that a goroutine may execute within one step.
 const MAX_ROUNDS_PER_STEP: u64 = 10_000_000;
-/// Maximum number of memory audits within one step. This bounds loops of expensive instructions, after 2^29
-/// copied words.
+/// Maximum number of memory audits (see `budget.rs`) within one step. This stops a loop of expensive
+/// instructions after it has allocated or copied 2^29 words.
 const MAX_AUDITS_PER_STEP: u32 = 64;
-/// From this many words on the heap, the size of a state is measured instead of estimated.
+/// Heap size, in words, at or above which `heap_bytes` measures a state instead of estimating its size.
 const LARGE_HEAP_WORDS: usize = 1 << 12;
 /// Maximum number of nondeterministic choices in one step.
 const MAX_CHOICES: u64 = 256;
@@ -58,7 +58,8 @@ pub struct Found {
 }
 
 impl State {
-    /// Returns the current state of `run`. If `synchronous`, time advances only when no goroutine can run.
+    /// Returns the current state of `run` as a starting point for model checking. If `synchronous`, time
+    /// advances only when no goroutine can run; otherwise timers may fire at any point.
     ///
     /// # Errors
     /// If a goroutine loops forever without reaching a step.

@@ -29,7 +29,8 @@ impl Machine {
         if text.is_empty() { NIL } else { self.heap.add(Object::Text(text)) }
     }
 
-    /// Evaluates a slice expression on a string. The argument area holds the low and high bounds.
+    /// Evaluates a slice expression on a string. The argument area holds the low and high bounds; -1 means
+    /// omitted.
     pub(super) fn text_part(&mut self, cx: Context, regs: &Registers, word: Word) -> ExecResult<Word> {
         let text = self.text(cx.program, word);
         let length = text.len() as Word;
@@ -55,7 +56,7 @@ impl Machine {
 
     // --- formatting -----------------------------------------------------------------------------------
 
-    /// Formats all pieces into one string.
+    /// Renders the pieces of a parsed format into one string. Fails if the result exceeds the output limit.
     pub(super) fn format(&mut self, cx: Context, regs: &Registers, pieces: &[Piece]) -> ExecResult<String> {
         let mut text = String::new();
         for piece in pieces {

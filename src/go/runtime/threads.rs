@@ -46,7 +46,7 @@ pub struct Timing {
     pub quantum: Option<Time>,
 }
 
-/// A task.
+/// A task to schedule: its CPU and I/O bursts, its dependencies and its core affinity.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Task {
@@ -102,7 +102,8 @@ pub struct CpuBurst {
     pub end: Time,
 }
 
-/// The state of a core: the end time and task of its current burst, and the task that it ran last.
+/// The state of a core: the end time and task of its current burst (`None` if it is idle), and the task that
+/// it ran last.
 type Core = (Option<(Time, u32)>, Option<u32>);
 
 struct Scheduling<'a> {
@@ -150,7 +151,7 @@ impl Work {
             waits[task] += 1;
             arrivals.entry(*time).or_default().push(task as u32);
         }
-        // Free cores are taken in order, so the cores beyond these are never used.
+        // Lower-numbered cores are used first, so only one core per task and the pinned cores are needed.
         let usable =
             self.tasks.iter().filter_map(|it| it.on).fold(waits.len(), |n, it| n.max(it as usize + 1));
         let mut scheduling = Scheduling {
@@ -216,8 +217,8 @@ impl Work {
 }
 
 impl Scheduling<'_> {
-    /// Starts the task's next burst, or finishes the task. A task that must requeue behind all other ready
-    /// tasks is pushed to `back`.
+    /// Starts the task's next burst, or finishes the task. A task whose CPU burst directly follows another is
+    /// pushed to `back`, which the caller queues behind all other ready tasks.
     fn begin(&mut self, task: u32, back: &mut Vec<u32>) {
         let it = task as usize;
         match self.work.tasks[it].bursts.get(self.done[it]) {

@@ -6,7 +6,8 @@ use super::run::{Error, Run, SYSCALL_RETAKE_DELAY, State, TIME_SLICE};
 use super::timeline::{MAX_TURNS, RunInterval, StopReason};
 
 impl Run {
-    /// Returns the time of the next event. Call this only when no processor can make progress now.
+    /// Returns the time of the next event, or `None` if nothing is pending. Call this only when no processor
+    /// can make progress now.
     pub(super) fn next_event(&self) -> Option<Time> {
         let now = self.machine.now;
         let waits = self.has_runnable();
@@ -110,8 +111,8 @@ impl Run {
         }
     }
 
-    /// Ends a system call. The goroutine resumes on its own processor if it still has it, otherwise on an
-    /// idle one, and otherwise goes to the global queue.
+    /// Ends a system call. The goroutine resumes on its own processor if it still has it, or on an idle one
+    /// if no other goroutine is runnable. Otherwise it goes to the global queue.
     fn exit_syscall(&mut self, me: u32, thread: u32) {
         self.machine.goroutines[me as usize].status = super::goroutine::Status::Ready;
         let waits = self.has_runnable();
@@ -150,7 +151,8 @@ impl Run {
         Ok(())
     }
 
-    /// Takes a goroutine off its processor, and records the turn in the timeline.
+    /// Takes a goroutine off its processor, and records the interval for which it ran (its turn) in the
+    /// timeline.
     pub(super) fn end_turn(&mut self, index: u32, me: u32, why: StopReason) {
         if self.timeline.turns.len() < MAX_TURNS {
             self.timeline.turns.push(self.turn(index, me, why));
@@ -160,7 +162,8 @@ impl Run {
         self.processors[index as usize].state = State::Idle;
     }
 
-    /// Returns the goroutine's current turn, cut off at the current time.
+    /// Returns the interval for which the goroutine has been running on the processor, up to the current
+    /// time.
     fn turn(&self, index: u32, me: u32, why: StopReason) -> RunInterval {
         let (processor, goroutine) =
             (&self.processors[index as usize], &self.machine.goroutines[me as usize]);
@@ -171,7 +174,8 @@ impl Run {
         RunInterval { processor: index, thread, goroutine, begin, end, first, last, why, line }
     }
 
-    /// Returns all recorded turns, including those in progress.
+    /// Returns all recorded turns (intervals in which one goroutine ran on one processor), including those in
+    /// progress.
     pub fn turns(&self) -> Vec<RunInterval> {
         let mut turns = self.timeline.turns.clone();
         for (index, processor) in self.processors.iter().enumerate() {

@@ -2,7 +2,7 @@
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
-/// An interval in which one goroutine ran on one processor without interruption.
+/// A turn: an interval in which one goroutine ran on one processor without interruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Turn")]
 pub struct RunInterval {
@@ -16,21 +16,22 @@ pub struct RunInterval {
     pub begin: Time,
     /// The end time, in nanoseconds.
     pub end: Time,
-    /// The run's count of moments at the start of the turn. It orders turns that have equal timestamps.
+    /// The run's logical clock (`Run::moments`) at the start of the interval. It orders intervals that have
+    /// equal timestamps.
     pub first: u64,
-    /// The run's count of moments at the end of the turn.
+    /// The run's logical clock (`Run::moments`) at the end of the interval.
     pub last: u64,
-    /// The reason why the turn ended.
+    /// The reason why the goroutine stopped running.
     pub why: StopReason,
-    /// The goroutine's source line at the end of the turn.
+    /// The goroutine's source line at the end of the interval.
     pub line: u32,
 }
 
-/// The reason why a goroutine's turn ended.
+/// The reason why a goroutine stopped running on its processor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Why", rename_all = "snake_case")]
 pub enum StopReason {
-    /// The turn is still in progress.
+    /// The goroutine is still running.
     Runs,
     /// The goroutine returned.
     Ended,
@@ -63,15 +64,16 @@ pub struct Slice {
     pub end: Time,
 }
 
-/// Maximum number of turns, and of time slices, in a timeline.
+/// Maximum number of goroutine run intervals (turns), and of thread time slices, in a timeline.
 pub const MAX_TURNS: usize = 100_000;
 
-/// The turns and time slices of a run, up to 100,000 of each.
+/// The intervals in which goroutines ran on processors (turns) and threads ran on cores (slices), up to
+/// 100,000 of each.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timeline {
-    /// The turns, in the order in which they ended.
+    /// The intervals in which goroutines ran on processors, in the order in which they ended.
     pub turns: Vec<RunInterval>,
-    /// The slices, in the order in which they ended.
+    /// The intervals in which threads ran on cores, in the order in which they ended.
     pub slices: Vec<Slice>,
     /// Number of turns and slices that were dropped because of the limit.
     pub dropped: u64,

@@ -167,7 +167,7 @@ impl Machine {
         self.arm(timer, duration, what).map(|()| was_set)
     }
 
-    /// Fires the timer with this key.
+    /// Fires the timer with this key, which is its deadline and its number.
     pub(super) fn fire_timer(&mut self, program: &Program, key: (Time, u64)) -> ExecResult {
         let timer = self.timers.set.remove(&key).expect("the timer is pending");
         match timer {

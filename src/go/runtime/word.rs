@@ -44,7 +44,8 @@ pub const fn place(word: Word) -> usize {
 /// The largest Python integer that fits into a tagged word. The smallest is `-MAX_SMALL_INT - 1`.
 pub const MAX_SMALL_INT: i64 = i64::MAX >> 1;
 
-/// Returns the tagged word for a Python integer, which must not exceed [`MAX_SMALL_INT`].
+/// Returns the tagged word for a Python integer, which must lie between `-MAX_SMALL_INT - 1` and
+/// [`MAX_SMALL_INT`].
 #[inline]
 pub const fn small(number: i64) -> Word {
     number << 1 | 1

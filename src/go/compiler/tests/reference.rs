@@ -37,7 +37,8 @@ const LOCKED: u32 = 1;
 const WOKEN: u32 = 2;
 const WAITER: u32 = 4;
 
-/// Semaphore indices. 0 and 1 belong to the two mutexes, and the next three to the `RWMutex`.
+/// Index of the semaphore of the mutex that excludes other writers of the `RWMutex`. `WRITER` and `READER`
+/// index the `RWMutex`'s own two semaphores; 0 and 1 belong to the two plain mutexes.
 const WRITERS: usize = 2;
 const WRITER: usize = 3;
 const READER: usize = 4;
@@ -79,7 +80,8 @@ pub struct Reference {
     local: Vec<usize>,
     global: Vec<usize>,
     tick: u64,
-    /// The two mutexes, and the mutex that excludes other writers of the `RWMutex`.
+    /// The state words of the two plain mutexes, and of the mutex that excludes other writers of the
+    /// `RWMutex`.
     mutexes: [u32; 3],
     semaphores: [Semaphore; 5],
     queues: [VecDeque<usize>; 5],
