@@ -1,7 +1,8 @@
 //! Chain replication: writes enter at the head and pass along the chain, and the tail responds.
 //!
-//! Notes, section 2.2, definition 2.6 and figure 2.8; van Renesse and Schneider, *Chain Replication for Supporting High
-//! Throughput and Availability* (2004); Terrace and Freedman, *Object Storage on CRAQ* (2009), for reads at any server.
+//! Sources: the lecture notes, section 2.2, definition 2.6 and figure 2.8; van Renesse and Schneider, *Chain
+//! Replication for Supporting High Throughput and Availability* (2004); Terrace and Freedman, *Object Storage
+//! on CRAQ* (2009), for reads at any server.
 //!
 //! ```text
 //!  client --Request--> head --Forward--> ... --Forward--> tail --Answer--> client     n + 1 messages, n + 1 delays

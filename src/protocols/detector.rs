@@ -1,8 +1,8 @@
 //! Failure detectors and leases, as a component that other protocols embed.
 //!
-//! Follows the notes, sections 2.2 ("failures are complete and detectable") and 2.4. The terms are those of
-//! Chandra and Toueg, *Unreliable Failure Detectors for Reliable Distributed Systems* (1996). The adaptive
-//! detector is from Hayashibara et al., *The phi Accrual Failure Detector* (2004).
+//! Follows the lecture notes, sections 2.2 ("failures are complete and detectable") and 2.4. The terms are
+//! those of Chandra and Toueg, *Unreliable Failure Detectors for Reliable Distributed Systems* (1996). The
+//! adaptive detector is from Hayashibara et al., *The phi Accrual Failure Detector* (2004).
 //!
 //! | | completeness | accuracy |
 //! |---|---|---|
@@ -140,7 +140,8 @@ pub struct Node {
     /// Lease duration, or `None` to disable leases.
     #[serde(default)]
     pub lease: Option<Time>,
-    /// Time for which a previous watcher may still grant leases after this node starts to watch.
+    /// Time added to the lease that is assumed to exist when this node starts to watch a node, because a
+    /// previous watcher may still grant leases for this long.
     #[serde(default)]
     pub overlap: Time,
     /// The nodes that this node watches.
@@ -158,7 +159,8 @@ pub struct Node {
     /// The nodes whose heartbeat timeout has expired.
     #[serde(default)]
     silent: SortedSet<NodeId>,
-    /// The nodes that are suspected for an external reason. A heartbeat does not clear this suspicion.
+    /// The nodes that the embedding protocol has marked as suspected with `accuse`. A heartbeat does not
+    /// clear this suspicion.
     #[serde(default)]
     accused: SortedSet<NodeId>,
     /// The nodes that may hold an unexpired lease.
@@ -214,7 +216,7 @@ impl BeatHistory {
     }
 }
 
-/// A message.
+/// A message between a watched node and its watcher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
@@ -230,15 +232,15 @@ pub enum Msg {
     },
 }
 
-/// A timer.
+/// A timer of the failure detector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
     /// The next heartbeat is due.
     Beat,
-    /// The heartbeat timeout of this node has expired.
+    /// The heartbeat timeout for the given node has expired, so that node becomes suspected.
     Silence(NodeId),
-    /// The lease granted to this node has expired.
+    /// The lease granted to the given node has expired.
     Released(NodeId),
 }
 
@@ -319,8 +321,8 @@ impl Node {
         self.accused.remove(&node);
     }
 
-    /// Returns `true` if this node holds a lease at local time `now`. It cannot be replaced before the lease
-    /// expires.
+    /// Returns `true` if this node holds a lease at local time `now`. The node cannot be replaced before its
+    /// lease expires.
     pub fn has_lease(&self, now: Reading) -> bool {
         self.until.is_some_and(|until| now < until)
     }

@@ -1,12 +1,12 @@
 //! Gossip (anti-entropy and rumor mongering), as a component that other protocols embed.
 //!
-//! Follows Demers et al., *Epidemic Algorithms for Replicated Database Maintenance* (1987), and the notes,
-//! section 2.12, definition 12.3.
+//! Follows Demers et al., *Epidemic Algorithms for Replicated Database Maintenance* (1987), and the lecture
+//! notes, section 2.12, definition 12.3.
 //!
-//! Nodes exchange facts, each under a topic. Of two facts with the same topic, the greater one is the newer,
-//! so the result does not depend on the order or number of exchanges. In each round a node contacts one peer
-//! at random. The diagram gives the mean number of rounds until one fact has reached 100 nodes (and 1,000
-//! nodes):
+//! Nodes exchange facts: values that are stored under a key, the topic. Of two facts with the same topic, the
+//! greater one is the newer, so the result does not depend on the order or number of exchanges. In each round
+//! a node contacts one peer at random. The diagram gives the mean number of rounds until one fact has reached
+//! 100 nodes (and 1,000 nodes):
 //!
 //! ```text
 //! Both     Offer (all facts) -->                                    6.5 rounds (9.2)
@@ -24,7 +24,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, Data, NodeId, Protocol, SortedMap, SortedSet, Span, Time};
 
-/// The facts that a node stores, by topic.
+/// The key-value pairs that a node stores and spreads. A key is called a topic, and a value a fact.
 pub type Facts<K, V> = Arc<SortedMap<K, V>>;
 
 /// The dissemination strategy.
@@ -38,10 +38,10 @@ pub enum Style {
     Push,
     /// Pull anti-entropy: the initiator requests the facts of the peer.
     Pull,
-    /// Rumor mongering: the initiator sends only its hot facts.
+    /// Rumor mongering: the initiator sends only its hot facts, the recent ones that it is still spreading.
     Rumours {
-        /// Whether the peer reports which rumors it already had. Without feedback, every contact counts as
-        /// unnecessary.
+        /// Whether the peer reports which rumors it already had. Without feedback, every contact counts as if
+        /// the peer already had them.
         feedback: bool,
         /// The rule by which a node stops spreading a rumor.
         boredom: StopRule,
@@ -52,7 +52,8 @@ pub enum Style {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Boredom", rename_all = "snake_case")]
 pub enum StopRule {
-    /// After this many consecutive unnecessary contacts.
+    /// After this many consecutive unnecessary contacts, that is, contacts with peers that already had the
+    /// rumor.
     Counter(u32),
     /// With probability 1/k at each unnecessary contact, where k is this value.
     Coin(u32),
@@ -85,7 +86,7 @@ pub struct Node<K: Data, V: Data> {
     fresh: SortedSet<K>,
 }
 
-/// A message.
+/// A gossip message between two peers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "", rename_all = "snake_case")]
 pub enum Msg<K: Data, V: Data> {
@@ -132,7 +133,7 @@ impl<K: Data, V: Data> Node<K, V> {
         true
     }
 
-    /// Returns `true` if the node still has a hot rumor.
+    /// Returns `true` if the node is still spreading a rumor.
     pub fn is_busy(&self) -> bool {
         !self.hot.is_empty()
     }
@@ -185,7 +186,8 @@ impl<K: Data, V: Data> Node<K, V> {
         cx.send(peer, msg);
     }
 
-    /// Counts an unnecessary contact for a rumor, and stops spreading it if the node loses interest.
+    /// Counts a contact with a peer that already had a rumor, and stops spreading the rumor if the stop rule
+    /// says so.
     fn count_unnecessary_contact(&mut self, cx: &mut Cx<'_, Self>, topic: &K) {
         let Style::Rumours { boredom, .. } = self.style else { return };
         let Some(count) = self.hot.get_mut(topic) else { return };

@@ -1,7 +1,7 @@
-//! The built-in protocols, a folder each, and [`AnyNode`], their union, which lets one world mix them.
+//! The built-in protocols, one module each, and [`AnyNode`], their union, which lets one world mix them.
 //!
-//! A new protocol is one folder and one line in the registry at the end of this file. The folder exports `Node`;
-//! its other types are found through [`Protocol`].
+//! A new protocol is one module and one line in the registry at the end of this file. The module exports
+//! `Node`; its other types are found through [`Protocol`].
 #[macro_use]
 mod union;
 
@@ -26,59 +26,62 @@ pub mod snapshot;
 protocols! {
     /// A minimal ping-pong protocol.
     echo => Echo,
-    /// Raft consensus on a replicated log (notes, section 2.3).
+    /// Raft consensus on a replicated log (lecture notes, section 2.3).
     raft => Raft,
-    /// Transaction isolation by optimistic validation or by locking (notes, section 2.6.1).
+    /// Transaction isolation by optimistic validation or by locking (lecture notes, section 2.6.1).
     concurrency_control => ConcurrencyControl,
-    /// Two-phase commit, which blocks while the coordinator is down (notes, section 2.6.2).
+    /// Two-phase commit, which blocks while the coordinator is down (lecture notes, section 2.6.2).
     two_phase_commit => TwoPhaseCommit,
-    /// Three-phase commit, which does not block if crashes are the only faults (notes, section 2.6.3).
+    /// Three-phase commit, which does not block if crashes are the only faults (lecture notes, section
+    /// 2.6.3).
     three_phase_commit => ThreePhaseCommit,
-    /// NTP: clock synchronization through a hierarchy of servers (notes, section 1.3.1).
+    /// NTP: clock synchronization through a hierarchy of servers (lecture notes, section 1.3.1).
     ntp => Ntp,
-    /// Cristian's algorithm: clock synchronization with one time server (a precursor of NTP; notes, section
-    /// 1.3.1).
+    /// Cristian's algorithm: clock synchronization with one time server (a precursor of NTP; lecture notes,
+    /// section 1.3.1).
     cristian => Cristian,
-    /// The Berkeley algorithm: clock synchronization by averaging (a precursor of NTP; notes, section 1.3.1).
+    /// The Berkeley algorithm: clock synchronization by averaging (a precursor of NTP; lecture notes, section
+    /// 1.3.1).
     berkeley => Berkeley,
-    /// Mutual exclusion ordered by logical clocks (notes, section 1.3.2).
+    /// Mutual exclusion ordered by logical clocks (lecture notes, section 1.3.2).
     mutual_exclusion => MutualExclusion,
-    /// TrueTime: a clock with bounded uncertainty (notes, section 2.13).
+    /// TrueTime: a clock with bounded uncertainty (lecture notes, section 2.13).
     truetime => Truetime,
-    /// Money transfers between accounts, as an application for distributed snapshots (notes, section 2.1).
+    /// Money transfers between accounts, as an application for distributed snapshots (lecture notes, section
+    /// 2.1).
     bank => Bank,
-    /// TCP: a reliable byte stream over a lossy network (notes, section 1.2.1).
+    /// TCP: a reliable byte stream over a lossy network (lecture notes, section 1.2.1).
     tcp => Tcp,
-    /// Remote procedure calls (notes, sections 1.2.1 and 1.4.2).
+    /// Remote procedure calls (lecture notes, sections 1.2.1 and 1.4.2).
     rpc => Rpc,
-    /// Data pipelined along a chain of nodes (notes, section 2.11, figure 2.57).
+    /// Data pipelined along a chain of nodes (lecture notes, section 2.11, figure 2.57).
     carrier => Carrier,
-    /// A configuration service that decides the members and the primary of a replicated service (notes,
-    /// section 2.2).
+    /// A configuration service that decides the members and the primary of a replicated service (lecture
+    /// notes, section 2.2).
     configuration => Configuration,
-    /// Primary-backup replication (notes, section 2.2).
+    /// Primary-backup replication (lecture notes, section 2.2).
     primary_backup => PrimaryBackup,
-    /// Chain replication (notes, section 2.2).
+    /// Chain replication (lecture notes, section 2.2).
     chain => Chain,
-    /// Active replication: every replica executes and answers each request (notes, section 2.2).
+    /// Active replication: every replica executes and answers each request (lecture notes, section 2.2).
     active_replication => ActiveReplication,
-    /// The Google File System: large files stored as replicated chunks (notes, section 2.11).
+    /// The Google File System: large files stored as replicated chunks (lecture notes, section 2.11).
     gfs => Gfs,
-    /// Failure detection by heartbeats (notes, section 2.4).
+    /// Failure detection by heartbeats (lecture notes, section 2.4).
     heartbeats => Heartbeats,
-    /// SWIM: group membership and failure detection by gossip (notes, section 2.4).
+    /// SWIM: group membership and failure detection by gossip (lecture notes, section 2.4).
     swim => Swim,
-    /// Byzantine agreement: the Byzantine generals problem (notes, section 2.4).
+    /// Byzantine agreement: the Byzantine generals problem (lecture notes, section 2.4).
     generals => Generals,
-    /// PBFT: state machine replication that tolerates Byzantine faults (notes, section 2.4).
+    /// PBFT: state machine replication that tolerates Byzantine faults (lecture notes, section 2.4).
     pbft => Pbft,
-    /// Dynamo: a highly available, eventually consistent key-value store (notes, section 2.12).
+    /// Dynamo: a highly available, eventually consistent key-value store (lecture notes, section 2.12).
     dynamo => Dynamo,
-    /// Distributed shared memory (notes, section 2.8).
+    /// Distributed shared memory (lecture notes, section 2.8).
     shared_memory => SharedMemory,
-    /// Spanner: externally consistent transactions over replicated groups (notes, section 2.13).
+    /// Spanner: externally consistent transactions over replicated groups (lecture notes, section 2.13).
     spanner => Spanner,
-    /// MapReduce on the machines that store the input files (notes, section 2.10).
+    /// MapReduce on the machines that store the input files (lecture notes, section 2.10).
     map_reduce => MapReduce,
 }
 
@@ -86,8 +89,8 @@ protocols! {
 mod tests {
     use super::*;
 
-    /// The largest protocol sets these sizes for all, and a move of more than 128 bytes compiles to a
-    /// `memcpy` call.
+    /// Each of these enums is as large as the largest protocol's variant, and a move of more than 128 bytes
+    /// compiles to a `memcpy` call.
     #[test]
     fn messages_writes_and_effects_are_small() {
         type Write = <<AnyNode as Protocol>::Disk as Storage>::Write;

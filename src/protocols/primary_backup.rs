@@ -1,8 +1,9 @@
-//! Primary-backup replication: the primary orders requests and forwards them to the backups. A backup takes
-//! over if it fails.
+//! Primary-backup replication: the primary orders requests and forwards them to the backups. If the primary
+//! fails, a backup takes over.
 //!
-//! Notes, section 2.2, definitions 2.2 to 2.5 and figures 2.4 to 2.7; Alsberg and Day, *A Principle for
-//! Resilient Sharing of Distributed Resources* (1976); Lin et al., *PacificA* (2008), for failover.
+//! Sources: the lecture notes, section 2.2, definitions 2.2 to 2.5 and figures 2.4 to 2.7; Alsberg and Day,
+//! *A Principle for Resilient Sharing of Distributed Resources* (1976); Lin et al., *PacificA* (2008), for
+//! failover.
 //!
 //! ```text
 //!  client      --Request-->  primary  --Forward-->  backups         n servers: 2n messages, 4 delays

@@ -18,8 +18,8 @@ macro_rules! hash_with {
 
 /// Declares one of the union's enums: its own unit variants first, then a variant for each protocol.
 ///
-/// `Clone`, `PartialEq` and `Hash` do what the derived versions do, but are never inlined. Each contains the code
-/// of all protocols, and a derived version would be compiled again in every codegen unit that uses it.
+/// `Clone`, `PartialEq` and `Hash` do what the derived versions do, but are never inlined. Each contains the
+/// code of all protocols, and a derived version would be compiled again in every codegen unit that uses it.
 macro_rules! union {
     (
         $(#[$meta:meta])* $Name:ident, $hasher:ident, { $($(#[$own:meta])* $Own:ident,)* }
@@ -112,8 +112,8 @@ macro_rules! protocols {
             })*
         }
 
-        /// Converts a protocol's effects into those of `AnyNode`. Unlike the pointers of a `Part`, these functions can
-        /// be inlined.
+        /// Converts a protocol's effects into those of `AnyNode`. Unlike the function pointers of a `Part`,
+        /// these functions can be inlined.
         mod wrap {
             use super::*;
             $(#[inline] pub(super) fn $module(effect: Effect<$module::Node>) -> Option<Effect<AnyNode>> {
@@ -248,7 +248,7 @@ macro_rules! protocols {
         const DISTINCT: ([&str; union::total(INVARIANTS)], usize) = union::distinct(INVARIANTS);
 
         /// Returns the invariant names of the protocol with this module name, or those of all protocols if
-        /// there is none.
+        /// the name is unknown.
         pub fn invariants_of(protocol: &str) -> &'static [&'static str] {
             match protocol {
                 $(stringify!($module) => <<$module::Node as Protocol>::Monitor as Monitor<$module::Node>>::INVARIANTS,)*
@@ -260,7 +260,7 @@ macro_rules! protocols {
             const INVARIANTS: &'static [&'static str] = DISTINCT.0.split_at(DISTINCT.1).0;
 
             fn check(&mut self, view: &View<'_, AnyNode>, step: &Step<'_, AnyNode>, report: &mut Vec<Broken>) {
-                // Only the node of the step has changed, so only its protocol has anything to check.
+                // A step changes only one node, so only the monitor of that node's protocol needs to run.
                 match (view.get)(step.node).map(|node| node.disk) {
                     None | Some(AnyDisk::Blank) => {}
                     $(Some(AnyDisk::$Variant(_)) => {
@@ -298,7 +298,8 @@ pub(crate) const fn total(lists: &[&[&str]]) -> usize {
     sum
 }
 
-/// Returns the distinct names of all lists, and their number. Protocols with the same invariant share its name.
+/// Returns an array that starts with the distinct names of all lists, and the number of those names.
+/// Protocols with the same invariant share its name.
 pub(crate) const fn distinct<const N: usize>(lists: &[&[&'static str]]) -> ([&'static str; N], usize) {
     let mut all = [""; N];
     let (mut filled, mut list) = (0, 0);

@@ -38,8 +38,8 @@ pub struct Node {
     /// The total amount that the account has received.
     #[serde(default)]
     pub received: u64,
-    /// The number of accounts if `peers` is empty. They are then the first nodes of the world, so no account
-    /// needs a list.
+    /// The number of accounts, used if `peers` is empty. The accounts are then the nodes `0..accounts`, so no
+    /// account needs to store a list.
     #[serde(default)]
     pub accounts: u32,
 }
@@ -104,7 +104,7 @@ impl Node {
         if self.peers.is_empty() { self.accounts } else { self.peers.len() as u32 }
     }
 
-    /// Returns the account at `index` among all but `me`.
+    /// Returns the account at position `index` in the list of all accounts except `me`.
     fn other(&self, me: NodeId, index: u32) -> Option<NodeId> {
         if self.peers.is_empty() {
             return Some(NodeId(index + u32::from(index >= me.0))).filter(|it| it.0 < self.accounts);

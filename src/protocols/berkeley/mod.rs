@@ -31,7 +31,7 @@ const MILLISECOND: Time = 1_000_000;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// On the master, all other nodes. Empty on those nodes.
+    /// On the master, all other nodes. On a member, empty.
     pub members: Vec<NodeId>,
     /// The interval between rounds.
     pub poll: Span,
@@ -92,7 +92,7 @@ pub enum Timer {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// The node's configuration.
+    /// The node's configuration, which also determines whether it is the master.
     pub config: Arc<Config>,
     /// The node's corrected clock.
     pub clock: Software,
@@ -207,8 +207,8 @@ impl Node {
     }
 }
 
-/// Returns the average of the largest group of clocks that are within `gamma` of each other. Ties go to the
-/// earliest group.
+/// Returns the average of the largest group of clocks that are within `gamma` of each other. Of several such
+/// groups, takes the one with the smallest values.
 fn average(all: &[i64], gamma: Time) -> i64 {
     let mut sorted = all.to_vec();
     sorted.sort_unstable();

@@ -1,7 +1,7 @@
 //! Nodes that pipeline data along a chain of replicas and send heartbeats. This is the data flow of a
 //! replicated store, and serves as a benchmark of the engine.
 //!
-//! Follows the notes' figure 2.57, without leases, ordering or retries. It has no invariants.
+//! Follows figure 2.57 of the lecture notes, without leases, ordering or retries. It has no invariants.
 //!
 //! ```text
 //! Push(content, [b, c]) --> Load, to b                                 [on_call]
@@ -19,7 +19,7 @@ use distlab_sim::{Cx, NodeId, OpId, Protocol, SortedMap, Span, Status, Time, Who
 /// Size of a message without its content, in bytes.
 const HEADER: u64 = 64;
 
-/// A node. All fields except `beat` are volatile.
+/// A node that stores and forwards data. All fields except `beat` are volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
@@ -31,7 +31,7 @@ pub struct Node {
     writing: SortedMap<(NodeId, u64), Content>,
     /// Pushes in progress, by number: the client operation and the number of missing acknowledgements.
     asked: SortedMap<u64, (OpId, u32)>,
-    /// The number of the last push.
+    /// The sequence number of the last push that this node started.
     last: u64,
 }
 
@@ -64,7 +64,7 @@ pub enum Msg {
     Beat,
 }
 
-/// The data of a push, with its remaining route.
+/// The data of a push (one `Call::Push`), with its remaining route.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Load {
     /// The node that started the push.
@@ -93,7 +93,7 @@ pub enum Timer {
 pub enum Call {
     /// Replicates data to other nodes.
     Push {
-        /// The data.
+        /// The data to replicate.
         content: Content,
         /// The nodes that store the data. Each receives it from the previous one.
         along: Vec<NodeId>,

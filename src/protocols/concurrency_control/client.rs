@@ -1,7 +1,7 @@
 //! The client: runs transactions in a private workspace, submits them to the coordinator, and retries aborted
 //! ones.
 //!
-//! Each lane runs one transaction at a time:
+//! A client runs concurrent transactions in lanes. A lane is a session that runs one transaction at a time:
 //! ```text
 //!            .--more to fetch [proceed]--.
 //!            v                           |
@@ -38,15 +38,15 @@ pub struct Client {
     clock: u32,
     #[serde(default)]
     lanes: Vec<Lane>,
-    /// A stack of the lanes that have no transaction in flight.
+    /// A stack of the indices of the lanes that have no transaction in flight.
     #[serde(default)]
     idle: Vec<u32>,
-    /// The transactions that are waiting for a free lane.
+    /// The transactions that are waiting because the limit on concurrent transactions is reached.
     #[serde(default)]
     queue: VecDeque<(OpId, Arc<[Op]>)>,
 }
 
-/// A slot that runs one transaction at a time.
+/// A client session, which runs one transaction at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lane {
     work: Option<Transaction>,
@@ -162,7 +162,7 @@ impl Client {
         }
     }
 
-    /// Starts a transaction on a free lane, or queues it.
+    /// Starts a transaction in an idle lane (session), or queues it if all `max_lanes` lanes are busy.
     fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, program: Arc<[Op]>) {
         let lane = match self.idle.pop() {
             Some(lane) => lane,
@@ -282,7 +282,7 @@ impl Client {
         cx.arm(Timer::Backoff(lane), Span { min: config.backoff.min, max: max_backoff });
     }
 
-    /// Replies to the caller, and frees the lane for the next transaction.
+    /// Replies to the caller, and starts the next queued transaction, if any, in the freed lane.
     fn finish(&mut self, cx: &mut Cx<'_, Node>, lane: u32, end: End) {
         let Some(work) = self.lanes.get_mut(lane as usize).and_then(|lane| lane.work.take()) else { return };
         let (accesses, attempts) = (work.run.accesses(), work.txn.attempt);
@@ -316,7 +316,7 @@ impl Client {
         self.lanes.get_mut(lane as usize)?.work.as_mut()
     }
 
-    /// Returns the transaction if `txn` is its current attempt.
+    /// Returns the in-flight transaction whose current attempt is `txn`, or `None` if that attempt has ended.
     fn current(&mut self, txn: TxnId) -> Option<&mut Transaction> {
         self.work(txn.lane).filter(|work| work.txn == txn)
     }

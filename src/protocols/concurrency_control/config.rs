@@ -13,9 +13,9 @@ const MILLISECOND: Time = 1_000_000;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The data servers (DB). Each stores a shard of the keys.
+    /// The data servers (DB in the lecture notes). Each stores a shard of the keys.
     pub servers: Vec<NodeId>,
-    /// The transaction coordinator (TC).
+    /// The transaction coordinator (TC in the lecture notes).
     pub coordinator: NodeId,
     /// The concurrency control scheme.
     pub control: Control,
@@ -135,7 +135,7 @@ impl Config {
         })
     }
 
-    /// Returns the deadlock handling scheme, or `None` if the control uses no locks.
+    /// Returns the deadlock handling scheme, or `None` if the concurrency control uses no locks.
     pub fn deadlock(&self) -> Option<Deadlock> {
         match self.control {
             Control::Locking { deadlock } => Some(deadlock),
@@ -145,8 +145,9 @@ impl Config {
 
     /// Returns the maximum number of times that a client doubles its backoff.
     ///
-    /// Most controls let one of the transactions in a conflict commit. Lock timeouts and `Policy::All` may abort them all, so
-    /// a backlog livelocks unless the backoff grows until few transactions run at the same time.
+    /// Most schemes let one of the transactions in a conflict commit. Lock timeouts and `Policy::All` may
+    /// abort them all, so a backlog livelocks unless the backoff grows until few transactions run at the same
+    /// time.
     pub(super) fn max_doublings(&self) -> u32 {
         match self.control {
             Control::Locking { deadlock: Deadlock::Timeout { .. } } => 12,

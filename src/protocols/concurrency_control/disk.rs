@@ -23,7 +23,8 @@ pub struct Disk {
     pub prepared: BTreeMap<TxnId, Prepared>,
     /// On the coordinator: the commits that some server has not acknowledged yet.
     pub decided: BTreeMap<Serial, Arc<Decided>>,
-    /// On the coordinator: the outcome of the latest transaction of each client lane.
+    /// On the coordinator: the outcome of the latest transaction of each client session, keyed by client and
+    /// lane.
     pub ended: BTreeMap<(NodeId, u32), Ended>,
     /// On the coordinator in centralized OCC: the current version of each key.
     pub versions: BTreeMap<Arc<str>, Version>,

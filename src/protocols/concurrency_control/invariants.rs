@@ -120,8 +120,8 @@ fn check_server(
 ) {
     match server.config.control {
         Control::Locking { deadlock } => {
-            // The model checker merges equal states, whose change records may differ, so check all locks
-            // there.
+            // The model checker merges equal states, whose lists of recently changed locks may differ, so
+            // check all locks when model checking.
             let recent =
                 server.table.recent().filter(|_| step.kind == StepKind::Handler && view.now.is_some());
             match recent {

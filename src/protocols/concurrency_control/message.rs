@@ -15,7 +15,7 @@ pub struct TxnId {
     pub age: u32,
     /// The client that runs the transaction.
     pub client: NodeId,
-    /// The client's lane on which it runs.
+    /// The index of the client's lane: a session that runs one transaction at a time.
     pub lane: u32,
     /// The client's incarnation.
     pub incarnation: u32,
@@ -24,12 +24,12 @@ pub struct TxnId {
 }
 
 impl TxnId {
-    /// Returns a key that orders the attempts on one lane by time.
+    /// Returns a key that orders the attempts of one client session (lane) by start time.
     pub fn lane_order(&self) -> (u32, u32, u32) {
         (self.incarnation, self.age, self.attempt)
     }
 
-    /// Returns the client and the lane, which runs one transaction at a time.
+    /// Returns the ID of the client session that runs the transaction: the client and its lane index.
     pub fn session(&self) -> (NodeId, u32) {
         (self.client, self.lane)
     }
@@ -42,7 +42,7 @@ pub type Serial = u64;
 /// The stored value of a key, with its version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Item {
-    /// The value.
+    /// The key's current value.
     pub value: Value,
     /// The version number, or 0 if the key was never written.
     pub version: Version,
@@ -209,11 +209,11 @@ pub enum Msg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// The client retransmits the pending request of this lane.
+    /// The client retransmits the pending request of the lane (session) with this index.
     Retry(u32),
-    /// The client's lock timeout on this lane has expired.
+    /// The lock timeout of the client's lane (session) with this index has expired.
     Patience(u32),
-    /// The client's backoff on this lane has ended.
+    /// The backoff of the client's lane (session) with this index has ended, so the next attempt starts.
     Backoff(u32),
     /// The coordinator retransmits its unacknowledged messages.
     Resend,

@@ -45,7 +45,8 @@ pub enum Arbiter {
     /// The configuration service decides, and fences old configurations with epochs.
     #[default]
     Epoch,
-    /// A server that suspects the primary tests and sets the flag of the lecture notes.
+    /// A server that suspects the primary takes over if it wins a test-and-set on a shared flag, as in the
+    /// lecture notes.
     Flag,
     /// There is no arbiter: a server that suspects the primary continues without it.
     Nobody,

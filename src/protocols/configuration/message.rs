@@ -51,12 +51,12 @@ pub enum Msg {
         /// The epoch that the sender knows or, with [`Arbiter::Flag`](super::Arbiter::Flag), the new value of
         /// the flag.
         value: u32,
-        /// The operation that triggered the request, if the member was called from outside.
+        /// The operation to reply to, if a user's call to the member triggered the request.
         op: Option<OpId>,
     },
     /// Reply to `TestAndSet`.
     Tested {
-        /// Whether the member won.
+        /// Whether the member won the test-and-set, and so may take over.
         won: bool,
         /// The current epoch or flag.
         value: u32,
@@ -75,7 +75,7 @@ pub enum Msg {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Told")]
 pub struct Announcement {
-    /// The configuration.
+    /// The new configuration: its epoch and its members.
     pub config: Configuration,
     /// The log length of each serving member, or `None` for a member that was not sealed.
     pub lengths: Vec<Option<u64>>,

@@ -1,9 +1,9 @@
 //! A configuration service: it decides which servers belong to a replicated service, and which of them is the
 //! primary.
 //!
-//! Notes, section 2.2, definitions 2.5 and 2.6; van Renesse and Schneider, *Chain Replication* (2004),
-//! section 3, which calls it the master; Lin et al., *PacificA* (2008), for a service that only stores
-//! configurations.
+//! Sources: the lecture notes, section 2.2, definitions 2.5 and 2.6; van Renesse and Schneider, *Chain
+//! Replication* (2004), section 3, which calls it the master; Lin et al., *PacificA* (2008), for a service
+//! that only stores configurations.
 //!
 //! The service runs on its own node and is embedded in the protocol that needs it
 //! ([`Cx::lift`](distlab_sim::Cx::lift)), such as the replication schemes or the masters of a file system.
@@ -37,9 +37,10 @@
 //! (`raft_store.rs`), and only the Raft leader acts.
 //!
 //! # Deviations
-//! - In the notes, the service waits for a backup's request. Here it also reconfigures as soon as its failure
-//!   detector suspects a member.
-//! - `test_and_set` takes an epoch and is idempotent. The notes' flag is available as `Arbiter::Flag`.
+//! - In the lecture notes, the service waits for a backup's request. Here it also reconfigures as soon as its
+//!   failure detector suspects a member.
+//! - `test_and_set` takes an epoch and is idempotent. The one-bit flag of the lecture notes is available as
+//!   `Arbiter::Flag`.
 mod config;
 mod disk;
 mod message;

@@ -18,7 +18,7 @@ use super::disk::{Disk, Write};
 use super::message::{Msg, Timer};
 use crate::raft;
 
-/// The key under which the register is stored in Raft's key-value store.
+/// The key under which the service's state (its `Register`) is stored in Raft's key-value store.
 const KEY: &str = "configuration";
 /// The operation ids of the two requests to Raft: reading and storing the register.
 const READ: OpId = OpId(0);
@@ -31,7 +31,7 @@ pub struct RaftStore {
     raft: Box<raft::Node>,
     /// Whether this node is the Raft leader.
     leads: bool,
-    /// The register that was proposed and is not yet committed.
+    /// The new service state that was proposed to Raft and is not yet committed.
     proposed: Option<Register>,
     /// Whether this node has read the last decision since it became leader.
     knows: bool,

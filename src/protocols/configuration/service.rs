@@ -25,7 +25,7 @@ pub struct Service {
     /// The failure detector for members.
     #[serde(default)]
     pub detector: detector::Node,
-    /// The members that are sealed to the pending epoch, with their log lengths.
+    /// The members that have replied to the `Seal` of the pending epoch, with their log lengths.
     #[serde(default)]
     sealed: SortedMap<NodeId, u64>,
     /// Pending join requests.
@@ -73,7 +73,7 @@ struct JoinRequest {
 enum NextStep {
     /// Seal these members and wait for their log lengths.
     Seal(Vec<Member>),
-    /// Decide a configuration with these serving and joining members.
+    /// Decide on a configuration with these serving members (first list) and joining members (second list).
     Decide(Vec<Member>, Vec<Member>),
 }
 
@@ -151,7 +151,8 @@ impl Service {
         self.sealed.clear();
         self.unheard.clear();
         let register = &cx.disk().register;
-        // This node may have missed a restart that another one has handled: a request to join from before it is obsolete.
+        // Mark the earlier incarnations of each member as crashed. This node may have missed a restart that
+        // another leader handled, and must ignore join requests from before that restart.
         for member in register.decided.members().filter(|it| it.incarnation > 1) {
             self.detector.end(member.node, member.incarnation - 1);
         }
@@ -250,7 +251,8 @@ impl Service {
             _ => register.test_and_set(test.from, test.value),
         };
         if won && self.config.arbiter == Arbiter::Flag {
-            // The notes' protocol ends here: members are not sealed, and their logs are not reconciled.
+            // The protocol of the lecture notes ends here: members are not sealed, and their logs are not
+            // reconciled.
             let others = register.decided.serving.iter().filter(|it| Some(**it) != leader && is_another(it));
             let first = Member { node: test.from, incarnation: 1 };
             let serving = [first].into_iter().chain(others.copied()).collect();

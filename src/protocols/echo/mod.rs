@@ -23,7 +23,7 @@ pub struct Node {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
-    /// A ping with the number of remaining hops.
+    /// A ping, with the number of messages that are still to follow it.
     Ping(u32),
 }
 

@@ -6,10 +6,10 @@ use distlab_sim::{NodeId, Time};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Order {
-    /// Retreat.
+    /// The order to retreat, which is also the default.
     #[default]
     Retreat,
-    /// Attack.
+    /// The order to attack.
     Attack,
 }
 
@@ -36,9 +36,9 @@ pub enum Lie {
     Split,
     /// These orders in sequence, and then `Retreat`.
     Said(Vec<Order>),
-    /// An order, or `None` for no message, by the end of a message's route. The route is the path of the order
-    /// followed by its receiver, so `[traitor, receiver]` matches all messages between the two. The longest
-    /// match applies, and a message without a match is sent unchanged.
+    /// Rules that each map a suffix of a message's route to the order to send, or to `None` to send nothing.
+    /// The route is the path of the order followed by its receiver, so `[traitor, receiver]` matches all
+    /// messages between the two. The longest match applies, and a message without a match is sent unchanged.
     Routes(Vec<(Vec<NodeId>, Option<Order>)>),
 }
 

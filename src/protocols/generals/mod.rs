@@ -1,7 +1,7 @@
 //! The Byzantine generals problem: agreement on a commander's order although some generals are traitors.
 //!
 //! Implements OM(m), with oral messages, and SM(m), with signed messages, from Lamport, Shostak and Pease,
-//! *The Byzantine Generals Problem* (1982). See also the notes, section 2.4.
+//! *The Byzantine Generals Problem* (1982). See also the lecture notes, section 2.4.
 //!
 //! # Invariants
 //! 1. *SameOrder*: all loyal lieutenants decide on the same order.
@@ -54,12 +54,13 @@ pub struct Node {
     /// The orders received, by their path.
     #[serde(default)]
     heard: SortedMap<Path, Order>,
-    /// Number of messages that this general has made up as a traitor; the position in [`Lie::Said`].
+    /// Number of messages that this general has sent or withheld as a traitor. It is the index of the next
+    /// order in [`Lie::Said`].
     #[serde(default)]
     lies: u32,
 }
 
-/// A message.
+/// A message between generals.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
@@ -68,12 +69,12 @@ pub enum Msg {
         /// The generals through which the order has passed, ending with the sender. For signed messages, this
         /// is the chain of signatures.
         path: Vec<NodeId>,
-        /// The order.
+        /// The order that the sender claims to have received or, as commander, gives.
         order: Order,
     },
 }
 
-/// A timer.
+/// A general's timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {

@@ -42,7 +42,7 @@ pub struct Client {
     master: usize,
     #[serde(default)]
     lanes: Vec<Lane>,
-    /// The lanes that have no operation in progress.
+    /// Indices of the lanes (operation slots) that have no operation in progress.
     #[serde(default)]
     idle: Vec<u32>,
     /// The location cache: for each path and chunk index, the chunk and the local time at which the entry
@@ -52,7 +52,7 @@ pub struct Client {
     /// Round-robin counter for choosing among equally close replicas.
     #[serde(default)]
     turn: usize,
-    /// The highest log index that a response of a master depended on.
+    /// The highest index in the master's operation log that a response to this client depended on.
     #[serde(default)]
     pub logged: u64,
     /// The last mutation that was acknowledged to this client. The invariants read it.
@@ -66,7 +66,7 @@ pub struct Client {
 pub struct AckedMutation {
     /// The request that was acknowledged.
     pub tag: Tag,
-    /// The chunk.
+    /// The chunk that was mutated.
     pub handle: Handle,
     /// Offset within the chunk.
     pub at: u64,
@@ -76,7 +76,7 @@ pub struct AckedMutation {
     pub appended: bool,
 }
 
-/// A slot for one operation at a time. Concurrent operations use different lanes.
+/// A client session, which runs one operation at a time. Concurrent operations use different lanes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lane {
     /// Sequence number of the latest request on this lane.
@@ -148,8 +148,8 @@ impl Client {
             _ => {}
         }
         let lane = self.idle.pop().unwrap_or_else(|| {
-            // Lanes are lost in a crash. Starting from the boot count keeps sequence numbers increasing
-            // across restarts.
+            // Lanes are lost in a crash. Putting the boot count in the high bits keeps sequence numbers
+            // increasing across restarts.
             self.lanes.push(Lane { seq: u64::from(cx.boots()) << 32, job: None });
             (self.lanes.len() - 1) as u32
         });
@@ -226,13 +226,13 @@ impl Client {
         self.lanes.get_mut(lane as usize)?.job.as_deref_mut()
     }
 
-    /// Returns the operation whose latest request has this tag.
+    /// Returns the operation whose latest request has this tag, or `None` if the tag is outdated.
     fn job_for(&mut self, tag: Tag) -> Option<&mut Job> {
         let lane = self.lanes.get_mut(tag.lane as usize).filter(|it| it.seq == tag.seq)?;
         lane.job.as_deref_mut()
     }
 
-    /// Returns a new tag for the next request on a lane.
+    /// Returns a new request ID for the next request on a lane (operation slot).
     fn next_tag(&mut self, lane: u32) -> Tag {
         let slot = &mut self.lanes[lane as usize];
         slot.seq += 1;
@@ -406,7 +406,7 @@ impl Client {
         }
     }
 
-    /// Sends the read request to the next replica.
+    /// Sends the read request to the next replica. If none is left, retries or fails the operation.
     fn read_next_replica(&mut self, cx: &mut Cx<'_, Node>, lane: u32) {
         let chunk_size = self.config.chunk_size;
         let tag = self.next_tag(lane);
@@ -465,7 +465,8 @@ impl Client {
         }
     }
 
-    /// Pushes the data for the current chunk to all its replicas.
+    /// Pushes the data for the current chunk to all its replicas, which buffer it until the primary orders
+    /// the write.
     fn push(&mut self, cx: &mut Cx<'_, Node>, lane: u32, chunk: &Chunk) {
         let (chunk_size, own, mode) = (self.config.chunk_size, cx.id, self.config.push);
         let tag = self.next_tag(lane);

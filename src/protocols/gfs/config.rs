@@ -13,7 +13,8 @@ const DRIFT_PPM: u32 = 10_000;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The master candidates. The first is the initial master, and the others are its shadows.
+    /// The master candidates. The first is the initial master, and the others are its shadows (read-only
+    /// replicas).
     pub masters: Vec<NodeId>,
     /// Chunk size in bytes.
     pub chunk_size: u64,
@@ -23,7 +24,7 @@ pub struct Config {
     pub block_size: u64,
     /// Replication factor: the number of chunkservers that store each chunk.
     pub replicas: u32,
-    /// Duration of a chunk lease.
+    /// Duration of a chunk lease, in nanoseconds.
     pub lease: Time,
     /// The point at which a mutation is acknowledged.
     #[serde(default)]
@@ -31,7 +32,7 @@ pub struct Config {
     /// The path on which data reaches the replicas.
     #[serde(default)]
     pub push: Push,
-    /// Heartbeat interval of the chunkservers.
+    /// Heartbeat interval of the chunkservers, in nanoseconds.
     pub beat: Time,
     /// Timeout of a request without bulk data, after which it is retried.
     pub retry: Time,
@@ -66,10 +67,10 @@ pub enum LogKind {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ack {
-    /// After all replicas have applied it.
+    /// The primary responds after all replicas have applied the mutation.
     #[default]
     All,
-    /// After the primary alone has applied it.
+    /// The primary responds as soon as it has applied the mutation itself.
     Eager,
 }
 

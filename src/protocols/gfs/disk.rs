@@ -29,9 +29,9 @@ pub struct Disk {
 /// The master's operation log: a checkpoint and the records after it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Journal {
-    /// The current epoch, which increases at each failover.
+    /// The current master epoch, which increases at each failover.
     pub epoch: u32,
-    /// The master of that epoch.
+    /// The node that is master in that epoch.
     pub master: NodeId,
     /// The in-sync shadows, which must have a record before it is committed.
     pub shadows: Vec<NodeId>,
@@ -330,7 +330,7 @@ mod tests {
     }
 
     proptest! {
-        /// Compares the marks with a plain list that stores the writer of each byte.
+        /// Compares the recorded byte ranges with a plain list that stores the writer of each byte.
         #[test]
         fn marks_record_the_writer_of_each_byte(script in prop::collection::vec((0u64..40, 0u64..20, 0u64..4), 1..40)) {
             let (mut it, mut plain) = (Replica::default(), Vec::<Option<Option<u64>>>::new());

@@ -166,7 +166,8 @@ impl Monitor {
         }
     }
 
-    /// Checks that each of the last `limit` mutations of a role has the same offset on all replicas.
+    /// Checks that each of the last `limit` mutations that a server has applied to a chunk has the same
+    /// offset on all replicas.
     fn check_order(
         &mut self,
         id: NodeId,
@@ -336,7 +337,7 @@ impl Monitor {
         }
     }
 
-    /// Returns the master's namespace, if it is up.
+    /// Returns the namespace of the master of the latest epoch, or `None` if that master is down.
     fn names<'a>(&self, view: &View<'a, Node>) -> Option<&'a Names> {
         // A paused or partitioned master may not have learned that it was replaced.
         let latest = among(view, &self.index.masters).map(|(_, node)| node.disk.epoch_of_log()).max();
@@ -349,7 +350,7 @@ impl Monitor {
     }
 }
 
-/// Returns the roles that a server's last message may have changed.
+/// Returns the chunks for which the last message may have changed the server's role, each with that role.
 fn touched(server: &Server) -> impl Iterator<Item = (Handle, &Role)> {
     server.touched.iter().filter_map(|handle| Some((*handle, server.roles.get(handle)?)))
 }
@@ -362,8 +363,8 @@ fn leads(view: &View<'_, Node>, id: NodeId, handle: Handle) -> bool {
     })
 }
 
-/// Returns the latest version of a chunk and its replicas, provided that no mutation is in flight or has
-/// failed.
+/// Returns the latest version of a chunk and the servers with its replicas, or `None` if there is no primary,
+/// or if a mutation is in flight or has failed.
 fn settled<'a>(view: &View<'a, Node>, holders: &[NodeId], handle: Handle) -> Option<(u32, &'a [NodeId])> {
     let roles = among(view, holders).filter_map(|(_, node)| match node.state {
         Some(Node::Server(server)) => server.roles.get(&handle),

@@ -24,7 +24,7 @@ use crate::raft;
 /// The ID of a client request, which its response repeats.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Tag {
-    /// The client's lane, which runs one operation at a time.
+    /// The index of the client's lane: a session that runs one operation at a time.
     pub lane: u32,
     /// Sequence number, which increases with each request on the lane.
     pub seq: u64,
@@ -35,7 +35,7 @@ pub struct Tag {
 pub struct DataId {
     /// The client that pushed the data.
     pub client: NodeId,
-    /// The push request.
+    /// The ID of the push request.
     pub tag: Tag,
 }
 
@@ -43,7 +43,7 @@ pub struct DataId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Place")]
 pub struct NodeLocation {
-    /// The node.
+    /// The node's ID.
     pub node: NodeId,
     /// The rack of the node.
     pub rack: u32,
@@ -71,7 +71,7 @@ pub enum Msg {
     Apply(Arc<Apply>),
     /// Secondary to primary: the result of a mutation.
     Applied {
-        /// The chunk.
+        /// The chunk that was mutated.
         handle: Handle,
         /// The chunk version of the mutation.
         version: u32,
@@ -102,9 +102,9 @@ pub enum Msg {
     /// Chunkserver to master: the response to `Grant`. A server that has adopted the version can become
     /// primary.
     Granted {
-        /// The chunk.
+        /// The chunk named in the `Grant`.
         handle: Handle,
-        /// The version.
+        /// The new version named in the `Grant`.
         version: u32,
         /// Whether the server has adopted the version.
         ok: bool,
@@ -113,23 +113,24 @@ pub enum Msg {
     Revoke {
         /// The epoch of the master.
         epoch: u32,
-        /// The chunk.
+        /// The leased chunk.
         handle: Handle,
-        /// The version.
+        /// The chunk version for which the lease was granted.
         version: u32,
     },
     /// Primary to master: the lease has been given up.
     Revoked {
-        /// The chunk.
+        /// The chunk that was leased.
         handle: Handle,
-        /// The version.
+        /// The chunk version for which the lease was granted.
         version: u32,
     },
-    /// Chunkserver to chunkserver: a request for one piece of a replica, for re-replication.
+    /// Chunkserver to chunkserver: a request for a byte range of a replica, for re-replication.
     Copy(Arc<Copying>),
     /// The response to `Copy`.
     Copied(Arc<Copied>),
-    /// Master to chunkserver: the replicas of installed files.
+    /// Master to chunkserver: replicas of files that are preloaded with `Call::Install`, to be stored
+    /// directly.
     Stock(Arc<InstalledReplicas>),
     /// Master to shadow: new log records, or the whole log.
     Log(Arc<Logs>),
@@ -138,7 +139,7 @@ pub enum Msg {
     Logged {
         /// The epoch of the log.
         epoch: u32,
-        /// Index of that record.
+        /// Index of the last record that is acknowledged or committed.
         last: u64,
         /// The master's local time at which it sent the message that is being acknowledged.
         #[serde(default)]
@@ -192,7 +193,7 @@ pub struct Located {
     pub tag: Tag,
     /// The last log index on which the response depends.
     pub logged: u64,
-    /// The result.
+    /// The chunk's location, or the reason why there is none.
     pub found: Found,
 }
 
@@ -233,7 +234,7 @@ pub struct Chunk {
 pub struct NamespaceRequest {
     /// The ID of this request.
     pub tag: Tag,
-    /// The operation.
+    /// The namespace operation, with its paths.
     pub verb: Verb,
 }
 
@@ -245,7 +246,7 @@ pub struct NamespaceResponse {
     pub tag: Tag,
     /// The last log index on which the response depends.
     pub logged: u64,
-    /// The result.
+    /// The outcome of the operation.
     pub answer: Answer,
 }
 
@@ -266,7 +267,7 @@ pub enum Answer {
 pub struct Pushing {
     /// The ID of the data, which also names the client that expects the acknowledgments.
     pub data: DataId,
-    /// The data.
+    /// The bytes to buffer.
     pub content: Content,
     /// The remaining servers of the chain, in order.
     pub next: Vec<NodeId>,
@@ -274,8 +275,8 @@ pub struct Pushing {
     pub relay: bool,
 }
 
-/// The client write to which a mutation belongs; one write may span several chunks. It is recorded for the
-/// analysis of file regions.
+/// The client write to which a mutation belongs; one write may span several chunks. Replicas record it, so
+/// that file regions can be classified as defined, consistent or inconsistent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Whole")]
 pub struct ClientWrite {
@@ -294,9 +295,9 @@ pub struct Commit {
     pub tag: Tag,
     /// The ID of the pushed data.
     pub data: DataId,
-    /// The chunk.
+    /// The chunk to mutate.
     pub handle: Handle,
-    /// The chunk version.
+    /// The chunk version that the client got from the master.
     pub version: u32,
     /// The replicas of this version, according to the master.
     pub members: Vec<NodeId>,
@@ -309,9 +310,9 @@ pub struct Commit {
 /// A mutation that the primary sends to the secondaries.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Apply {
-    /// The chunk.
+    /// The chunk to mutate.
     pub handle: Handle,
-    /// The chunk version.
+    /// The chunk version under which the primary holds its lease.
     pub version: u32,
     /// Serial number, which orders the mutations of this version.
     pub serial: u64,
@@ -329,11 +330,11 @@ pub struct Apply {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ended {
-    /// It succeeded, at this offset within the chunk.
+    /// The mutation succeeded, at this offset within the chunk.
     At(u64),
-    /// It failed, but some replicas may have applied it.
+    /// The mutation failed, but some replicas may have applied it.
     Failed,
-    /// The primary rejected it, and no replica has applied it.
+    /// The primary rejected the mutation, and no replica has applied it.
     Refused,
 }
 
@@ -342,7 +343,7 @@ pub enum Ended {
 pub struct Read {
     /// The ID of this request.
     pub tag: Tag,
-    /// The chunk.
+    /// The chunk to read.
     pub handle: Handle,
     /// The minimum acceptable version of the replica.
     pub version: u32,
@@ -410,7 +411,7 @@ pub struct Orders {
 pub struct Grant {
     /// The epoch of the master.
     pub epoch: u32,
-    /// The chunk.
+    /// The chunk whose version changes.
     pub handle: Handle,
     /// The new version.
     pub version: u32,
@@ -430,12 +431,12 @@ pub enum Origin {
     CopyOf(Handle),
 }
 
-/// A request for one piece of a replica that is being cloned.
+/// A request for a byte range of a replica that is being cloned.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Copying {
-    /// The chunk.
+    /// The chunk that is being cloned.
     pub handle: Handle,
-    /// The chunk version.
+    /// The exact version that the source replica must have.
     pub version: u32,
     /// Offset within the chunk.
     pub from: u64,
@@ -443,12 +444,12 @@ pub struct Copying {
     pub len: u64,
 }
 
-/// One piece of a replica that is being cloned.
+/// A byte range of a replica that is being cloned: the response to a `Copying` request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Copied {
-    /// The chunk.
+    /// The chunk that is being cloned.
     pub handle: Handle,
-    /// The chunk version.
+    /// The requested chunk version.
     pub version: u32,
     /// Offset within the chunk.
     pub from: u64,
@@ -460,7 +461,8 @@ pub struct Copied {
     pub marks: Option<Arc<Marks>>,
 }
 
-/// The replicas of installed files, which a chunkserver stores without the write protocol.
+/// The replicas of files that are preloaded during setup. A chunkserver stores them without the write
+/// protocol.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Stock")]
 pub struct InstalledReplicas(pub Vec<(Handle, Content)>);
@@ -498,7 +500,8 @@ pub struct Logs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// Client: the request on this lane has timed out, or the pause before a retry has ended.
+    /// Client: the request of the operation in this lane (slot) has timed out, or the pause before its retry
+    /// has ended.
     Retry(u32),
     /// Chunkserver: the next heartbeat is due.
     Beat,
@@ -508,7 +511,7 @@ pub enum Timer {
     Change(Handle, u64),
     /// Chunkserver: the disk operation with this number has completed.
     Disk(u64),
-    /// Chunkserver: the next piece of a clone is due, or the request for a piece has timed out.
+    /// Chunkserver: the next byte range of a clone is due, or the request for one has timed out.
     Copy(Handle),
     /// Master: periodic maintenance is due.
     Upkeep,
@@ -560,7 +563,7 @@ pub enum Call {
     Append {
         /// Path of the file.
         path: Arc<str>,
-        /// The record.
+        /// The bytes of the record.
         data: Content,
         /// Maximum number of attempts, or `None` for no limit.
         #[serde(default)]
@@ -575,7 +578,7 @@ pub enum Call {
     },
     /// Chunkserver: flips a bit of a replica, to simulate silent corruption.
     Damage {
-        /// The chunk.
+        /// The chunk whose replica is corrupted.
         handle: Handle,
         /// Offset of the byte within the chunk.
         at: u64,
@@ -595,7 +598,7 @@ pub enum Call {
         /// The servers that may get replicas.
         servers: Vec<NodeId>,
     },
-    /// Chunkserver: stores the replicas of installed files.
+    /// Chunkserver: stores the replicas of files that were created with `Allocate`.
     Store {
         /// The server's share of each file.
         parts: Arc<Vec<Part>>,
@@ -622,10 +625,10 @@ impl Call {
     }
 }
 
-/// The chunks of an installed file that one server stores.
+/// The chunks of a preloaded file that one server stores.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Part {
-    /// The whole file.
+    /// The content of the whole file.
     pub content: Content,
     /// The handle of the file's first chunk; the others follow without a gap.
     pub first: Handle,
@@ -681,6 +684,7 @@ pub enum Reply {
         /// The cause of the failure.
         reason: Reason,
     },
-    /// This node has finished. The caller must make these calls next, each at its node.
+    /// This node has done its part of a setup operation. The caller must make these calls next, each at the
+    /// given node.
     Forward(Vec<(NodeId, Call)>),
 }

@@ -1,7 +1,7 @@
 //! The Google File System (GFS): files are split into large chunks, each replicated on several chunkservers,
 //! and one master stores the metadata.
 //!
-//! Follows Ghemawat, Gobioff and Leung, *The Google File System* (2003), and the notes, section 2.11,
+//! Follows Ghemawat, Gobioff and Leung, *The Google File System* (2003), and the lecture notes, section 2.11,
 //! definitions 11.1 to 11.11 and figures 2.55 to 2.59. In the diagram, R is the number of replicas.
 //!
 //! ```text
@@ -78,7 +78,7 @@ const HEADER: u64 = 64;
 #[serde(rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant)] // there are few masters
 pub enum Node {
-    /// The master, or a shadow.
+    /// The master, or a shadow master (a read-only replica of it).
     Master(Master),
     /// A chunkserver.
     Server(Server),

@@ -1,7 +1,7 @@
 //! A standalone failure detector: nodes that only exchange heartbeats.
 //!
-//! Follows the notes, section 2.4, figure 2.16 (which kinds of failure can be distinguished). The detectors
-//! are those of [`detector`], which any protocol can embed.
+//! Follows the lecture notes, section 2.4, figure 2.16 (which kinds of failure can be distinguished). The
+//! detectors are those of [`detector`], which any protocol can embed.
 //!
 //! # Invariants
 //! 1. *StrongAccuracy*: the perfect detector never reports a running incarnation as crashed.
@@ -14,7 +14,7 @@
 //! - A heartbeat that ends a suspicion only restarts the timeout (2: `detector::BeatHistory::record_beat`).
 //!
 //! Completeness (every crash is eventually suspected by all nodes) is a liveness property. It is checked at
-//! the end of a fault run.
+//! the end of a fault injection run.
 //!
 //! # Status of a peer
 //! ```text
@@ -75,7 +75,7 @@ pub struct Node {
     suspected: SortedSet<NodeId>,
 }
 
-/// A message.
+/// A heartbeat from one node to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
@@ -88,7 +88,7 @@ pub enum Msg {
     },
 }
 
-/// A timer.
+/// A node's timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {

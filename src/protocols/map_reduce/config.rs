@@ -31,8 +31,8 @@ pub struct Config {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Costs {
-    /// Time until all machines work on a new job. The number of participating machines grows quadratically
-    /// until then.
+    /// Ramp-up time of a new job, in nanoseconds: the number of machines that work on it grows quadratically
+    /// until all do.
     pub startup: Time,
     /// Time to launch a task.
     pub launch: Time,
@@ -56,8 +56,8 @@ pub enum Mutant {
     CountAgain,
     /// Reduce tasks write directly to the final output path.
     FinalName,
-    /// A reduce task waits for the right number of pieces, without checking that they come from distinct map
-    /// tasks.
+    /// A reduce task waits for the right number of map outputs, without checking that they come from distinct
+    /// map tasks.
     CountPieces,
     /// The coordinator notifies every machine immediately of each completed map task.
     TellAll,

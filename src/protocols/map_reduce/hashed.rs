@@ -44,7 +44,7 @@ impl Hash for Submitted {
 /// A summary of the map outputs that one machine stores for a job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Holding {
-    /// The era of the machine in which the outputs were produced.
+    /// The machine's era (fencing token) when the outputs were produced.
     pub era: u32,
     /// Number of map outputs on the machine.
     pub maps: u32,
@@ -102,7 +102,7 @@ impl MapEventLog {
         &self.holdings
     }
 
-    /// Iterates over the events after the first `seen`.
+    /// Iterates over the events, skipping the first `seen` of them.
     pub fn after(&self, seen: usize) -> impl Iterator<Item = &MapEvent> {
         self.news.iter_from(seen)
     }
@@ -126,11 +126,12 @@ impl Hash for MapEventLog {
     }
 }
 
-/// The winning map outputs of a job that one machine stores, with their cached hash.
+/// The outputs of a job's winning (first-to-finish) map attempts that one machine stores, with their cached
+/// hash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Kept")]
 pub struct StoredOutputs {
-    /// The era of the machine in which the outputs were produced.
+    /// The machine's era (fencing token) when the outputs were produced.
     pub era: u32,
     maps: Vec<MapOutputId>,
     sum: Fingerprint,
@@ -142,7 +143,7 @@ impl StoredOutputs {
         &self.maps
     }
 
-    /// Returns the outputs after the first `first`.
+    /// Returns the outputs in completion order, skipping the first `first` of them.
     pub fn after(&self, first: u32) -> &[MapOutputId] {
         self.maps.get(first as usize..).unwrap_or_default()
     }

@@ -36,21 +36,23 @@ pub struct Monitor {
     checked: Ghost<SortedMap<u32, Checked>>,
 }
 
-/// The map outputs of a job that have been checked, so that a step does not cost as much as there are map tasks.
+/// A cache of the map outputs of a job that have been checked, so that a step need not check every map task
+/// again.
 #[derive(Clone, Debug, Default)]
 struct Checked {
-    /// For each machine: whether it was up, its era, and the number of map outputs that it kept.
+    /// For each machine: whether it was up, its era (fencing token), and the number of map outputs that it
+    /// stored.
     machines: Vec<(bool, u32, usize)>,
     /// The map tasks that have finished at least once.
     finished: SortedSet<u32>,
-    /// Whether a reduce task still needed them.
+    /// Whether some reduce task was still unfinished, and so needed the map outputs.
     needs_pieces: bool,
 }
 
 impl Checked {
     /// Updates the cache from the state of a job. Returns `false` if the only changes are tasks that finished
-    /// for the first time, each on a machine that is up and is recorded as its winner. Otherwise returns
-    /// `true`, and all map tasks must be checked again.
+    /// for the first time, each on a machine that is up and with the attempt that is recorded as the winner.
+    /// Otherwise returns `true`, and all map tasks must be checked again.
     fn update(&mut self, coordinator: &Coordinator, job_state: &JobState) -> bool {
         let mut recheck = self.machines.is_empty();
         self.machines.resize(job_state.kept.len(), (false, 0, 0));
@@ -205,8 +207,8 @@ fn check_output(view: &View<'_, Node>, master: &gfs::Master, path: &Arc<str>, re
     let held: Option<Vec<Content>> = file.chunks.iter().map(|handle| on_disk(view, *handle)).collect();
     let Some(held) = held else { return }; // all replicas of some chunk are lost
     let all = held.iter().fold(Content::default(), |all, it| all.then(it));
-    // An output with a lost or duplicated piece lists its pieces instead of the data. `EveryPartitionOnce`
-    // covers that case.
+    // If a map output was lost or duplicated, the file lists its inputs instead of the data.
+    // `EveryPartitionOnce` covers that case.
     let written = all.to_vec();
     let lists_pieces = written.starts_with(b"made of ") && written.ends_with(b"\n");
     if all != job.content(reduce, None) && !lists_pieces {
@@ -224,7 +226,8 @@ fn several_map_winners(job_state: &JobState) -> Option<String> {
     Some(format!("the output of attempt {attempt} is kept, but another attempt has won map task {task}"))
 }
 
-/// Checks that each reduce task that has finished its shuffle has exactly one piece from every map task.
+/// Checks that each reduce task that has finished its shuffle has fetched exactly one output of every map
+/// task.
 fn check_pieces(id: NodeId, machine: &Machine, report: &mut Vec<Broken>) {
     for running in machine.running.values() {
         let Stage::Spill(Some(had)) = &running.stage else { continue };

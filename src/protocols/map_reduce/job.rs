@@ -27,7 +27,7 @@ pub struct Job {
     /// Whether the functions are nondeterministic, so that the result must record which attempts won.
     #[serde(default)]
     pub exact: bool,
-    /// The job that must finish before this one starts.
+    /// The number of a job that must finish before this one starts, if any.
     #[serde(default)]
     pub after: Option<u32>,
     /// The tasks whose function fails, as `(kind, task, number of failing attempts)`.
@@ -71,7 +71,7 @@ pub struct Split {
     pub sum: Option<u64>,
 }
 
-/// The sizes of the pieces that map tasks produce for reduce tasks.
+/// The sizes of the intermediate data. A piece is the output of one map task for one reduce task.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Pieces {
@@ -91,8 +91,8 @@ pub enum Output {
     Files {
         /// The output directory, which the job creates.
         folder: Arc<str>,
-        /// The content of each reduce task's file, provided that the task has fetched one piece from every
-        /// map task.
+        /// The content of each reduce task's file, provided that the task has fetched exactly one output of
+        /// every map task.
         contents: Vec<Content>,
     },
 }
@@ -218,8 +218,8 @@ impl Job {
         match (&self.output, from) {
             (Output::Bytes(_), _) => Content::default(),
             (Output::Files { contents, .. }, None) => contents[reduce as usize].clone(),
-            // The functions run outside of the simulation, so the file only lists the pieces from which the
-            // real output is computed.
+            // The functions run outside of the simulation, so the file only lists the map outputs from which
+            // the real output is computed.
             (Output::Files { .. }, Some(from)) => {
                 let parts: Vec<String> =
                     from.iter().map(|it| format!("{}.{}", it.task, it.attempt)).collect();

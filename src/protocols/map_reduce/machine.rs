@@ -34,7 +34,7 @@ pub struct Machine {
     pub server: gfs::Node,
     /// The embedded GFS client.
     pub client: gfs::Node,
-    /// The era that the coordinator has assigned to this machine; see [`Tasks::era`].
+    /// The fencing token that the coordinator has assigned to this machine; see [`Tasks::era`].
     #[serde(default)]
     pub era: u32,
     /// The latest known incarnation of the coordinator.
@@ -65,7 +65,8 @@ pub struct LocalJob {
     job: Submitted,
     /// The map attempts whose output is on the local disk.
     pub made: SortedSet<AttemptId>,
-    /// The outputs that the coordinator has confirmed as winners. Only these are served to reduce tasks.
+    /// The map outputs that the coordinator has confirmed as those of winning attempts. Only these are served
+    /// to reduce tasks.
     kept: Arc<StoredOutputs>,
     /// The map events received from the coordinator.
     news: MapEventLog,
@@ -92,15 +93,15 @@ pub struct Running {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
-    /// Launching.
+    /// The task is being launched, which takes `Costs::launch`.
     Launch,
     /// Map: reading the input.
     Read,
     /// Map: running the user's function.
     Compute,
-    /// Map: writing the pieces to the local disk.
+    /// Map: writing the partitioned output to the local disk.
     Keep,
-    /// Reduce: fetching the pieces.
+    /// Reduce: fetching its partition of each map output (the shuffle).
     Fetch(Box<Shuffle>),
     /// Reduce: writing the last fetched data to disk.
     Spill(FetchedOutputs),
@@ -108,12 +109,13 @@ pub enum Stage {
     Sort(FetchedOutputs),
     /// Reduce: producing the output.
     Write {
-        /// The pieces that were fetched.
+        /// The map outputs that were fetched.
         #[serde(default)]
         had: FetchedOutputs,
         /// The local start time of this stage, and its minimum duration.
         since: (Reading, Time),
-        /// Number of outstanding events, among the timer and the disk write.
+        /// Number of events that this stage still waits for: its timer and, without output files, the disk
+        /// write.
         waits: u32,
     },
     /// Reduce: creating the temporary output file.
@@ -122,8 +124,8 @@ pub enum Stage {
     Store(FetchedOutputs),
 }
 
-/// The map outputs from which a reduce task has fetched. `None` stands for one from every map task, with
-/// deterministic functions.
+/// The map outputs from which a reduce task has fetched. `None` encodes the common case: exactly one output
+/// of every map task, in a job with deterministic functions.
 pub type FetchedOutputs = Option<Arc<Vec<MapOutputId>>>;
 
 impl Machine {
@@ -485,7 +487,7 @@ impl Machine {
         self.fetch(cx, id);
     }
 
-    /// Requests missing pieces for a reduce task, or ends the shuffle if it is complete.
+    /// Requests the missing map outputs for a reduce task, or ends the shuffle if it is complete.
     fn fetch(&mut self, cx: &mut Cx<'_, Node>, id: AttemptId) {
         let now = cx.now();
         let Some(Running { attempt, stage, job, .. }) = self.running.get_mut(&id) else { return };

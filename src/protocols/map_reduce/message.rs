@@ -16,20 +16,20 @@ pub type AttemptId = u64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// A map task, which partitions its output into one piece per reduce task.
+    /// A map task, which splits its output into one partition per reduce task.
     Map,
-    /// A reduce task, which turns its pieces into one part of the output.
+    /// A reduce task, which turns its partition of all map outputs into one part of the job's output.
     Reduce,
 }
 
 /// One execution of a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Attempt {
-    /// The unique ID.
+    /// The attempt's ID, which is unique across jobs and coordinator restarts.
     pub id: AttemptId,
     /// Number of the job.
     pub job: u32,
-    /// Map or reduce.
+    /// Whether the task is a map or a reduce task.
     pub kind: Kind,
     /// Index of the task among those of its kind.
     pub task: u32,
@@ -47,7 +47,7 @@ pub enum Msg {
     Report(Arc<Report>),
     /// Coordinator to machine: the response to a report.
     Tasks(Arc<Tasks>),
-    /// Reduce task to machine: a request for the machine's new pieces of one partition.
+    /// Reduce task to machine: a request for one partition of the machine's new map outputs.
     Fetch {
         /// The requesting attempt.
         reduce: AttemptId,
@@ -66,7 +66,7 @@ pub enum Msg {
         from: u32,
         /// All winning map outputs on the machine.
         kept: Arc<StoredOutputs>,
-        /// Size of the transferred pieces in bytes.
+        /// Size of the transferred intermediate data in bytes.
         bytes: u64,
         /// The coordinator incarnation that confirmed `kept`.
         edition: u32,
@@ -78,7 +78,7 @@ pub enum Msg {
 pub struct Report {
     /// Sequence number, which keeps increasing across restarts.
     pub number: u64,
-    /// The machine's current era; see [`Tasks::era`].
+    /// The machine's current fencing token; see [`Tasks::era`].
     pub era: u32,
     /// The running attempts, each with its progress in thousandths.
     pub running: Vec<(AttemptId, u32)>,
@@ -92,14 +92,14 @@ pub struct Report {
 /// The report of an ended attempt.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ended {
-    /// The attempt.
+    /// The attempt that ended.
     pub attempt: Attempt,
     /// The cause of its failure, or `None` if it succeeded.
     pub failed: Option<Failure>,
     /// Number of input bytes read from each chunkserver.
     pub read: Vec<(NodeId, u64)>,
-    /// The map outputs from which a reduce task fetched, or `None` for one from every map task, with
-    /// deterministic functions.
+    /// The map outputs from which a reduce task fetched. `None` encodes exactly one output of every map task,
+    /// in a job with deterministic functions.
     pub from: Option<Arc<Vec<MapOutputId>>>,
 }
 
@@ -147,7 +147,7 @@ pub enum MapEvent {
     Made {
         /// Index of the machine.
         machine: u32,
-        /// The era of the machine.
+        /// The machine's era (fencing token) when the task completed.
         era: u32,
     },
     /// A machine has failed, and its map outputs are lost.
@@ -233,7 +233,7 @@ pub const RATE_INTERVAL: i64 = 1_000_000_000;
 /// The record of one attempt in a job's statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Row {
-    /// Map or reduce.
+    /// Whether the task is a map or a reduce task.
     pub kind: Kind,
     /// Index of the task.
     pub task: u32,
@@ -245,7 +245,7 @@ pub struct Row {
     pub started: Reading,
     /// End time on the coordinator's clock, or `None` while it is running.
     pub ended: Option<Reading>,
-    /// The outcome.
+    /// The attempt's outcome, or `Running`.
     pub how: AttemptStatus,
     /// Whether it was a backup of a running attempt.
     pub backup: bool,
@@ -255,17 +255,17 @@ pub struct Row {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "How", rename_all = "snake_case")]
 pub enum AttemptStatus {
-    /// It is still running.
+    /// The attempt is still running.
     Running,
-    /// It finished first, and is the winner.
+    /// The attempt finished first among those of its task, and is the winner.
     Done,
     /// Another attempt finished first.
     Beaten,
-    /// Its machine failed while it was running.
+    /// The attempt's machine failed while it was running.
     Lost,
-    /// It had won, but its output was lost afterwards.
+    /// The attempt had finished first, but its output was lost afterwards.
     Undone,
-    /// It failed; see [`Failure`].
+    /// The attempt failed; see [`Failure`].
     Failed,
 }
 
@@ -276,14 +276,14 @@ pub struct Open {
     pub op: OpId,
     /// The job description.
     pub job: Submitted,
-    /// The winner of each completed reduce task. Recorded only if checkpoints are enabled.
+    /// The winning attempt of each completed reduce task. Recorded only if checkpoints are enabled.
     pub won: SortedMap<u32, Arc<Decided>>,
     /// The cause of failure, if the job has failed and its output is being deleted.
     #[serde(default)]
     pub failed: Option<Failure>,
 }
 
-/// The persistent record of a reduce task's winner.
+/// The persistent record of the attempt that completed a reduce task first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Decided {
     /// The winning attempt.

@@ -1,9 +1,10 @@
 //! MapReduce: a coordinator schedules map and reduce tasks on worker machines that also store the files.
 //!
 //! Follows Dean and Ghemawat, *MapReduce: Simplified Data Processing on Large Clusters* (2004), and the
-//! notes, section 2.10, definitions 10.2 and 10.3, figures 2.52 and 2.53. The paper calls the coordinator the
-//! master. A *piece* is the output of one map task for one reduce task. An *attempt* is one execution of a
-//! task, and the first attempt to finish is the *winner*.
+//! lecture notes, section 2.10, definitions 10.2 and 10.3, figures 2.52 and 2.53. The paper calls the
+//! coordinator the master. A *piece* is the output of one map task for one reduce task. An *attempt* is one
+//! execution of a task, and the first attempt to finish is the *winner*. An *era* is a fencing token that the
+//! coordinator increments whenever a machine rejoins.
 //!
 //! ```text
 //!  machine --Report, at each heartbeat and when an attempt ends--> coordinator --Tasks--> machine   [report, on_report]

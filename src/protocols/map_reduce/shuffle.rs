@@ -1,5 +1,5 @@
-//! The shuffle: a reduce task fetches its pieces in batches, with one request for all new pieces on a
-//! machine.
+//! The shuffle: a reduce task fetches its pieces (its partition of each map output) in batches, with one
+//! request for all new pieces on a machine.
 //!
 //! The coordinator's heartbeat responses tell how many map tasks have completed on each machine. A machine
 //! with few new pieces is not contacted until the map phase has ended. So the M x R pieces need only a few
@@ -20,19 +20,21 @@ const MAX_OUTSTANDING_FETCHES: usize = 4;
 /// Timeout of a fetch request, in heartbeat intervals.
 const FETCH_TIMEOUT_BEATS: u64 = 3;
 
-/// The shuffle state of one reduce attempt: the pieces fetched so far, and the locations of the others.
+/// The shuffle state of one reduce attempt: the map outputs fetched so far, and the locations of the others.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Shuffle {
     have: Fetched,
-    /// Duplicate pieces. Only [`Mutant::CountPieces`] accepts them.
+    /// Map outputs of tasks for which one was already fetched. Only [`Mutant::CountPieces`] accepts such
+    /// duplicates.
     again: Vec<MapOutputId>,
-    /// Number of missing pieces.
+    /// Number of map outputs that remain to be fetched.
     lacks: u32,
     /// Number of map events processed.
     heard: u32,
     /// Whether all map tasks have completed, so that there is no reason to wait for larger batches.
     all: bool,
-    /// Before that, a machine is contacted only if it has more than this many new pieces.
+    /// Until all map tasks have completed, a machine is contacted only if it has more than this many new map
+    /// outputs.
     worthwhile: u32,
     /// The fetch progress for each machine, by index.
     sources: Vec<Source>,
@@ -46,14 +48,14 @@ pub struct Shuffle {
     pub bytes: u64,
 }
 
-/// For each map task, the attempt whose piece was fetched. The usual case, a first attempt, takes one bit,
+/// For each map task, the attempt whose output was fetched. The usual case, a first attempt, takes one bit,
 /// because thousands of reduce tasks each track thousands of map tasks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "Vec<u32>", into = "Vec<u32>")]
 struct Fetched {
     /// Number of map tasks.
     maps: u32,
-    /// Bit set of the map tasks whose piece has been fetched.
+    /// Bit set of the map tasks whose output has been fetched.
     tasks: Vec<u64>,
     /// The attempt numbers other than 1, by task.
     later: SortedMap<u32, u32>,
@@ -64,7 +66,7 @@ impl Fetched {
         Self { maps, tasks: vec![0; maps.div_ceil(64) as usize], later: SortedMap::new() }
     }
 
-    /// Records a piece. Returns `false` if a piece of the same task was recorded before.
+    /// Records a fetched map output. Returns `false` if an output of the same task was recorded before.
     #[inline]
     fn insert(&mut self, MapOutputId { task, attempt }: MapOutputId) -> bool {
         let (word, bit) = (&mut self.tasks[task as usize / 64], 1 << (task % 64));
@@ -87,7 +89,7 @@ impl Fetched {
     }
 }
 
-/// The serialized form has the attempt number of each map task, or 0 if its piece is missing.
+/// The serialized form has the attempt number of each map task, or 0 if its output has not been fetched.
 impl From<Vec<u32>> for Fetched {
     fn from(attempts: Vec<u32>) -> Self {
         let mut all = Self::new(attempts.len() as u32);
@@ -105,8 +107,8 @@ impl From<Fetched> for Vec<u32> {
     }
 }
 
-/// The number of pieces fetched from one machine, and whether the machine is queued. Both are packed into one
-/// word, because every reduce task has an entry for every machine.
+/// The number of map outputs fetched from one machine (upper 31 bits), and whether the machine is queued
+/// (lowest bit). Both are packed into one word, because every reduce task has an entry for every machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Source(u32);
 
@@ -142,25 +144,25 @@ impl Shuffle {
         }
     }
 
-    /// Returns `true` if no piece is missing.
+    /// Returns `true` if no map output remains to be fetched.
     pub fn is_complete(&self) -> bool {
         self.lacks == 0
     }
 
-    /// Returns the fraction of pieces fetched, in thousandths.
+    /// Returns the fraction of map outputs fetched, in thousandths.
     pub fn progress(&self) -> u32 {
         let all = u64::from(self.have.maps);
         (all - u64::from(self.lacks)).saturating_mul(1_000).checked_div(all).unwrap_or(1_000) as u32
     }
 
-    /// Returns all fetched pieces, sorted by map task.
+    /// Returns all fetched map outputs, sorted by map task.
     pub fn pieces(&self) -> Vec<MapOutputId> {
         let mut all: Vec<MapOutputId> = self.have.iter().chain(self.again.clone()).collect();
         all.sort_unstable();
         all
     }
 
-    /// Returns `true` if exactly one piece of every map task has been fetched.
+    /// Returns `true` if exactly one output of every map task has been fetched.
     pub fn has_each_once(&self) -> bool {
         self.again.is_empty() && self.have.is_complete()
     }
@@ -196,7 +198,7 @@ impl Shuffle {
         self.holdings.get(machine as usize).copied().unwrap_or_default()
     }
 
-    /// Queues a machine for fetching if it has enough new pieces.
+    /// Queues a machine for fetching if it has enough new map outputs.
     fn enqueue_if_due(&mut self, machine: u32, holding: Holding) {
         let source = &mut self.sources[machine as usize];
         let new = holding.maps.saturating_sub(source.taken());
@@ -223,7 +225,7 @@ impl Shuffle {
     }
 
     /// Drops requests that have timed out. If the shuffle is then idle, requeues the machines that still have
-    /// unfetched pieces.
+    /// unfetched map outputs.
     pub fn expire_requests(&mut self, now: Reading, beat: u64) {
         self.asked.retain(|it| now.abs_diff(it.1) <= beat.saturating_mul(FETCH_TIMEOUT_BEATS));
         if self.asked.is_empty() && self.ready.is_empty() {
@@ -245,7 +247,7 @@ impl Shuffle {
         let machine = machine as u32;
         let Some(asked) = self.asked.iter().position(|it| it.0 == machine) else { return };
         if !agree || self.holding(machine).era != kept.era {
-            self.asked.remove(asked); // the response is from an outdated era or coordinator
+            self.asked.remove(asked); // the response predates a rejoin of the machine or a coordinator restart
             return;
         }
         let source = &mut self.sources[machine as usize];
@@ -268,11 +270,11 @@ impl Shuffle {
         }
         if !kept.after(from).is_empty() {
             self.enqueue_if_due(machine, self.holding(machine));
-        } // otherwise the machine has not yet been told that its new outputs have won
+        } // otherwise the coordinator has not yet confirmed the machine's new outputs to it
     }
 
-    /// Restarts the processing of map events from the beginning, after a coordinator restart. Fetched pieces
-    /// are kept.
+    /// Restarts the processing of map events from the beginning, after a coordinator restart. Fetched map
+    /// outputs are kept.
     pub fn reset(&mut self) {
         self.sources.fill(Source::default());
         self.holdings = Arc::default();

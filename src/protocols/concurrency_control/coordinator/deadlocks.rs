@@ -40,7 +40,8 @@ impl Coordinator {
         self.doomed.get(&txn.session()).is_some_and(|it| it.lane_order() >= txn.lane_order())
     }
 
-    /// Iterates in order over the victims in a report, whose `locks` list every waiter and blocker.
+    /// Iterates in sorted order over the deadlock victims in a report. Its `locks` list every waiter and
+    /// blocker.
     fn doomed_in<'a>(&'a self, report: &'a Report) -> impl Iterator<Item = TxnId> + 'a {
         report.locks.iter().map(|(it, _)| *it).filter(|it| self.is_doomed(*it))
     }

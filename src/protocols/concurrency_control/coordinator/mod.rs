@@ -48,7 +48,8 @@ pub struct Coordinator {
     /// The latest wait-for graph from each server.
     #[serde(default)]
     reports: BTreeMap<NodeId, Arc<Report>>,
-    /// The latest deadlock victim of each client lane. Edges with it in later reports are ignored.
+    /// The latest deadlock victim of each client session (client and lane). Wait-for edges that involve it
+    /// are ignored in later reports.
     #[serde(default)]
     doomed: BTreeMap<(NodeId, u32), TxnId>,
     /// Whether [`Timer::Resend`] is armed.
@@ -134,7 +135,7 @@ impl Coordinator {
                 let end = it.end;
                 return cx.send(txn.client, Msg::Outcome { txn, end });
             }
-            Some(it) if it.txn.lane_order() > txn.lane_order() => return, // the lane has moved on to a later attempt
+            Some(it) if it.txn.lane_order() > txn.lane_order() => return, // the session has moved on to a later attempt
             _ => {}
         }
         let open = self.open.get_or_insert_with(|| {

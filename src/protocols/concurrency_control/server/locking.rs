@@ -34,8 +34,8 @@ impl Server {
         self.notify_lock_changes(cx, changes);
     }
 
-    /// Votes yes if the transaction still holds all locks that it was granted, and protects it from being
-    /// wounded.
+    /// Votes yes if the transaction still holds all locks that it was granted, and then protects it from
+    /// being aborted by wound-wait.
     pub(super) fn vote_locked(
         &mut self,
         cx: &Cx<'_, Node>,
@@ -82,7 +82,8 @@ impl Server {
         }
     }
 
-    /// Returns `true` if this attempt, or a later one on its lane, has finished at this server.
+    /// Returns `true` if this attempt, or a later one of the same client session, has finished at this
+    /// server.
     fn is_over(&self, txn: TxnId) -> bool {
         self.over.get(&txn.session()).is_some_and(|it| it.lane_order() >= txn.lane_order())
     }

@@ -42,8 +42,8 @@ pub struct Server {
     /// The transactions that wait for a lock, each with the sequence number and key of its access.
     #[serde(default)]
     waiting: BTreeMap<TxnId, (u32, Arc<str>)>,
-    /// The latest finished attempt of each client lane. Late lock requests from it and earlier attempts are
-    /// refused.
+    /// The latest finished attempt of each client session (client and lane). Late lock requests from it and
+    /// from earlier attempts are refused.
     #[serde(default)]
     over: BTreeMap<(NodeId, u32), TxnId>,
     /// The wait-for graph that was last sent to the coordinator.

@@ -42,7 +42,8 @@ impl Master {
         next
     }
 
-    /// Logs new files and places their chunks. Returns the share of each server.
+    /// Logs the creation of files and chooses servers for their chunks. Returns the chunks that each server
+    /// must store.
     fn create_files(
         &mut self,
         cx: &mut Cx<'_, Node>,

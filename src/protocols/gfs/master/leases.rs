@@ -113,7 +113,8 @@ impl Master {
         }
     }
 
-    /// Adopts a lease that a previous master may have granted. Returns `true` if there may be one.
+    /// Records a lease on a chunk that a previous master may have granted. Returns `false`, and records
+    /// nothing, if there can be no such lease or the replica locations are still incomplete.
     pub(super) fn inherit(
         &mut self,
         cx: &mut Cx<'_, Node>,

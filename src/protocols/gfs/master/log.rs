@@ -21,12 +21,13 @@ pub struct ShadowProgress {
     node: NodeId,
     /// Whether the shadow is in sync, so that a record is committed only when the shadow has it.
     counts: bool,
-    /// Index of the last record that it has acknowledged, or `None` if it has not responded in this epoch.
+    /// Index of the last record that the shadow has acknowledged, or `None` if it has not responded in this
+    /// epoch.
     acked: Option<u64>,
-    /// Index of the last record sent to it, or `None` if nothing was sent in this epoch.
+    /// Index of the last record sent to the shadow, or `None` if nothing was sent in this epoch.
     sent: Option<u64>,
-    /// Send time of the latest message that it has acknowledged. The shadow had not been promoted at that
-    /// time.
+    /// Send time, on the master's clock, of the latest message that the shadow has acknowledged. The shadow
+    /// had not been promoted at that time.
     #[serde(default)]
     heard: Option<Reading>,
 }
@@ -40,13 +41,14 @@ impl ShadowProgress {
 /// The progress of a shadow through a shipped log, as numbers of records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Progress {
-    /// The last record that is applied to its namespace.
+    /// Index of the last record that is applied to the shadow's namespace.
     pub applied: u64,
     /// The last record that is known to be committed. Responses are held while this is below `applied`.
     pub committed: u64,
 }
 
-/// Returns the records after `after`; the whole log if that is `None`, or if a checkpoint has replaced some of them.
+/// Builds a message with the log records after index `after`. It carries the whole log if `after` is `None`,
+/// or if a checkpoint has replaced some of those records.
 fn log_after(journal: &Journal, after: Option<u64>, at: Reading) -> Msg {
     let epoch = journal.epoch;
     Msg::Log(Arc::new(match after.filter(|it| *it >= journal.before) {
@@ -183,7 +185,8 @@ impl Master {
         self.config.masters.len() > 2
     }
 
-    /// Holds responses until the log is committed, after a shadow has rebuilt its namespace from all of it.
+    /// Makes a shadow hold back its responses until the log is known to be committed. Called after it has
+    /// rebuilt its namespace from the whole log, which may end with uncommitted records.
     pub(super) fn await_commit(&mut self, cx: &Cx<'_, Node>) {
         let applied = cx.disk().journal.last();
         self.progress = self.has_several_shadows().then_some(Progress { applied, committed: 0 });

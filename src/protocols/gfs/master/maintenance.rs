@@ -18,16 +18,16 @@ pub struct ServerInfo {
     pub rack: u32,
     /// The server's incarnation, or `None` before its first heartbeat.
     boot: Option<u32>,
-    /// Sequence number of its last heartbeat in that incarnation.
+    /// Sequence number of the server's last heartbeat in its current incarnation.
     #[serde(default)]
     number: u64,
-    /// Number of heartbeat intervals since its last heartbeat.
+    /// Number of heartbeat intervals since the server's last heartbeat.
     silent: u32,
     /// Number of replicas on the server.
     count: u64,
     /// Whether the server has sent a full report.
     whole: bool,
-    /// The chunk that it is cloning.
+    /// The chunk that the server is cloning, if any.
     #[serde(default)]
     cloning: Option<Handle>,
 }
@@ -36,7 +36,7 @@ pub struct ServerInfo {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Need")]
 pub struct ClonePriority {
-    /// Whether no client is waiting to write to the chunk.
+    /// `false` if a client is waiting to write to the chunk, which makes it more urgent.
     calm: bool,
     /// Number of remaining replicas.
     left: usize,
@@ -336,8 +336,8 @@ impl Master {
         over.into_iter().for_each(|it| self.update_priority(it));
     }
 
-    /// Returns `true` if `node` may clone a chunk now. A server in the only rack that has the chunk is not
-    /// eligible while another rack is up.
+    /// Returns `true` if `node` may clone a chunk now. If all replicas are in the rack of `node`, it is not
+    /// eligible while a server in another rack is up.
     fn can_clone(&self, node: NodeId, handle: Handle) -> bool {
         let holders = self.holders(handle);
         let busy = !self.names.chunk(handle).is_settled()

@@ -93,13 +93,13 @@ pub struct Master {
     /// Whether all leases of previous masters have expired.
     #[serde(default)]
     inherited: bool,
-    /// The namespace locks, owned by request numbers.
+    /// The namespace lock table. A lock's owner is the number of an entry in `requests`.
     #[serde(default)]
     locks: LockTable<u64>,
     /// The requests that hold or wait for namespace locks, by number.
     #[serde(default)]
     requests: SortedMap<u64, Request>,
-    /// Number of the last request.
+    /// The number given to the most recent entry in `requests`.
     #[serde(default)]
     last: u64,
     /// The other masters, and the replication progress of each.
@@ -108,8 +108,8 @@ pub struct Master {
     /// Messages that wait for a log index to be committed, as `(index, receiver, message)`.
     #[serde(default)]
     held: VecDeque<(u64, NodeId, Msg)>,
-    /// The progress of a shadow through a shipped log. `None` means that the whole log is committed and
-    /// applied.
+    /// On a shadow with log shipping: how far it has applied the log, and how far the log is committed.
+    /// `None` means that the whole log is committed and applied.
     #[serde(default)]
     progress: Option<Progress>,
     /// The Raft node, if Raft replicates the log.

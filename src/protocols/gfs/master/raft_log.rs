@@ -67,7 +67,8 @@ impl RaftLog {
         if until.is_some_and(|until| cx.now() < until) { server.commit } else { 0 }
     }
 
-    /// Returns an AppendEntries with all entries after the commit index; `None` if it is not the leader.
+    /// Returns an AppendEntries with all entries after the commit index, or `None` if this node is not the
+    /// leader.
     pub fn uncommitted(&self, cx: &Cx<'_, Node>) -> Option<Msg> {
         let (server, disk) = (self.server(), cx.disk().raft.as_deref()?);
         let raft::Role::Leader(leader) = &server.role else { return None };
@@ -99,7 +100,8 @@ impl Master {
             let vote = |_| raft::Msg::RequestVoteReply { term: 1, vote_granted: true };
             self.fake_responses(cx, vote);
             if !self.leads {
-                // With fewer than two shadows its own vote is needed, which would count only after a disk sync.
+                // With fewer than two shadows, the candidate's own vote is needed. Deliver it now, because it
+                // would otherwise count only after a disk sync.
                 self.lift(cx, |node, cx| node.on_message(cx, me, vote(0)));
             }
             let (hint_index, hint_term) = (0, 0);

@@ -129,7 +129,7 @@ impl Server {
         cx.arm(Timer::Copy(handle), self.config.transfer_timeout(CLONE_PIECE_BYTES));
     }
 
-    /// Serves a request for one piece of a replica.
+    /// Serves another server's request for a byte range of a replica that it is cloning.
     pub(super) fn on_copy(&mut self, cx: &mut Cx<'_, Node>, requester: NodeId, copying: &Copying) {
         let Copying { handle, version, from, len } = *copying;
         // Require the exact version, because a newer one may be receiving writes.
@@ -147,7 +147,8 @@ impl Server {
         self.after_disk(cx, bytes, requester, Msg::Copied(Arc::new(copied)));
     }
 
-    /// Stores a received piece, and delays the next request to stay within `Config::clone_rate`.
+    /// Stores a received byte range of a clone, and delays the next request to stay within
+    /// `Config::clone_rate`.
     pub(super) fn on_copied(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, copied: &Copied) {
         let now = cx.now();
         let Some(making) = self.making.get_mut(&copied.handle) else { return };
@@ -168,7 +169,7 @@ impl Server {
         cx.arm(Timer::Copy(copied.handle), Span::exactly(min_duration.saturating_sub(elapsed)));
     }
 
-    /// Requests the next piece of a clone, stores the complete replica, or abandons the clone after a
+    /// Requests the next byte range of a clone, stores the complete replica, or abandons the clone after a
     /// timeout.
     pub(super) fn continue_clone(&mut self, cx: &mut Cx<'_, Node>, handle: Handle) {
         let Some(making) = self.making.get(&handle) else { return };

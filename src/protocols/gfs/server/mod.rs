@@ -81,16 +81,16 @@ pub struct Role {
     pub until: Option<Reading>,
     /// The primary's state, or `None` if the server has not acted as primary.
     pub lead: Option<PrimaryState>,
-    /// On a secondary, the applied mutations that are not settled yet, as `(serial, start, end)`. An earlier
-    /// mutation may still arrive after them.
+    /// On a secondary, the applied mutations with a serial number above `settled`, as `(serial, start, end)`.
+    /// An earlier mutation may still arrive after them.
     recent: Vec<(u64, u64, u64)>,
     /// All mutations up to this serial number have succeeded or failed.
     settled: u64,
 }
 
 impl Role {
-    /// Returns `true` if the server is primary at local time `now`. With `None`, the expiry time is not
-    /// compared.
+    /// Returns `true` if the server is primary at local time `now`. If `now` is `None`, the lease's expiry
+    /// time is not checked.
     pub fn leads(&self, now: Option<Reading>) -> bool {
         let in_time = self.until.is_some_and(|until| now.is_none_or(|now| now < until));
         in_time && self.lead.as_ref().is_some_and(|it| !it.ending)
@@ -297,8 +297,8 @@ impl Server {
         if bytes > 0 { self.after_disk(cx, bytes, from, msg) } else { cx.send(from, msg) }
     }
 
-    /// Returns `true` if `epoch` is current, and stores it if it is new. A sender with an older epoch is sent
-    /// the current master.
+    /// Returns `true` if `epoch` is current, and stores it if it is new. If it is outdated, replies with the
+    /// current epoch and master.
     fn accept_epoch(&self, cx: &mut Cx<'_, Node>, from: NodeId, epoch: u32) -> bool {
         let (known, master) = cx.disk().epoch;
         if epoch > known {
@@ -311,7 +311,7 @@ impl Server {
     }
 }
 
-/// Writes the first version of installed replicas.
+/// Writes the replicas of preloaded files to disk, with version 1.
 fn store(cx: &mut Cx<'_, Node>, replicas: impl IntoIterator<Item = (Handle, Content)>) {
     let replica = |(handle, data)| (handle, Some(Replica { version: 1, data, marks: None }));
     cx.write(Write::Replicas(replicas.into_iter().map(replica).collect()));

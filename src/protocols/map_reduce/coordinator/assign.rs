@@ -23,8 +23,8 @@ impl Coordinator {
         }
     }
 
-    /// Returns the number of slots of a kind that are in use on a machine. Attempts whose task already has a
-    /// winner are not counted.
+    /// Returns the number of map or reduce slots that are in use on a machine. Attempts whose task another
+    /// attempt has already completed are not counted.
     fn used_slots(&self, machine: usize, kind: Kind) -> u32 {
         let tasks = self.state.machines[machine].tasks.iter();
         let needed = |(id, job): (&AttemptId, &u32)| {

@@ -7,7 +7,8 @@ use super::*;
 use crate::gfs::{Call, Found, Located, Lookup, NodeLocation, Purpose, Tag, Verb};
 use crate::map_reduce::job::{Input, Output};
 
-/// The lane in the tags of the coordinator's own chunk lookups. Its embedded client never uses this lane.
+/// A sentinel value of `Tag::lane` that marks the coordinator's own chunk lookups. Its embedded GFS client
+/// never uses this value.
 pub const LOOKUP_LANE: u32 = u32::MAX;
 /// Number of lookup rounds after which the job starts without the missing input locations.
 const LOOKUP_ROUNDS: u32 = 3;
@@ -219,7 +220,8 @@ impl Coordinator {
         }
     }
 
-    /// Deletes the directory for temporary files. This fails if a late attempt has created another one.
+    /// Deletes the directory for temporary files. This fails if a late attempt has created another file in
+    /// it.
     fn delete_drafts_folder(&mut self, cx: &mut Cx<'_, Node>, number: u32) {
         if let Some(path) = self.state.jobs.get(&number).and_then(|it| it.job.drafts()) {
             self.call_files(cx, FileOp::Close(number), Verb::Delete { path });

@@ -2,7 +2,7 @@
 //!
 //! Machines report in heartbeats, and each response repeats all instructions for that machine. So a lost
 //! message delays work by one heartbeat. A machine that misses too many heartbeats is declared failed. If it
-//! comes back it gets a new era, which invalidates its earlier attempts and map outputs.
+//! comes back it gets a new era (a fencing token), which invalidates its earlier attempts and map outputs.
 mod assign;
 mod files;
 mod job_state;
@@ -23,7 +23,7 @@ use super::message::{
 use super::{Node, with_client};
 use crate::gfs::{self, Reason};
 
-/// The bits of an ID from this position up hold the coordinator's incarnation.
+/// The bits of an attempt or file operation ID from this position up hold the coordinator's incarnation.
 const INCARNATION_SHIFT: u32 = 40;
 /// A machine is declared failed once it has missed more than this many heartbeats.
 const MAX_MISSED_BEATS: u32 = 5;
@@ -69,11 +69,11 @@ pub struct Saved {
 pub struct MachineInfo {
     /// Whether the machine is considered to be up.
     pub up: bool,
-    /// The machine's era: the number of times that it has joined or rejoined.
+    /// The machine's era, a fencing token: the number of times that it has joined or rejoined.
     pub era: u32,
-    /// Sequence number of its last report.
+    /// Sequence number of the machine's last report.
     number: u64,
-    /// Number of heartbeat intervals since its last report.
+    /// Number of heartbeat intervals since the machine's last report.
     silent: u32,
     /// The attempts assigned to the machine, each with its job.
     tasks: SortedMap<AttemptId, u32>,
@@ -206,7 +206,7 @@ impl Coordinator {
             }
             return;
         }
-        // An earlier incarnation of the coordinator may have advanced the era after its last checkpoint.
+        // An earlier coordinator may have advanced the era (fencing token) after its last checkpoint.
         let has_newer_era = report.era > seen.era;
         if restarted || has_newer_era || !seen.up {
             if seen.up {
@@ -228,7 +228,7 @@ impl Coordinator {
             report.ended.iter().for_each(|it| self.on_ended(cx, machine, it));
             self.reconcile(machine, report, &mut tasks, now);
         } else {
-            // The machine has not adopted its new era yet, so resend all its assignments.
+            // The machine has not adopted its new era (fencing token) yet, so resend all its assignments.
             let seen = &self.state.machines[machine];
             let again = seen.tasks.iter().filter_map(|(id, job)| self.state.jobs.get(job)?.start(*id));
             tasks.start.extend(again);
@@ -317,8 +317,8 @@ impl Coordinator {
                 match (failure, attempt.kind) {
                     (Failure::Files(Reason::Unavailable) | Failure::Function, _)
                     | (Failure::Files(Reason::Missing), Kind::Reduce) => {}
-                    // An earlier incarnation deleted the directory of drafts, and crashed before it recorded
-                    // the end of the job.
+                    // An earlier incarnation deleted the directory for temporary files, and crashed before it
+                    // recorded the end of the job.
                     (Failure::Files(Reason::NoParent), Kind::Reduce) => self.make_drafts(cx, number),
                     _ => self.fail(cx, number, failure),
                 }
