@@ -1,4 +1,5 @@
-//! Contiguous and paged memory allocation (notes, definitions 7.2, 7.6 and 7.9).
+//! Contiguous and paged memory allocation (lecture notes, definitions 7.2, 7.6 and 7.9). Sizes and addresses
+//! are in abstract units, such as bytes.
 //!
 //! With contiguous allocation, the holes between blocks can be too small to use (external fragmentation).
 //! With paging, any free frame can be used, and only the rest of each block's last page is wasted (internal

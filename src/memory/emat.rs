@@ -1,7 +1,7 @@
 //! Effective memory access time (EMAT): the mean cost of a memory access, in closed form.
 //!
-//! Source: notes, definition 7.17 and example 7.2. The definition omits the data access that follows a page
-//! walk, but the example includes it. [`Form::Example`] follows the example and real hardware;
+//! Source: lecture notes, definition 7.17 and example 7.2. The definition omits the data access that follows
+//! a page walk, but the example includes it. [`Form::Example`] follows the example and real hardware;
 //! [`Form::Definition`] follows the printed formula.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
@@ -13,8 +13,8 @@ pub enum Form {
     /// A miss costs the page walk and the data access. A page fault adds its service time, because the
     /// instruction is restarted.
     Example,
-    /// As printed in the notes: a miss costs only the walk if the page is present, and only the fault service
-    /// time if it is not.
+    /// As defined in the lecture notes: a miss costs only the walk if the page is present, and only the fault
+    /// service time if it is not.
     Definition,
     /// As in many textbooks: a page fault costs its service time and the data access, but not the walk.
     NoWalkOnFault,
@@ -156,7 +156,8 @@ impl Parts {
 pub struct Emat(pub [f64; TERMS]);
 
 impl Emat {
-    /// Creates the parameters for a machine with one TLB, no page faults and no data cache.
+    /// Creates the parameters for a machine with one TLB, no page faults and no data cache: TLB hit rate `h`,
+    /// TLB lookup time `t`, memory access time `m`, and `n` memory accesses per page walk.
     pub fn new(h: f64, t: f64, m: f64, n: f64) -> Self {
         let mut plain = Self([0.0; TERMS]);
         let given = [(Term::HitRate, h), (Term::TlbTime, t), (Term::MemoryTime, m), (Term::Levels, n)];

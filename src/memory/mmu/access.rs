@@ -36,7 +36,8 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Converts a trace code to a kind: 0 is a read, 1 a write and 2 a fetch.
+    /// Converts a trace's numeric code to a kind: 0 is a read, 1 a write and 2 a fetch. Returns `None` for
+    /// any other code.
     pub fn of(code: u8) -> Option<Self> {
         [Self::Read, Self::Write, Self::Fetch].get(usize::from(code)).copied()
     }
@@ -84,7 +85,7 @@ pub struct AccessResult {
     pub outcome: Outcome,
     /// The reason why the access was denied, if it was.
     pub denial: Option<Denial>,
-    /// The first frame of the page.
+    /// The frame that holds the page (the first frame, for a huge page), or `NONE` if the access was denied.
     pub frame: u32,
     /// The accessed page, or [`NONE`] if the access was denied.
     pub page: PageId,
@@ -123,7 +124,7 @@ impl AccessResult {
 /// A page that was evicted to free its frame.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Victim {
-    /// The mappings of the page, as `(process, virtual address)`.
+    /// The mappings of the page, as `(process, virtual address)`. A shared page has several.
     pub owners: Vec<(SpaceId, u64)>,
     /// The frame that held the page.
     pub frame: u32,
@@ -552,7 +553,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Allocates a frame for a non-resident page, evicting another page if necessary.
+    /// Allocates a frame for a non-resident page, evicting another page if necessary. The time of a
+    /// write-back is added to `device_ns`.
     fn frame_for<W: Observer>(
         &mut self,
         id: PageId,
@@ -581,7 +583,8 @@ impl Machine {
         self.frame_for(id, level, &mut 0.0, observer)
     }
 
-    /// Evicts `victim` so that page `id` can use its frame, and returns that frame.
+    /// Evicts `victim` so that page `id` can use its frame, and returns that frame. Fails, leaving `victim`
+    /// resident, if it needs a swap slot and none is free.
     #[inline]
     pub(super) fn evict<W: Observer>(
         &mut self,

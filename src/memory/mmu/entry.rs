@@ -1,7 +1,7 @@
 //! Page table entries and their flags.
 use distlab_data::Serialize;
 
-/// The marker for a missing frame, swap slot, page or entry.
+/// Sentinel for a missing frame, swap slot, page or entry.
 pub const NONE: u32 = u32::MAX;
 
 /// The flag bits of a page table entry.
@@ -33,8 +33,9 @@ pub struct Entry {
     pub page: u32,
     /// A combination of the bits in [`flag`].
     pub flags: u16,
-    /// For each TLB, the way that caches this entry plus one, or 0 if it is not cached. An upper-level entry
-    /// uses the first element for the walk cache. These back pointers replace the tag search of a real TLB.
+    /// For each of the three TLBs (instruction, data, second level), the 1-based number of the way that
+    /// caches this entry, or 0 if it is not cached. An upper-level entry uses the first element for the walk
+    /// cache. These back pointers replace the tag search of a real TLB.
     pub ways: [u16; 3],
 }
 

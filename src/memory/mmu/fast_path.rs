@@ -1,5 +1,6 @@
-//! The fast path of a replay. It handles permitted accesses to base pages that already have an entry, except
-//! for TLB misses under nested paging or while a TLB holds global entries.
+//! The fast path of a replay. It handles permitted accesses to non-global base pages (not huge pages) that
+//! already have a page table entry, except for TLB misses under nested paging or while a TLB holds global
+//! entries.
 //!
 //! It has the same effects as `access.rs`, which handles all other accesses. The table gives the factor by
 //! which `Mmu.replay` slows down without each part, using the TLBs and the walk cache of ChampSim.
@@ -25,7 +26,7 @@ use super::table::{EntryId, TablesView};
 use super::tlb::{Tlb, TlbView};
 use super::walk_cache::WalkCache;
 
-/// Trace codes of access kinds. A read is 0.
+/// The numeric codes by which a trace marks a write and an instruction fetch. A read is 0.
 const WRITE: usize = 1;
 const FETCH: usize = 2;
 
@@ -37,7 +38,7 @@ pub(super) enum Exit {
     Slow(usize),
     /// The access at this index is a page fault on the given entry.
     Fault(usize, EntryId),
-    /// The other loop (caching or prefetching) should take over from this index.
+    /// The other of the two loops, `run_caching` and `run_prefetching`, should take over from this index.
     SwitchLoop(usize),
 }
 
@@ -54,7 +55,8 @@ pub(super) struct Constants {
     pub handles_misses: bool,
     /// `true` if a repeated hit on a page changes only the recency order, so that [`Recent`] can defer it.
     defer_hits: bool,
-    /// The flags that an entry needs to permit an access, indexed by trace code.
+    /// The flags that an entry needs to permit an access, indexed by the access's code: 0 read, 1 write, 2
+    /// fetch.
     required_flags: [u16; 4],
 }
 
@@ -334,7 +336,8 @@ impl Machine {
         Some(Faulted { outcome, references: above + 1, device_ns })
     }
 
-    /// Prefetches the data of the pages that are likely to be evicted next; compare [`FastPath::look_ahead`].
+    /// Prefetches the simulator's state for the pages that are likely to be evicted next, as
+    /// [`FastPath::look_ahead`] does for upcoming accesses.
     #[inline]
     fn prefetch_victims(&self) {
         if let Some(id) = self.frames.upcoming_victim(8) {
@@ -370,12 +373,12 @@ impl Machine {
     }
 }
 
-/// Prefetch distance, in accesses, for page table entries. `PAGE_AHEAD` is the same for the pages that they
-/// map.
+/// Number of accesses by which the prefetch of a page table entry runs ahead. `PAGE_AHEAD` is the same for
+/// the state of the page that the entry maps.
 const ENTRY_AHEAD: usize = 12;
 const PAGE_AHEAD: usize = 6;
 
-/// A ring buffer with the entries of upcoming accesses, indexed by access number modulo 16.
+/// A ring buffer with the page table entries of upcoming accesses, indexed by access number modulo 16.
 pub(super) struct Ahead {
     entry_ids: [EntryId; 16],
     /// The first access for which `entry_ids` is valid, or `usize::MAX` if there is none.
@@ -397,8 +400,8 @@ pub(super) struct ReplayState<'a> {
 }
 
 impl FastPath<'_> {
-    /// Prefetches the data of upcoming accesses. Returns the entry of access `at` if it was looked up
-    /// earlier, and [`NONE`] otherwise. Entries do not move during a replay.
+    /// Prefetches the page table entries and page states of upcoming accesses. Returns the entry of access
+    /// `at` if it was looked up earlier, and [`NONE`] otherwise. Entries do not move during a replay.
     #[inline(always)]
     fn look_ahead(&self, ahead: &mut Ahead, addresses: &[u64], at: usize) -> EntryId {
         let entry_id = if at >= ahead.known_from { ahead.entry_ids[at % 16] } else { NONE };
@@ -460,8 +463,9 @@ impl FastPath<'_> {
         Step::Done { outcome, references, evicted, written }
     }
 
-    /// Handles a first-level TLB miss on a present page. Returns the outcome, the number of entries that the
-    /// walk read, and the entry evicted from the first-level TLB.
+    /// Handles a first-level TLB miss on a present page. `class` is 1 for the instruction TLB and 0 for the
+    /// data or unified TLB. Returns the outcome, the number of entries that the walk read, and the entry
+    /// evicted from the first-level TLB (`NONE` if there is none).
     #[inline(always)]
     fn miss(&mut self, number: u64, class: usize, entry_id: EntryId) -> (Outcome, u32, EntryId) {
         self.misses.first[class] += 1;

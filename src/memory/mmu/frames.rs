@@ -25,8 +25,8 @@ pub struct Frames {
     next: u32,
     /// Frames below `next` that were freed.
     free: Vec<u32>,
-    /// Frames of huge pages, and frames that were allocated by number at or above `next`, as first frame ->
-    /// count.
+    /// Frames that were not allocated in sequence: those of huge pages, and those that a caller requested by
+    /// number at or above `next`. Maps the first frame of each range to its length.
     out_of_order: BTreeMap<u32, u32>,
     used: u64,
 }

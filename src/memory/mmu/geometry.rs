@@ -69,7 +69,7 @@ pub struct Geometry {
 
 impl Geometry {
     /// Creates a geometry whose entries are one word wide. The two levels above the last can map huge pages,
-    /// except that the root can only in a two-level table.
+    /// but the root can do so only in a two-level table.
     pub fn new(bits: Vec<u8>, page_bits: u8, word_bits: u8) -> Result<Self, Invalid> {
         let entry_bytes = word_bits.div_ceil(8).next_power_of_two().max(1);
         let last = bits.len().saturating_sub(1) as u8;
@@ -203,7 +203,8 @@ impl Geometry {
         if self.word_bits == 64 { ((low << above) as i64 >> above) as u64 } else { low }
     }
 
-    /// Returns the level whose entries map pages of `page_bytes` bytes.
+    /// Returns the level whose entries map pages of `page_bytes` bytes, or an error if the geometry has no
+    /// such page size.
     pub fn level_of(&self, page_bytes: u64) -> Result<usize, Invalid> {
         let last = self.levels() - 1;
         let mut allowed = self.huge_levels.iter().map(|&it| usize::from(it)).chain([last]);
@@ -235,7 +236,8 @@ impl AddressDecoder {
         address << self.above >> self.above >> self.page_bits
     }
 
-    /// Returns the same result as [`Geometry::page_number`].
+    /// Returns the page number of `address`, or `None` if it is not canonical or does not fit in a word, like
+    /// [`Geometry::page_number`].
     #[inline]
     pub fn page_number(self, address: u64) -> Option<u64> {
         let raised = address << self.above;

@@ -20,21 +20,21 @@ use crate::paging::{self, Direct, Policy};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Times {
-    /// A lookup in a first-level TLB.
+    /// Time of a lookup in a first-level TLB.
     pub tlb: f64,
-    /// A lookup in the second-level TLB.
+    /// Time of a lookup in the second-level TLB.
     pub second_tlb: f64,
-    /// A lookup in the walk cache.
+    /// Time of a lookup in the page walk cache.
     pub walk_cache: f64,
-    /// A memory access, for data or for a page table entry.
+    /// Time of a memory access, for data or for a page table entry.
     pub memory: f64,
-    /// Reading a page from a device on a major fault.
+    /// Time to read a page from a device on a major fault.
     pub fault: Service,
-    /// Writing a dirty victim to a device.
+    /// Time to write an evicted dirty page to a device.
     pub write_back: Service,
-    /// A minor page fault, which needs no device.
+    /// Time to handle a minor page fault, which needs no device.
     pub minor_fault: f64,
-    /// A context switch.
+    /// Time of a context switch.
     pub context_switch: f64,
 }
 
@@ -66,7 +66,7 @@ pub struct Config {
     pub demand: Option<Backing>,
     /// The host's configuration, if the machine is a guest with nested paging.
     pub nested: Option<NestedConfig>,
-    /// The latencies.
+    /// The latencies of TLB lookups, memory accesses, page faults and context switches.
     pub times: Times,
     /// The seed for random policies and random service times.
     pub seed: u64,
@@ -363,7 +363,7 @@ impl Machine {
         &self.geometry
     }
 
-    /// Returns the latencies.
+    /// Returns the configured latencies.
     pub fn times(&self) -> &Times {
         &self.times
     }

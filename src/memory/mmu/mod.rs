@@ -1,8 +1,9 @@
 //! A memory management unit (MMU) that translates virtual addresses to physical ones, with page tables,
 //! translation lookaside buffers (TLBs), frames and swap.
 //!
-//! Source: notes 2.7. A [`Machine`] is one physical memory shared by any number of address spaces.
-//! `access.rs` executes a single access, and `replay.rs` executes arrays of accesses with the same results.
+//! Source: lecture notes, section 2.7. A [`Machine`] is one physical memory shared by any number of address
+//! spaces. `access.rs` executes a single access, and `replay.rs` executes arrays of accesses with the same
+//! results.
 mod access;
 mod entry;
 mod error;

@@ -133,7 +133,8 @@ impl Nested {
         table
     }
 
-    /// Returns the host frame of a guest-physical page, bypassing the nested TLB and the counters.
+    /// Returns the host frame of a guest-physical page, allocating one if necessary. Does not use or update
+    /// the nested TLB.
     pub fn peek(&mut self, page: u64) -> u32 {
         self.walk(page)
     }

@@ -73,7 +73,7 @@ impl Pages {
         self.pages.len() as u32 - 1
     }
 
-    /// Returns the bytes that the simulator needs for all pages.
+    /// Returns the size in bytes of the simulator's own bookkeeping for all pages.
     pub(super) fn simulator_bytes(&self) -> usize {
         size_of_val(&self.pages[..]) + size_of_val(&self.links[..])
     }

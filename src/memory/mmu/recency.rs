@@ -7,10 +7,10 @@
 //! With the general LRU of `paging` instead, `Mmu.replay` takes 1.4 times as long on a Zipf trace of 64 k pages.
 use super::pages::PageId;
 
-/// The timestamp of a frame that holds no page.
+/// Sentinel timestamp of a frame that holds no page.
 const VACANT: u32 = u32::MAX;
 
-/// The marker for a missing frame.
+/// Sentinel for a missing frame.
 const NO_FRAME: u32 = u32::MAX;
 
 /// The LRU order of a machine's frames.
@@ -25,7 +25,8 @@ pub struct Recency {
     pages: Vec<PageId>,
     /// The resident frames at the time of the last sort, least recently used first.
     order: Vec<u32>,
-    /// Number of leading frames in `order` that have been accessed since the last sort and skipped.
+    /// Number of leading frames in `order` that are no longer eviction candidates, because they were accessed
+    /// or freed after the last sort.
     skipped: usize,
     now: u32,
     /// The value of `now` that triggers the next sort, which bounds the size of `by_stamp`.

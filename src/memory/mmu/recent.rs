@@ -9,14 +9,14 @@ use super::table::EntryId;
 /// Number of cached data pages, and also of cached instruction pages. Must be a power of two.
 pub(super) const SLOTS: usize = 4;
 
-/// A page number that matches no address.
+/// Sentinel page number that matches no address.
 const NO_PAGE: u64 = u64::MAX;
 
 /// A cached page.
 #[derive(Clone, Copy)]
 struct Slot {
-    /// The page number for reads and fetches, and for writes. A tag is [`NO_PAGE`] if that kind of access
-    /// would change more than the recency order.
+    /// The page number that an access must match to be deferred: index 0 for reads and fetches, 1 for writes.
+    /// A tag is [`NO_PAGE`] if that kind of access would change more than the recency order.
     tags: [u64; 2],
     /// One plus the index of the last deferred access, or 0 if there is none.
     stamp: usize,
@@ -36,16 +36,16 @@ pub(super) struct Recent {
     pending: bool,
     /// The recency order reflects all accesses before this index.
     applied_up_to: usize,
-    /// Number of deferred accesses in the current trial period. `executed` counts the others. If too few are
-    /// deferred, the cache does not pay off.
+    /// Number of deferred accesses in the current trial period. `executed` counts the accesses that were not
+    /// deferred. If too few are deferred, the cache does not pay off.
     deferred: u32,
     executed: u32,
     /// Number of accesses for which the cache stays bypassed. 0 if it is enabled.
     bypass_left: usize,
 }
 
-/// Length of a trial period, in executed accesses. If the cache did not pay off in it, it is bypassed for
-/// `BYPASS_ACCESSES` accesses.
+/// Number of non-deferred accesses after which the cache's hit rate is checked (a trial period). If the rate
+/// was too low, the cache is bypassed for `BYPASS_ACCESSES` accesses.
 const TRIAL_ACCESSES: u32 = 1 << 8;
 const BYPASS_ACCESSES: usize = 1 << 15;
 

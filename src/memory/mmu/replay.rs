@@ -82,7 +82,8 @@ impl<'a> Output<'a> {
 }
 
 impl Machine {
-    /// Executes all accesses of a batch, in order.
+    /// Executes all accesses of a batch, in order. Stops at the first error, and at the first denied access
+    /// unless the batch is `lenient`.
     pub fn replay(&mut self, batch: Batch<'_>, results: Results<'_>) -> Result<(), Stopped> {
         self.check(batch)?;
         match results {
@@ -202,8 +203,8 @@ impl Machine {
         result
     }
 
-    /// Returns `true` if the address is in a base page that the hint cache missed. In that case the hint is
-    /// loaded, and the fast path can retry.
+    /// Adds the address's part of the page table to the hint cache (see `table.rs`) if it is missing there.
+    /// Returns `true` if it did so for a base page, in which case the fast path can retry the access.
     fn load_hint(&mut self, address: u64) -> bool {
         let Some(page) = self.decoder.page_number(address) else { return false };
         if self.tables.view().find(self.current, page) != NONE {

@@ -29,7 +29,8 @@ impl Service {
 
     /// Returns one service time in nanoseconds, and adds it to `sum` if it is random.
     ///
-    /// Random times are integers, so that their sum does not depend on how a replay is divided into batches.
+    /// Random times are whole nanoseconds, so that their sum does not depend on how a replay is divided into
+    /// batches.
     #[inline]
     pub fn draw(&self, rng: &mut Rng, sum: &mut u64) -> f64 {
         match self {

@@ -63,7 +63,8 @@ impl Machine {
         self.spaces.get(space as usize).filter(|it| it.alive).ok_or(Error::NoProcess(space))
     }
 
-    /// Fails if the simulator's own memory for page tables and pages, with `more` bytes, exceeds its limit.
+    /// Fails if the simulator's own memory for page tables and pages would exceed its limit after growing by
+    /// `more` bytes.
     #[inline]
     pub(super) fn check_size(&self, more: usize) -> Result<(), Error> {
         if self.tables.simulator_bytes() + self.pages.simulator_bytes() + more > MAX_SIMULATOR_BYTES {
@@ -302,8 +303,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Returns the first page of the lowest free range that holds `count` pages of `level`. The search starts
-    /// at one quarter of the address space.
+    /// Returns the first page of the lowest free range that can hold `count` pages of the size mapped at
+    /// `level`. The search starts at one quarter of the address space.
     pub fn gap(&self, space: SpaceId, count: u64, level: usize) -> Result<u64, Error> {
         let space = self.alive(space)?;
         let total = 1_u64 << self.geometry.page_number_bits();

@@ -1,8 +1,8 @@
 //! The page tables of all address spaces, stored in one arena. Tables are created on first use, and the size
 //! that they would have on real hardware is tracked separately.
 //!
-//! A cache of [`Hint`]s finds the entry of a base page without a walk. It halves the time of an access on the
-//! sample trace.
+//! A cache of [`Hint`]s, which map page numbers to positions in the arena, finds the entry of a base page
+//! without a walk. It halves the time that simulating an access takes on the sample trace.
 use prefetch_index::prefetch_index;
 
 use super::entry::{Entry, NONE, flag};
@@ -141,13 +141,13 @@ impl Tables {
         self.tables.len() as u32 - 1
     }
 
-    /// Returns the bytes that the simulator needs for the entries in use and for its directory of them.
+    /// Returns the size in bytes of the simulator's own storage for the allocated chunks and their directory.
     pub(super) fn simulator_bytes(&self) -> usize {
         (self.chunks.len() - self.free_chunks.len()) * CHUNK * size_of::<Entry>()
             + size_of_val(&self.directory[..])
     }
 
-    /// Returns the bytes that the simulator needs for a copy of a table and of all tables below it.
+    /// Returns the bytes of simulator memory that a copy of a table and of all tables below it would need.
     pub(super) fn bytes_of_copy(&self, id: TableId) -> usize {
         let used = self.used(id);
         let chunks = used.chunk_by(|a, b| a >> CHUNK_BITS == b >> CHUNK_BITS).count();
@@ -202,8 +202,8 @@ impl Tables {
         known.then_some(Leaf { entry_id, level: self.last as u32 })
     }
 
-    /// Returns the number of last-level entries that are contiguous in the arena. Within such a run, the low
-    /// bits of an entry's identifier equal those of its page number.
+    /// Returns the number of consecutive pages whose last-level entries are contiguous in the arena (one
+    /// chunk). Within a chunk, the low bits of an entry's identifier equal those of its page number.
     pub fn neighbours(&self) -> usize {
         1 << self.chunk_bits
     }
@@ -448,7 +448,7 @@ impl TablesView<'_> {
         self.chunks[(entry_id >> CHUNK_BITS) as usize].parent
     }
 
-    /// Returns the same value as [`Tables::shift`].
+    /// Returns log2 of the number of base pages that an entry at `level` covers, like [`Tables::shift`].
     #[inline]
     pub fn shift(&self, level: usize) -> u8 {
         self.layouts[level].shift

@@ -195,7 +195,8 @@ pub struct Tlb {
 }
 
 impl Tlb {
-    /// Creates an empty TLB.
+    /// Creates an empty TLB. `slot` is its index into the `ways` of a page table entry: 0 for the instruction
+    /// TLB, 1 for the data TLB and 2 for the second level.
     pub fn new(arrays: &[ArrayConfig], geometry: &Geometry, seed: u64, slot: usize) -> Self {
         let mut array_of = [None; 8];
         for (number, array) in arrays.iter().enumerate() {

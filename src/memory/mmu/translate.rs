@@ -53,7 +53,7 @@ pub struct Translation {
     pub page_bytes: u64,
     /// The table index at each level, down to the level of the leaf entry.
     pub indices: Vec<u32>,
-    /// The first frame of the page, or `None` if the access was denied.
+    /// The frame that holds the page (the first frame, for a huge page), or `None` if the access was denied.
     pub frame: Option<u32>,
     /// The leaf entry after the access.
     pub entry: Option<EntryView>,
@@ -68,6 +68,7 @@ pub struct Translation {
     /// The pages that were evicted.
     pub victims: Vec<Victim>,
     /// For a copy-on-write fault, `true` if the page was copied and `false` if it was no longer shared.
+    /// `None` for any other access.
     pub copied: Option<bool>,
     /// The latency of the access in nanoseconds.
     pub time_ns: f64,

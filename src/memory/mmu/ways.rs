@@ -35,7 +35,7 @@ pub struct Shape {
 }
 
 impl Shape {
-    /// Checks that the sizes are in range and divide into a power of two of sets.
+    /// Checks that the sizes are in range, and that the number of sets (`entries / ways`) is a power of two.
     pub fn check(&self) -> Result<(), Invalid> {
         let &Self { entries, ways, policy } = self;
         if !(1..=MAX_ENTRIES).contains(&entries) {
@@ -70,13 +70,15 @@ pub struct Ways {
     /// Number of sets minus one, used as an index mask.
     mask: u64,
     policy: Eviction,
-    /// For each set, the bit tree of [`Eviction::TreePlru`] or the packed [`Order`] of its ways. Empty if the
-    /// sets are wide.
+    /// For each set, the bit tree of [`Eviction::TreePlru`] or the packed [`Order`] of its ways. Empty if
+    /// `wide` is set.
     states: Vec<u64>,
-    /// For wide sets, the time of each way's last use (LRU) or insertion (FIFO), or 0 if the way is vacant.
+    /// If `wide` is set, the time of each way's last use (LRU) or insertion (FIFO), or 0 if the way is
+    /// vacant.
     stamps: Vec<u64>,
     clock: u64,
-    /// `true` if the sets have too many ways for an [`Order`].
+    /// `true` if the sets have more than the 16 ways that fit into an [`Order`], and the policy is not tree
+    /// pseudo-LRU.
     wide: bool,
     /// `true` if the victim is always the last way of the [`Order`]. `reorder_on_hit` is `true` if a hit also
     /// updates that order.

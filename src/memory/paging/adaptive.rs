@@ -5,7 +5,7 @@ use super::index::{Index, Slots};
 use super::queues::Logs;
 use super::replacement::{Access, Repeat, Replacement};
 
-/// The four lists, which the paper calls `T1`, `T2`, `B1` and `B2`, in this order.
+/// Indices of the four lists, which the ARC paper calls `T1`, `T2`, `B1` and `B2`, in this order.
 const ONCE: usize = 0;
 const AGAIN: usize = 1;
 const GHOST_ONCE: usize = 2;

@@ -14,7 +14,7 @@ use std::collections::{BTreeSet, BinaryHeap, VecDeque};
 use super::index::{Index, Slots};
 use super::replacement::{Access, Repeat, Replacement};
 
-/// The `arrival` value of a free slot.
+/// Sentinel `arrival` value that marks a free slot.
 const FREE: u64 = u64::MAX;
 
 /// The state of the page in a slot.
@@ -52,8 +52,8 @@ pub struct Aging<I: Index> {
     uses: VecDeque<(u64, u32)>,
     /// The pages whose referenced bit and counter are 0, in eviction order.
     expired: BTreeSet<(bool, u64, u32)>,
-    /// A heap of all pages by their rank at some point in the tick `ordered`. Ranks only grow within a tick,
-    /// so a stale entry can be corrected when it is popped.
+    /// A min-heap of all pages by rank, built during the tick numbered `ordered`. Ranks only grow within a
+    /// tick, so a stale entry can be corrected when it is popped.
     order: BinaryHeap<Reverse<Rank>>,
     ordered: u64,
 }

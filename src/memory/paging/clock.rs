@@ -12,7 +12,8 @@ use super::replacement::{Access, Repeat, Replacement};
 pub struct Clock<I: Index> {
     frames: usize,
     insert_referenced: bool,
-    /// Each slot's note is its referenced bit, or [`NONE`] if the frame is empty.
+    /// The resident pages. Each slot's per-slot data (`note`) is its referenced bit, or [`NONE`] if the frame
+    /// is empty.
     slots: Slots<I>,
     resident: usize,
     hand: usize,
@@ -87,7 +88,8 @@ impl<I: Index> Replacement for Clock<I> {
 #[derive(Clone, Debug)]
 pub struct EnhancedClock<I: Index> {
     frames: usize,
-    /// Each slot's note holds the bits [`USED`] and [`WRITTEN`].
+    /// The resident pages. Each slot's per-slot data (`note`) holds the referenced bit [`USED`] and the dirty
+    /// bit [`WRITTEN`].
     slots: Slots<I>,
     /// The frames with neither bit set, so that the first pass needs no scan.
     idle: BTreeSet<u32>,
@@ -101,7 +103,7 @@ pub struct EnhancedClock<I: Index> {
 }
 
 const WRITTEN: u32 = 2;
-/// The note of an empty frame.
+/// The per-slot data (`note`) that marks an empty frame.
 const VACANT: u32 = 4;
 
 impl<I: Index> EnhancedClock<I> {
@@ -217,7 +219,7 @@ impl<I: Index> Replacement for EnhancedClock<I> {
 #[derive(Clone, Debug)]
 pub struct Sieve<I: Index> {
     frames: usize,
-    /// Each slot's note is its referenced bit.
+    /// The resident pages. Each slot's per-slot data (`note`) is its referenced bit.
     slots: Slots<I>,
     queue: List,
     /// The slot that the hand examines next. `None` means the oldest.

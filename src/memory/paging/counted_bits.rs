@@ -83,7 +83,7 @@ pub(super) struct CountedBits {
 impl CountedBits {
     /// Creates an empty vector with room for at least `capacity` bits.
     pub(super) fn new(capacity: usize) -> Self {
-        // Keep all indices below `u32::MAX`, which callers use as a marker.
+        // Keep all indices below `u32::MAX`, which callers use as a sentinel.
         let capacity = capacity.next_multiple_of(GROUP).min(u32::MAX as usize / GROUP * GROUP);
         Self {
             words: vec![0; capacity / WORD],

@@ -22,10 +22,11 @@ pub const COLD: u32 = 0;
 /// Number of most recently used pages that are kept in a small array instead of the bit vector.
 const TOP: usize = 8;
 
-/// The timestamp that marks a page as being in that array.
+/// Sentinel timestamp of a page that is in the array of most recently used pages (`Stack::top`).
 const IN_TOP: u32 = NONE - 1;
 
-/// Capacity of the bit vector per page after renumbering. It is never below `MIN_STAMPS`.
+/// Bits of capacity per distinct page that the bit vector gets when it is renumbered. The total is at least
+/// `MIN_STAMPS`.
 const STAMPS_PER_PAGE: usize = 4;
 const MIN_STAMPS: usize = 1 << 16;
 

@@ -26,10 +26,10 @@ pub trait Index: Clone {
     /// Removes the page from `slot`.
     fn unbind(&mut self, slot: u32);
 
-    /// Returns the note of `slot`.
+    /// Returns the policy's per-slot data (the note) of `slot`.
     fn note(&self, slot: u32) -> u32;
 
-    /// Returns the note of `slot`, mutably.
+    /// Returns the policy's per-slot data (the note) of `slot`, mutably.
     fn note_mut(&mut self, slot: u32) -> &mut u32;
 }
 
@@ -54,7 +54,8 @@ struct Entry {
 }
 
 impl Hashed {
-    /// Returns the chain of `page`. As in wyhash, the hash folds the two halves of a 128-bit product.
+    /// Returns the index of the hash chain for `page`. As in wyhash, the hash folds the two halves of a
+    /// 128-bit product.
     #[inline]
     fn chain(&self, page: u64) -> usize {
         let wide = u128::from(page ^ 0x9e37_79b9_7f4a_7c15) * 0xd6e8_feb8_6659_fd93;

@@ -57,7 +57,8 @@ pub enum Kind {
     Aging,
 }
 
-/// The allowed values in the error for [`Kind::Opt`], where pages are accessed one at a time.
+/// The description of the allowed policies in the error that rejects [`Kind::Opt`] where pages are accessed
+/// one at a time.
 pub const NEEDS_THE_FUTURE: &str = "a policy that does not need to know the future";
 
 impl Kind {
@@ -105,8 +106,8 @@ impl Kind {
     }
 }
 
-/// Default number of references per clock interrupt. For NRU it is longer than a typical textbook exercise;
-/// aging ticks after every reference.
+/// Default number of references per clock interrupt for NRU, chosen to exceed the length of a typical
+/// textbook exercise. Aging (`AGING_TICK`) defaults to an interrupt after every reference.
 pub(super) const NRU_TICK: u64 = 100;
 pub(super) const AGING_TICK: u64 = 1;
 

@@ -21,7 +21,7 @@ const GROUP: usize = 16;
 const PREFETCH_THRESHOLD: usize = 1 << 12;
 
 /// Returns the number of log entries and of map buckets to allocate per resident page. The factors are larger
-/// while everything still fits in the CPU's private caches.
+/// for small resident sets, whose tables still fit in the CPU's private caches.
 fn size_factors(resident: usize) -> (usize, usize) {
     if resident <= 1 << 15 { (16, 8) } else { (4, 2) }
 }

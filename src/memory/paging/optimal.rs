@@ -61,7 +61,8 @@ pub enum OptAccess {
     Hit,
     /// The page was loaded into a free frame.
     Filled,
-    /// The page replaced the page of the reference at this index.
+    /// The page was loaded after another page was evicted. The value is the index of a reference to the
+    /// evicted page.
     Evicted(u32),
 }
 

@@ -1,10 +1,11 @@
 //! Maps from pages to 32-bit timestamps, such as the log index of each page's last use.
 use prefetch_index::prefetch_index;
 
-/// The marker for a missing timestamp, slot or bucket.
+/// Sentinel for a missing timestamp, slot or bucket.
 pub(super) const NONE: u32 = u32::MAX;
 
-/// An array is used only if the largest page number is below about this multiple of the number of references.
+/// A `DenseMap` is used only if the largest page number is below about this multiple of the number of
+/// references.
 const SPARSE: u64 = 4;
 
 /// A map from pages to timestamps. It exposes its buckets, so that callers can prefetch them and refer to
@@ -189,7 +190,7 @@ impl PageMap for ProbingMap {
         table
     }
 
-    /// As in wyhash, the hash folds the two halves of a 128-bit product.
+    /// Returns the first bucket to probe. As in wyhash, the hash folds the two halves of a 128-bit product.
     #[inline]
     fn start(&self, page: u64) -> u32 {
         let wide = u128::from(page ^ 0x9e37_79b9_7f4a_7c15) * 0xd6e8_feb8_6659_fd93;

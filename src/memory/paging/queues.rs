@@ -12,9 +12,9 @@ const ENTRIES_PER_SLOT: usize = 4;
 /// `N` queues, each stored as an append-only log.
 ///
 /// Moving a slot to the end of a queue appends it to the log and makes its previous entry dead. A bitmap
-/// marks the live entries, and each slot's note holds its queue and log position. Removing or moving a slot
-/// therefore writes only to the slot, the end of the log and the bitmap, which is small enough to stay
-/// cached. A full log is compacted.
+/// marks the live entries, and each slot's per-slot data (`note`) holds `position * N + queue`. Removing or
+/// moving a slot therefore writes only to the slot, the end of the log and the bitmap, which is small enough
+/// to stay cached. A full log is compacted.
 #[derive(Clone, Debug)]
 pub(super) struct Logs<const N: usize> {
     logs: [Log; N],

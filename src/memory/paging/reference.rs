@@ -208,7 +208,7 @@ impl Slow {
         }
     }
 
-    /// The oldest page is at the front, and the hand moves towards newer pages.
+    /// Accesses a page under SIEVE. The oldest page is at the front, and the hand moves towards newer pages.
     fn sieve(&mut self, page: u64) {
         if let Some(entry) = self.main.iter_mut().find(|(other, _)| *other == page) {
             entry.1 = 1;
@@ -280,7 +280,8 @@ impl Slow {
         if known || fills { self.main.push((page, 0)) } else { self.small.push((page, 0)) }
     }
 
-    /// Uses the paper's notation: `small` is T1, `main` is T2, `ghosts` are B1 and B2, and `target` is p.
+    /// Accesses a page under ARC. In the paper's notation, `small` is T1, `main` is T2, `ghosts` are B1 and
+    /// B2, and `target` is p.
     fn arc(&mut self, page: u64) {
         let c = self.frames;
         let position = |list: &[(u64, u64)]| list.iter().position(|(other, _)| *other == page);

@@ -18,7 +18,7 @@ pub enum Access<P> {
     Hit,
     /// The page was loaded into a free frame.
     Filled,
-    /// The page was loaded after this page was evicted.
+    /// The page was loaded into the frame of an evicted page. The value is the evicted page.
     Evicted(P),
 }
 
@@ -118,7 +118,7 @@ pub(super) fn one_by_one<M: Replacement>(
 /// ```
 /// use distlab_memory::paging::{Access, Direct, Kind, Options, Policy, Replacement};
 /// let mut frames = Policy::<Direct>::new(Kind::Lru, 2, &Options::default()).unwrap();
-/// let results = [0, 2, 1].map(|page| frames.access(page)); // notes, Figure 2.42
+/// let results = [0, 2, 1].map(|page| frames.access(page)); // lecture notes, Figure 2.42
 /// assert_eq!(results, [Access::Filled, Access::Filled, Access::Evicted(0)]);
 /// ```
 #[derive(Clone, Debug)]

@@ -6,13 +6,13 @@ use super::kind::Options;
 use super::queues::Logs;
 use super::replacement::{Access, Repeat, Replacement};
 
-/// The queue of new pages, the main queue and the ghost queue.
+/// Indices of the queue of new pages, the main queue and the ghost queue.
 const NEW: usize = 0;
 const MAIN: usize = 1;
 const GHOST: usize = 2;
 
-/// The three queues of a policy. Pages in [`GHOST`] are not resident. `Logs<4>` is used so that the queue
-/// index is exactly two bits of a slot's note.
+/// The three queues of a policy. Pages in [`GHOST`] are not resident. `Logs<4>` is used instead of `Logs<3>`
+/// so that the queue index takes exactly two bits of the per-slot data.
 #[derive(Clone, Debug)]
 struct Pages<I: Index> {
     frames: usize,

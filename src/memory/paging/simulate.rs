@@ -57,8 +57,8 @@ pub enum Error {
 /// Maximum number of frames or ghost entries. It keeps the positions in the queues' logs within 32 bits.
 const MAX_FRAMES: u64 = 1 << 27;
 
-/// Page numbers below this index an array. With a hash table instead, `paging.simulate` takes 1.2 times as long with CLOCK on a
-/// Zipf trace of 64 k pages.
+/// If all page numbers are below this, they index an array instead of a hash table. With a hash table,
+/// `paging.simulate` takes 1.2 times as long with CLOCK on a Zipf trace of 64 k pages.
 const DENSE: u64 = 1 << 16;
 
 /// Number of references between two checks for cancellation.
@@ -77,7 +77,7 @@ impl References<'_> {
         if self.writes.is_some_and(|writes| writes.len() != self.pages.len()) {
             return Err(Invalid::new("writes", self.pages.len(), "a value for each reference"));
         }
-        // A string cannot use more frames than it has references.
+        // At most one frame can be filled per reference.
         let frames = frames.min(self.pages.len().max(1) as u64);
         let tracked = frames as f64 * options.out_ratio.max(options.ghost_ratio).max(1.0);
         if tracked.min(self.pages.len() as f64) > MAX_FRAMES as f64 {

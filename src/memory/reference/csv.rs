@@ -138,7 +138,8 @@ const KIND: &str = "a kind of access: r, w, f, read, write, fetch, load, store, 
 const SIZE: &str = "a size in bytes: an integer from 0 to 4294967295, within the 64-bit address space";
 
 impl Csv {
-    /// A reader of such a table.
+    /// Creates a parser for a table with these options. Fails if the delimiter is not ASCII, or is a quote or
+    /// a line break.
     pub fn new(table: Table) -> Result<Self, Invalid> {
         if let Some(delimiter) = table.delimiter.filter(|it| !it.is_ascii() || b"\"\r\n".contains(it)) {
             let given = format!("{:?}", char::from(delimiter));

@@ -55,7 +55,7 @@ pub(super) struct Layout {
     pub skipped_lines: usize,
 }
 
-/// A row with its zero-based line number.
+/// A row's zero-based line number and its text.
 type Row<'a> = (usize, &'a [u8]);
 
 /// The fields of a row, without their quotes.

@@ -34,7 +34,7 @@ pub enum Generator {
     },
     /// Pages with Zipf-distributed popularity.
     Zipf {
-        /// The distribution.
+        /// The Zipf distribution over the pages.
         zipf: Zipf,
         /// The random number generator.
         rng: Rng,

@@ -52,7 +52,7 @@ pub struct Lackey {
 
 /// The internal kind code of an `M` line. The other letters use [`READ`], [`WRITE`] and [`FETCH`].
 const MODIFY: u8 = 3;
-/// Maximum size of an access in bytes. No processor makes a larger one.
+/// Maximum size of an access in bytes. No real processor makes a larger access.
 const MAX_SIZE: u32 = 1 << 16;
 const ALLOWED: &str = "'I', 'L', 'S' or 'M', a hexadecimal address, a comma, and a size from 1 to 65536 \
                        within the 64-bit address space, as in ' L 1fff000758,8'";

@@ -18,9 +18,9 @@ use crate::paging::optimal::next_uses;
 
 /// The size of a record in bytes.
 pub const RECORD: usize = 24;
-/// The next-request value for an object that is never requested again.
+/// Sentinel next-request value for an object that is never requested again.
 pub const NEVER: i64 = -1;
-/// The next-request value in a trace for which it was not computed.
+/// Sentinel next-request value in a trace for which the field was not computed.
 const UNKNOWN: i64 = -2;
 /// Upper bound on a plausible request number. A larger value indicates text or an unknown compression format.
 const MAX_REQUESTS: i64 = 1 << 56;

@@ -30,8 +30,8 @@ impl Pieces {
         (address & self.mask).saturating_add(u64::from(size)) <= self.mask.saturating_add(1)
     }
 
-    /// Splits a reference and appends the pieces. Returns `false` if it extends past the end of the address
-    /// space.
+    /// Appends a reference to `out`, as one reference for each page that it touches. Returns `false`, and
+    /// appends nothing, if it extends past the end of the address space.
     #[inline]
     pub fn push(self, out: &mut References, address: u64, kind: u8, size: u32) -> bool {
         if self.fits(address, size) && address.checked_add(u64::from(size)).is_some() {
@@ -60,7 +60,7 @@ impl Pieces {
         true
     }
 
-    /// Returns the number of pieces that a reference would be split into.
+    /// Returns the number of references that splitting this one produces: one for each page that it touches.
     #[inline]
     pub fn count(self, address: u64, size: u32) -> u64 {
         if self.fits(address, size) {
@@ -77,7 +77,7 @@ impl Pieces {
 pub enum SplitError {
     /// The reference at this index extends past the end of the address space.
     PastTheEnd(usize),
-    /// This number of pieces does not fit in memory.
+    /// Splitting would produce this many references, which do not fit in memory.
     TooMany(u64),
     /// The caller cancelled the operation.
     Cancelled,

@@ -30,7 +30,7 @@ pub type Source = Box<dyn Read + Send>;
 pub enum Unit {
     /// After a line feed.
     Line,
-    /// After an integer of records of this many bytes.
+    /// After a whole number of records, each of this many bytes.
     Record(usize),
 }
 
@@ -58,7 +58,7 @@ impl Packing {
 
 type Peeked = Chain<Cursor<Vec<u8>>, Source>;
 
-/// Detects the compression of `source`, and returns it with a decompressing reader.
+/// Detects the compression format of `source`. Returns the format and a reader of the decompressed bytes.
 fn decompress(mut source: Source) -> io::Result<(Packing, Source)> {
     let mut first = Vec::with_capacity(4);
     (&mut source).take(4).read_to_end(&mut first)?;
@@ -252,8 +252,8 @@ enum Packed {
 }
 
 impl Sink {
-    /// Creates `path` with the suffix `.part`; [`finish`](Self::finish) renames it to `path`. `level` is the
-    /// compression level.
+    /// Creates a temporary file named `path` plus the suffix `.part`; [`finish`](Self::finish) renames it to
+    /// `path`. `level` is the compression level.
     pub fn create(path: &Path, packing: Packing, level: i32) -> io::Result<Self> {
         let mut part = path.to_path_buf().into_os_string();
         part.push(".part");

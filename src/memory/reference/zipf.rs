@@ -84,7 +84,8 @@ pub struct Inversion {
     /// The range of areas to sample: from the integral up to 1.5 minus the mass of rank 1, to the integral up
     /// to n + 0.5.
     ends: (f64, f64),
-    /// A sample at most this far below its rank is accepted without evaluating the mass.
+    /// If the continuous sample is at most this far below the rank that it rounds to, it is accepted without
+    /// the exact test.
     close: f64,
     order: Option<Feistel>,
 }
