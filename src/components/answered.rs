@@ -1,9 +1,10 @@
 //! Client sessions: a table that detects duplicate commands, so that a retried command executes once and gets
 //! its first result.
 //!
-//! A client numbers its commands and sends them on *lanes*. Each lane has at most one command in flight, and
-//! the table caches the last result of every lane. A replicated service keeps the table in its replicated
-//! state, so that it survives a failover.
+//! A client sends its commands on *lanes*: numbered slots, one for each command that it has in flight at the
+//! same time. Commands carry a sequence number that increases within a lane, and the table caches the last
+//! result of every lane. A replicated service keeps the table in its replicated state, so that it survives a
+//! failover.
 //!
 //! ```
 //! use distlab_components::answered::{Answered, Memory, Once, Session};
@@ -27,7 +28,7 @@ use distlab_sim::NodeId;
 pub struct Session {
     /// The client that issued the command.
     pub client: NodeId,
-    /// The client's lane. A lane has at most one command in flight.
+    /// Index of the client's lane (request slot). A lane has at most one command in flight.
     pub lane: u32,
     /// Sequence number, at least 1. It increases with every command of the lane.
     pub seq: u64,
@@ -136,8 +137,9 @@ impl<A: Clone + Default> Answered<A> {
         Once::Answer(served.answer.clone())
     }
 
-    /// Records a new command of a known lane under [`Memory::All`], and returns the slot for its answer. Returns `None` and
-    /// changes nothing for any other command. [`once`](Self::once) handles all cases.
+    /// Fast path for a new command of a known lane under [`Memory::All`]: records its sequence number, and
+    /// returns the slot in which the caller must store the result. Returns `None` and changes nothing for a
+    /// duplicate or an unknown lane. [`once`](Self::once) handles all cases.
     pub fn next(&mut self, session: &Session) -> Option<&mut A> {
         let at = self.find(session).ok()?;
         let served = self.sessions.get_mut(at).filter(|it| it.seq < session.seq)?;

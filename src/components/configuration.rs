@@ -1,9 +1,8 @@
 //! The state of a configuration service: the members of a replicated service in each epoch, and the
-//! test-and-set that picks one winner when several servers try to take over (notes, definition 2.5).
+//! test-and-set that picks one winner when several servers try to take over (lecture notes, Definition 2.5).
 //!
-//! A reconfiguration has two steps. First a new epoch begins, so that members can be sealed to it. Then its
-//! configuration is decided, exactly once. A member that has promised an epoch rejects messages of earlier
-//! epochs (fencing).
+//! A reconfiguration has two steps. First a new epoch begins, and members are sealed: they promise to reject
+//! messages of earlier epochs (fencing). Then the configuration of the new epoch is decided, exactly once.
 //!
 //! ```
 //! use distlab_components::configuration::Register;
@@ -161,8 +160,8 @@ impl Register {
 pub struct Flag(pub u32);
 
 impl Flag {
-    /// Sets the flag to `value`, as the notes' `if flag != *f { flag = *f; *reply = 1 }`. Returns whether it
-    /// changed, and `value`.
+    /// Sets the flag to `value`, like `if flag != *f { flag = *f; *reply = 1 }` in the lecture notes. Returns
+    /// whether the flag changed, and `value`.
     pub fn test_and_set(&mut self, value: u32) -> (bool, u32) {
         (std::mem::replace(&mut self.0, value) != value, value)
     }

@@ -1,8 +1,10 @@
 //! The interface of shared-memory programs that are defined outside of this crate, for example in Python.
 //!
-//! A running program cannot be copied or compared. It is deterministic, so its machine records its inputs and replays them to a
-//! new instance. A fork or a loaded world holds only the program's name, and `Clone` and `Deserialize` take no context. The
-//! constructor is therefore a process-wide [`Origin`], which the bindings set once at import. It holds no state of any run.
+//! A running program cannot be copied or compared. It is deterministic, so the machine that runs it records
+//! its inputs, and makes a copy by replaying them to a new instance. A forked or loaded simulation has only
+//! the program's name, and `Clone` and `Deserialize` cannot be passed a constructor. The constructor is
+//! therefore a process-wide [`Origin`], which the Python bindings register once at import. It holds no
+//! simulation state.
 use std::sync::{Arc, OnceLock};
 
 use distlab_data::{Deserialize, Serialize};
@@ -42,9 +44,9 @@ pub enum Next {
         /// `true` for write access, `false` for read access.
         write: bool,
     },
-    /// Acquire this lock.
+    /// Acquire the lock with this number.
     Lock(u32),
-    /// Release this lock.
+    /// Release the lock with this number.
     Unlock(u32),
     /// Wait until all machines have arrived at the barrier.
     Barrier,
@@ -95,7 +97,7 @@ pub use self::MachineInfo as Here;
 #[doc(hidden)]
 pub use register as come_from;
 
-/// Returns the registered constructor.
+/// Returns the registered callbacks, or `None` if `register` has not been called.
 pub fn origin() -> Option<&'static Origin> {
     ORIGIN.get()
 }

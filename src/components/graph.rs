@@ -213,7 +213,8 @@ impl Digraph {
             best.clone_from(removed);
             return;
         };
-        // One vertex of the cycle must be removed. Try the largest first, which callers use for the newest.
+        // One vertex of the cycle must be removed. Try the highest index first: callers number vertices from
+        // oldest to newest.
         let mut members = cycle;
         members.sort_unstable_by(|a, b| b.cmp(a));
         for vertex in members {

@@ -1,8 +1,9 @@
 //! Transaction programs: their operations, and their execution on a private copy of the data.
 //!
 //! "The system reads the transaction request and creates a temporary copy of the state. The transaction
-//! modifies the temporary state" (notes, Definition 6.3). A [`Run`] is a transaction in progress. It executes
-//! operations until one needs a key that is not in its private copy, and then returns a request for that key.
+//! modifies the temporary state" (lecture notes, Definition 6.3). A [`Run`] is a transaction in progress. It
+//! executes operations until one needs a key that is not in its private copy, and then returns a request for
+//! that key.
 use std::sync::Arc;
 
 #[doc(hidden)]
@@ -16,35 +17,35 @@ use distlab_sim::{Access as Kind, Request, SortedMap, Value};
 pub enum Op {
     /// Reads a key.
     Get {
-        /// The key.
+        /// The key to read.
         key: Arc<str>,
     },
     /// Overwrites a key.
     Put {
-        /// The key.
+        /// The key to overwrite.
         key: Arc<str>,
         /// The new value.
         value: Value,
     },
     /// Adds to an integer. Null counts as 0.
     Add {
-        /// The key.
+        /// The key that holds the integer.
         key: Arc<str>,
         /// The amount to add.
         by: i64,
     },
     /// Subtracts from an integer, and rolls the transaction back if the result would be negative.
     Take {
-        /// The key.
+        /// The key that holds the integer.
         key: Arc<str>,
         /// The amount to subtract.
         by: i64,
     },
     /// Appends an element to a list. Null counts as the empty list.
     Append {
-        /// The key.
+        /// The key that holds the list.
         key: Arc<str>,
-        /// The element.
+        /// The element to append.
         value: Value,
     },
 }
@@ -179,7 +180,7 @@ pub enum Next {
     Failed(Reason),
 }
 
-/// A version of a key.
+/// The version number of a key's value.
 pub type Version = u64;
 
 /// The execution state of a transaction in progress.
@@ -205,7 +206,8 @@ struct Cell {
 }
 
 impl Run {
-    /// Executes operations until one needs an access to the store, or until the transaction ends.
+    /// Executes operations until one needs an access to the store, or until the transaction ends. With
+    /// `skip_upgrade`, a deliberate bug, a write does not upgrade a shared lock to an exclusive one.
     pub fn advance(&mut self, program: &[Op], style: Style, skip_upgrade: bool) -> Next {
         while let Some(op) = program.get(self.done as usize) {
             let need = match style {

@@ -1,11 +1,11 @@
 //! The retransmission timeout of a client with a backlog.
 use distlab_sim::Span;
 
-/// Up to this many open requests are each retransmitted at the configured interval. More requests share that
-/// total rate.
+/// Up to this many outstanding requests are each retransmitted at the configured interval. With more, the
+/// interval grows so that the total retransmission rate does not.
 const FULL_RATE: usize = 8;
 
-/// Returns the time from one retransmission to the next, for a client with `open` requests.
+/// Returns the time from one retransmission to the next, for a client with `open` outstanding requests.
 ///
 /// After an outage, retransmissions at a fixed interval can saturate a server, which then never works off the backlog.
 ///

@@ -90,7 +90,8 @@ impl Quorum {
     /// Simulates `trials` writes, each followed by one read.
     ///
     /// With `local`, the write and the read each have a random replica as coordinator, and `local` gives the
-    /// delays to that replica. Once `go_on` returns `false`, the remaining trials are skipped and stay 0.
+    /// delays from a coordinator to its own replica. Once `go_on` returns `false`, the remaining trials are
+    /// skipped and their results stay 0.
     pub fn trials(
         self,
         delays: &Delays,

@@ -73,7 +73,8 @@ pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
     read_known(bytes).map(|(value, _)| value)
 }
 
-/// Like [`read`], but also returns whether `T` recognized all fields in the input.
+/// Like [`read`], but also returns `true` if `T` recognized all fields in the input, and `false` if some were
+/// skipped.
 ///
 /// # Errors
 /// Fails if the bytes are corrupt or do not encode a `T`.

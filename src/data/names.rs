@@ -12,7 +12,8 @@ pub struct NameInterner {
     known: NameTable<'static>,
     names: Lookup,
     shapes: IndexSet<Vec<&'static str>, FxBuildHasher>,
-    /// The shape number of each [field list](crate::derived::FIELD_LIST).
+    /// The shape number for each [field list](crate::derived::FIELD_LIST), the single string by which a
+    /// derived struct identifies all its fields.
     field_lists: Lookup,
 }
 
@@ -55,7 +56,7 @@ impl NameInterner {
         &self.known
     }
 
-    /// Returns the number of a variant's name.
+    /// Returns the index of a variant's name in the table, and adds the name if it is new.
     #[inline]
     pub fn name(&mut self, name: &'static str) -> Result<u16, Error> {
         match self.names.get(name) {
@@ -75,7 +76,7 @@ impl NameInterner {
         Ok(number as u16)
     }
 
-    /// Returns the number of the shape with these fields.
+    /// Returns the index of the shape with these field names, and adds the shape if it is new.
     pub fn shape(&mut self, fields: &[&'static str]) -> Result<u16, Error> {
         if let Some(number) = self.shapes.get_index_of(fields) {
             return Ok(number as u16);

@@ -21,7 +21,8 @@ pub struct Reader<'a, 's> {
     open: Vec<Open>,
     /// The name of the current variant or field.
     name: Cow<'a, str>,
-    /// The shared values by number. `None` if a value has not been completely read.
+    /// The shared (`Arc`) values, indexed by order of first occurrence in the body. `None` if a value has not
+    /// been completely read.
     shared: Vec<Option<shared::Erased>>,
 }
 

@@ -41,11 +41,11 @@ pub fn samples<T: DeserializeOwned>() -> Vec<T> {
 
 /// A source that returns the minimal value of whatever type is requested.
 struct MinimalSource {
-    /// The variant indices to return for the first enums.
+    /// The variant index to return for each of the outermost enums. Enums beyond the end get variant 0.
     chosen: Vec<usize>,
     /// The choices made so far, as (variant index, number of variants).
     choices: Vec<(usize, usize)>,
-    /// Whether only variants have been returned so far.
+    /// Whether only enums have been requested so far. Enums that follow any other value are not enumerated.
     only_variants: bool,
 }
 

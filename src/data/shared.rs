@@ -31,8 +31,9 @@ pub(super) const SHARED: &str = "distlab::Shared";
 pub(super) type Erased = Arc<dyn Any + Send + Sync>;
 
 thread_local! {
-    /// Passes shared values between the reader and the visitor: in goes the value if it was read before, and
-    /// out comes the value just read. The outer `None` means that another format is being deserialized.
+    /// Passes shared values between the reader and the visitor. The reader stores the value if it has read it
+    /// before; otherwise the visitor deserializes it and stores it for the reader. The outer `None` means
+    /// that another format is being deserialized.
     static HANDOFF: RefCell<Option<Option<Erased>>> = const { RefCell::new(None) };
 }
 

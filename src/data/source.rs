@@ -140,7 +140,8 @@ pub trait Source<'a> {
     fn skip(&mut self) -> Result<(), Error>;
 }
 
-/// Maps a marked number to its replacement, given the mark and the number.
+/// A function `(mark, number) -> number` that replaces the integer inside a marked type, such as a node ID.
+/// `mark` is the index of the type in the list of marked types that the writer was given.
 pub type Renaming<'n> = dyn Fn(u8, u64) -> u64 + 'n;
 
 /// A [`Source`] that reads a serialized body.
@@ -153,9 +154,9 @@ pub struct Body<'a, 'n> {
     field: Option<&'a str>,
     /// The positions to return to after revisiting shared values.
     return_positions: Vec<(&'a [u8], usize)>,
-    /// The function that replaces the numbers of marked types.
+    /// The function that replaces the integers inside marked types; see `Renaming`.
     rename: Option<&'n Renaming<'n>>,
-    /// Whether no value has been skipped.
+    /// `true` until a value is skipped, which happens for a field that the deserialized type does not have.
     known: bool,
 }
 
@@ -172,7 +173,8 @@ impl<'a, 'n> Body<'a, 'n> {
         }
     }
 
-    /// Replaces each number of a marked type with `rename(mark, number)` while reading.
+    /// Replaces the integer inside each value of a marked type, such as a node ID, with
+    /// `rename(mark, number)` while reading.
     pub fn renamed(self, rename: &'n Renaming<'n>) -> Self {
         Self { rename: Some(rename), ..self }
     }

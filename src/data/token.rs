@@ -21,8 +21,8 @@ pub const SHAPE: u8 = 0x80;
 pub const VARIANT: u8 = 0xc0;
 pub const BARE_VARIANT: u8 = 0xe0;
 
-/// A back-reference to the shared value whose number follows that of the previous one. This is common in
-/// copies of a list.
+/// A one-byte back-reference to shared value `n + 1`, where `n` is the shared value that was last written or
+/// referenced. This is common in copies of a list.
 pub const NEXT: u8 = 0xd0;
 
 /// The unit value or `None`.
@@ -47,7 +47,8 @@ pub const TUPLE: u8 = 0xf9;
 pub const MAP: u8 = 0xfa;
 /// `Some`, followed by its content. Written only if the content starts with `NULL` or `SOME`.
 pub const SOME: u8 = 0xfb;
-/// A value of a marked type, followed by the index of the mark and the value. Never occurs in files.
+/// A value of a type that the caller asked to have marked, followed by the index of the type in the caller's
+/// list and by the value. Never occurs in files.
 pub const MARK: u8 = 0xfc;
 /// A placeholder for a part that was not selected. Never occurs in files.
 pub const ABSENT: u8 = 0xfd;
@@ -91,7 +92,8 @@ pub enum Token<'a, 'n> {
     BareVariant(usize),
     /// `Some`. Its content follows.
     Some,
-    /// A mark, given by its index in the list of marked types. The marked value follows.
+    /// A tag before a value of a type that the writer was asked to mark, with the index of the type in that
+    /// list. The value follows.
     Marked(u8),
     /// A placeholder for a part that was not selected.
     Absent,
@@ -107,7 +109,7 @@ pub struct Tokens<'a, 'n> {
     rest: &'a [u8],
     /// The input from the start of each shared value on, indexed by the value's number.
     shared: Vec<&'a [u8]>,
-    /// The number of the most recent shared value.
+    /// The number of the shared value that was last read or referenced.
     last_shared: usize,
     /// The name table of the body.
     pub names: &'n NameTable<'a>,

@@ -6,8 +6,8 @@ use super::rng::Rng;
 
 const BILLION: i128 = 1_000_000_000;
 
-/// A hardware clock with drift and offset. Timers run on the counter, so a change of rate affects them but a
-/// clock jump does not.
+/// A hardware clock with drift and offset. Its reading is a monotonic counter plus an offset. Timers run on
+/// the counter, so a change of rate affects them but a clock jump does not.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clock {
     /// The world time of the last change of rate.

@@ -79,7 +79,7 @@ pub(super) struct Disk<P: Protocol> {
     outbox: VecDeque<(WriteCount, HeldOutput<P>)>,
     /// The undo log: the inverses of the writes that are not durable, oldest first.
     undo: VecDeque<(WriteCount, <P::Disk as Storage>::Write)>,
-    /// The number of power losses. Each one aborts the sync in progress.
+    /// The number of power losses and resets. Each one aborts the sync in progress.
     boot: u32,
     rng: Rng,
     lies: Probability,
@@ -193,8 +193,8 @@ impl<P: Protocol> Disk<P> {
         self.outbox.pop_front().map(|(_, held)| held)
     }
 
-    /// Simulates a power loss by undoing the writes that are not durable. Returns the inverses of these undo
-    /// steps.
+    /// Simulates a power loss by undoing the writes that are not durable. With `torn`, part of the oldest
+    /// lost write may be applied again. Returns the inverses of these steps.
     pub(super) fn lose_unsynced(
         &mut self,
         content: &mut P::Disk,
@@ -250,7 +250,8 @@ impl<P: Protocol> Disk<P> {
         self.boot += 1;
     }
 
-    /// Returns the number of power losses. Sync events carry it, so that aborted syncs can be recognized.
+    /// Returns the number of power losses and resets. Sync events carry it, so that aborted syncs can be
+    /// recognized.
     pub(super) fn boot(&self) -> u32 {
         self.boot
     }
@@ -271,8 +272,8 @@ impl<P: Protocol> Disk<P> {
     }
 
     /// Returns the inverses of the writes that are not durable (oldest first), how many of them the current
-    /// sync covers, and each held effect with the number of these writes that it waits for. Returns `None` if
-    /// the disk has falsely reported some of them as durable.
+    /// sync covers, and each held message or reply with the number of these writes that it waits for. Returns
+    /// `None` if the disk has falsely reported some of them as durable.
     #[allow(clippy::type_complexity)] // the only caller destructures the tuple
     pub(super) fn unsynced(
         &self,

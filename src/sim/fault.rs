@@ -61,9 +61,9 @@ pub enum Fault {
     /// Cuts a link: messages from `from` to `to` are dropped, and in the opposite direction too unless
     /// `oneway` is set.
     Cut {
-        /// The sender.
+        /// The sending end of the link.
         from: NodeId,
-        /// The receiver.
+        /// The receiving end of the link.
         to: NodeId,
         /// Whether the opposite direction keeps working.
         #[serde(default)]
@@ -71,9 +71,9 @@ pub enum Fault {
     },
     /// Restores a link that was cut.
     Mend {
-        /// The sender.
+        /// The sending end of the link.
         from: NodeId,
-        /// The receiver.
+        /// The receiving end of the link.
         to: NodeId,
         /// Whether only this direction is restored.
         #[serde(default)]
@@ -153,8 +153,8 @@ pub enum Fault {
         /// -1,000,000,000.
         ppb: i64,
     },
-    /// Makes a clock's drift follow a bounded random walk from now on, replacing an earlier walk. A step size
-    /// of 0 ends the walk and keeps the current drift.
+    /// Makes a clock's drift follow a bounded random walk (clock wander) from now on, replacing an earlier
+    /// walk. A step size of 0 ends the walk and keeps the current drift.
     ClockWander {
         /// The node whose clock wanders.
         node: NodeId,

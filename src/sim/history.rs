@@ -169,8 +169,8 @@ impl<P: Protocol> History<P> {
         positions
     }
 
-    /// Assigns each operation to a logical process, given as (node, lane), so that the operations of one
-    /// process do not overlap.
+    /// Assigns each operation to a logical process, given as a node and a process number within that node (a
+    /// *lane*), so that the operations of one process do not overlap.
     ///
     /// A node may have several operations in flight, but checkers assume sequential processes. Each operation
     /// gets the lowest free lane of its node. An operation with no response or an unknown outcome never frees
@@ -204,7 +204,8 @@ struct Lanes {
 }
 
 impl Lanes {
-    /// Allocates a lane for an operation from `start` to `end`. Calls must be in order of `start`.
+    /// Returns the lowest process number (lane) that is free at position `start`, and occupies it until
+    /// `end`. Calls must be in order of `start`.
     fn allocate(&mut self, start: u32, end: u32) -> u32 {
         while let Some(&(until, lane)) = self.busy.first()
             && until <= start

@@ -1,5 +1,5 @@
-//! Decides the fate of each message. Every ordered pair of nodes is a link with its own random stream, queue
-//! and cut state. A link uses no memory until it needs a random number or has state to keep.
+//! Decides whether and when each message arrives. Every ordered pair of nodes is a link with its own random
+//! stream, queue and cut state. A link uses no memory until it needs a random number or has state to keep.
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
@@ -191,7 +191,8 @@ impl Links {
         }
     }
 
-    /// Sends a message of `size` bytes that leaves its node at `left`, and returns its fate.
+    /// Sends a message of `size` bytes whose first and last byte leave the sender at the times in `left`.
+    /// Returns whether and when it arrives.
     #[inline]
     pub(super) fn send(&mut self, mut left: Transfer, from: NodeId, to: NodeId, size: u64) -> Fate {
         if self.cut.has(from, to) {

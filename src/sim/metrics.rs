@@ -16,7 +16,7 @@ pub struct Metrics {
     pub sent: u64,
     /// Messages that have reached a node that was up.
     pub delivered: u64,
-    /// Messages lost by the network.
+    /// Messages lost by the network, cut short by a power loss of their sender, or discarded in manual mode.
     pub lost: u64,
     /// Messages dropped by a cut link or a partition.
     pub cut: u64,
@@ -40,7 +40,7 @@ pub struct Metrics {
     pub writes: u64,
     /// Syncs completed.
     pub syncs: u64,
-    /// Messages falsified by Byzantine nodes.
+    /// Messages falsified by Byzantine nodes, including spoofed senders, or replaced in manual mode.
     #[serde(default)]
     pub lied: u64,
     /// The number of occurrences of each [note](crate::Cx::note).

@@ -1,4 +1,4 @@
-//! The nemesis: generates a random plan of faults before a run.
+//! The nemesis (Jepsen's term for a fault injector): generates a random plan of faults before a run.
 //!
 //! A plan depends only on the nemesis, the seed and the nodes, and not on events in the run. It can therefore
 //! be saved, inspected, shrunk and replayed. Every fault is repaired by the end of the plan, so that a test
@@ -189,7 +189,8 @@ enum Target {
 /// A resource that a fault episode occupies. Episodes with conflicting resources never overlap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Resource {
-    /// One aspect of a node, named after the fault. Crashes, wipes and pauses share the aspect [`UP`].
+    /// One aspect of a node's state, named after the fault that changes it, such as `"slow"`. Crashes, wipes
+    /// and pauses share the aspect [`UP`].
     Node(NodeId, &'static str),
     /// The cut state of the link between two nodes, in both directions.
     Link(NodeId, NodeId),
@@ -225,7 +226,7 @@ struct Injection {
     repair: Fault,
 }
 
-/// The aspect of a node that crashes, wipes and pauses occupy.
+/// The name of the resource that crashes, wipes and pauses occupy: whether the node is running.
 const UP: &str = "up";
 
 impl Nemesis {
@@ -436,7 +437,8 @@ impl Hazard {
         }
     }
 
-    /// Redirects `injection` to the node with the hazard's role, if the hazard has one.
+    /// Redirects `injection` to the node with the hazard's role, if the hazard has one. `stand_in` is the
+    /// placeholder node in its faults, which is replaced when they are injected.
     fn redirect_to_role(&self, stand_in: NodeId, injection: Injection) -> Injection {
         let Some(role) = &self.role else { return injection };
         let resource = match injection.resource {
@@ -563,7 +565,7 @@ fn up_to_a_third(nodes: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
     hit
 }
 
-/// Returns two random halves that leave out one node.
+/// Splits all nodes but one into two random halves. The remaining node is the bridge, which reaches both.
 fn bridge(nodes: &[NodeId], rng: &mut Rng) -> Vec<Vec<NodeId>> {
     let mut nodes = shuffled(nodes, rng);
     nodes.pop();

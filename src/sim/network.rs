@@ -21,8 +21,8 @@ pub struct Network {
     /// The bandwidth of each node's network interface in bytes per second and direction, or `None` for no
     /// limit. All links of the node share it.
     pub interface: Option<u64>,
-    /// The bandwidth in bytes per second that all messages share, or `None` for no limit. With `places`, only
-    /// messages between different sites use it.
+    /// The bandwidth of the backbone in bytes per second, which all messages share, or `None` for no limit.
+    /// With `places`, only messages between different sites use it.
     pub backbone: Option<u64>,
     /// Whether each link delivers messages in the order in which they were sent.
     pub fifo: bool,

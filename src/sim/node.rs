@@ -59,13 +59,14 @@ pub(super) struct Machine<P: Protocol> {
     #[serde(default)]
     pub(super) interface: Interface,
     pub(super) waiting: VecDeque<Input<P>>,
-    /// The time of the last resume, and the number of the first event that re-queued a waiting input.
+    /// The time of the last resume after a pause, and the sequence number of the first input that was
+    /// re-queued then. Used to keep new inputs from overtaking the queued ones.
     #[serde(default)]
     pub(super) resumed: (Time, u64),
     pub(super) wander: Wander,
-    /// The random stream for clock wander.
+    /// The random stream for clock wander, the random walk of the clock's drift.
     pub(super) clock_rng: Rng,
-    /// The number of the event that first starts the node, while that event is pending.
+    /// The sequence number of the event that first starts the node, while that event is pending.
     pub(super) first_start: Option<u64>,
 }
 
@@ -77,7 +78,8 @@ pub(super) struct Processor {
     pub(super) extra: Time,
     pub(super) factor: f64,
     pub(super) rng: Rng,
-    /// For each queued message with a nonzero transfer time: its event number and that time.
+    /// For each queued message with a nonzero transfer time: its event's sequence number, and the time from
+    /// its first byte to its last.
     #[serde(default)]
     pub(super) lasted: VecDeque<(u64, Time)>,
 }
@@ -162,8 +164,8 @@ impl<P: Protocol> Node<P> {
         true
     }
 
-    /// Maps the initial state with `convert(state, false)`, and the current state, if any, with
-    /// `convert(state, true)`.
+    /// Replaces the initial state with `convert(initial, false)`, and the current state, if the node is up,
+    /// with `convert(current, true)`.
     pub(super) fn convert(&mut self, mut convert: impl FnMut(P, bool) -> P) {
         self.spawned = convert(self.spawned.clone(), false);
         self.state = self.state.take().map(|state| convert(state, true));

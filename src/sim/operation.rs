@@ -102,6 +102,7 @@ pub struct Operation {
     pub result: Value,
     /// Whether the operation is read-only: a query of the state machine and not a command.
     pub reads: bool,
-    /// The timestamp at which the operation took effect, in systems whose transactions have timestamps.
+    /// The timestamp that the system assigned to the transaction, which gives its place in the serial order.
+    /// `None` in systems without transaction timestamps.
     pub stamp: Option<i64>,
 }

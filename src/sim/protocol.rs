@@ -54,7 +54,7 @@ pub type Reading = i64;
 pub type Label = Cow<'static, str>;
 
 /// A range of durations, `min..=max`. The simulator samples it uniformly. The model checker uses it to order
-/// timers: a timer fires first if it was armed before another and is certain to be due before it.
+/// timers: a timer must fire before another if it was armed earlier and is certain to be due earlier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Span {
     /// The shortest duration, in nanoseconds.
@@ -198,7 +198,8 @@ pub trait Protocol: Data {
     /// numbered as in [`Cx::boots`].
     fn on_down(&mut self, _cx: &mut Cx<'_, Self>, _node: NodeId, _incarnation: u32) {}
     /// Acts as the operating system when the node's process is killed without a power loss, for example by
-    /// closing its connections. It may send messages, but must not write to the disk, and arms no timer.
+    /// closing its connections. It may send messages, but must not write to the disk. Timers that it arms are
+    /// ignored.
     fn on_kill(&self, _cx: &mut Cx<'_, Self>) {}
     /// Acts as the operating system when `msg` arrives for a killed process, for example by refusing a
     /// connection. `self` is the node's initial state, and the limits of [`on_kill`](Self::on_kill) apply.
@@ -224,8 +225,8 @@ pub trait Protocol: Data {
     fn is_background_timer(&self, _timer: &Self::Timer) -> bool {
         false
     }
-    /// Returns `true` if a run may end with `msg` in flight when only
-    /// [background timers](Self::is_background_timer) are armed. This must include the messages that they cause.
+    /// Returns `true` if `msg` is background activity, so that a run without a deadline may end while it is
+    /// in flight. Must be `true` for all messages that [background timers](Self::is_background_timer) cause.
     fn is_background_message(_msg: &Self::Msg) -> bool {
         false
     }
@@ -263,7 +264,8 @@ pub trait Protocol: Data {
     fn changed(msg: &Self::Msg, path: &str, value: &Json) -> Result<Self::Msg, String> {
         lie::changed(msg, path, value)
     }
-    /// Returns the messages that differ from `msg` in a single value. The model checker tries each of them.
+    /// Returns the messages that differ from `msg` in a single value. The model checker tries each of them as
+    /// a Byzantine fault.
     fn slight_lies(msg: &Self::Msg) -> Vec<Self::Msg> {
         lie::slight(msg)
     }
@@ -272,8 +274,8 @@ pub trait Protocol: Data {
     fn slight_lie(msg: &Self::Msg, below: &mut dyn FnMut(u64) -> u64) -> Option<Self::Msg> {
         lie::one_slight(msg, below)
     }
-    /// Applies the user-supplied function registered as `number` to a message addressed to `to`. Returns
-    /// `None` if there is no such function.
+    /// Falsifies a message addressed to `to` with the user-supplied function registered as `number` (a
+    /// Byzantine fault). Returns `None` if there is no such function.
     fn own_lie(_number: u64, _to: NodeId, _msg: &Self::Msg) -> Option<Self::Msg> {
         None
     }
@@ -324,7 +326,8 @@ pub enum Order {
     AfterWrites,
     /// It is sent immediately. This is only safe if its content does not depend on those writes.
     AtOnce,
-    /// Cut-through forwarding: sending starts at the first byte of the incoming message.
+    /// Cut-through forwarding: the transfer starts at the first byte of the message being handled, and does
+    /// not wait for the disk.
     AsItComes,
 }
 
@@ -425,7 +428,8 @@ pub trait Backend<P: Protocol> {
     }
     /// Resolves a nondeterministic choice and returns the result.
     fn choose(&mut self, choice: Choice) -> u32;
-    /// Samples a duration (see [`Cx::draw`]). A backend without time returns all durations.
+    /// Samples a duration (see [`Cx::draw`]). A backend without time, such as the model checker, returns the
+    /// span of all possible durations.
     fn draw(&mut self, _duration: &RandomDuration) -> Span {
         Span { min: 0, max: Distribution::LONGEST }
     }
@@ -433,7 +437,8 @@ pub trait Backend<P: Protocol> {
     fn durable(&self) -> bool;
     /// Returns the node's incarnation number (see [`Cx::boots`]).
     fn boots(&self) -> u32;
-    /// Returns `true` if [remarks](Cx::remark) are recorded.
+    /// Returns `true` if [remarks](Cx::remark), the routine events that only full traces contain, are
+    /// recorded.
     fn takes_remarks(&self) -> bool;
     /// Returns an opaque timestamp of the current step. A backend without time returns a constant.
     fn instant(&self) -> When {
@@ -447,7 +452,7 @@ pub struct Cx<'a, P: Protocol> {
     pub id: NodeId,
     now: Reading,
     clock_read: Cell<bool>,
-    /// Whether the backend records remarks.
+    /// Whether the backend records the routine events of `remark`.
     remarks: bool,
     /// If set, writes only increment this counter and are not reported to the backend.
     writes: Option<&'a Cell<u64>>,
@@ -519,10 +524,10 @@ impl<'a, P: Protocol> Cx<'a, P> {
     pub fn work(&mut self, timer: P::Timer, work: Work) {
         self.backend.emit(Effect::Work(timer, work));
     }
-    /// Subscribes to the crashes of `node`: [`on_down`](Protocol::on_down) is called `after` nanoseconds
-    /// after each crash. This is a perfect failure detector, which only a simulator can provide. If `node` is
-    /// already down, that is reported too. The subscription lasts until this node crashes or calls
-    /// [`unwatch`](Self::unwatch).
+    /// Subscribes to the crashes of `node`: [`on_down`](Protocol::on_down) is called for each crash, with a
+    /// delay of `after` nanoseconds. This is a perfect failure detector, which only a simulator can provide.
+    /// If `node` is already down, that is reported too. The subscription lasts until this node crashes or
+    /// calls [`unwatch`](Self::unwatch).
     pub fn watch(&mut self, node: NodeId, after: Time) {
         self.backend.emit(Effect::Watch(node, Some(after)));
     }
@@ -548,8 +553,8 @@ impl<'a, P: Protocol> Cx<'a, P> {
             _ => self.backend.choose(Choice::Chance(per_million)) == 1,
         }
     }
-    /// Returns a span with which to [arm](Self::arm) a timer for a random duration. The simulator returns one
-    /// sample, and the model checker a span of all durations.
+    /// Returns a span with which to [arm](Self::arm) a timer for a random duration. The simulator returns
+    /// exactly one sampled duration, and the model checker the span of all possible durations.
     pub fn draw(&mut self, duration: &RandomDuration) -> Span {
         self.backend.draw(duration)
     }
@@ -655,8 +660,8 @@ pub struct Part<P: Protocol, Q: Protocol> {
 }
 
 impl<P: Protocol, Q: Protocol> Part<P, Q> {
-    /// Returns the function that wraps the effects of `Q`. It has the same type at every call site, so it is
-    /// compiled only once.
+    /// Returns the function that wraps the effects of `Q`, and drops its messages and replies if `muted`. It
+    /// has the same type at every call site, so it is compiled only once.
     fn wrapping(&self, muted: bool) -> impl FnMut(Effect<Q>) -> Option<Effect<P>> {
         move |effect| match effect {
             Effect::Send(..) | Effect::Reply(..) if muted => None,

@@ -38,14 +38,16 @@ fn slot_of(key: Key) -> usize {
     (key as usize) & (MAX_PENDING - 1)
 }
 
-/// A bucket with at most this many keys is moved to the front without being split.
+/// A bucket with at most this many keys is moved to `Queue::front`, the sorted list of the smallest keys,
+/// without being split.
 const SMALL_BUCKET: usize = 24;
-/// A queue with at most this many keys keeps all of them in the front, which is cheaper than using buckets.
+/// A queue with at most this many keys keeps all of them in `Queue::front`, which is cheaper than using
+/// buckets.
 const SMALL_QUEUE: usize = 512;
-/// A key that belongs among this many first keys is inserted by linear search, which is faster there than
-/// binary search.
+/// A key whose position in the sorted front is at most this index is inserted by linear search, which is
+/// faster there than binary search.
 const LINEAR_SEARCH: usize = 32;
-/// The maximum size of the front. Beyond it, the keys are redistributed over the buckets.
+/// The maximum number of keys in `Queue::front`. Beyond it, the keys are redistributed over the buckets.
 const MAX_FRONT: usize = 1024;
 
 /// A priority queue of events, ordered by (time, sequence number).
@@ -255,8 +257,9 @@ impl<T> Queue<T> {
         self.filled |= 1 << bucket_index;
     }
 
-    /// Touches the events that are due soon in one loop, so that their cache misses overlap. An event may
-    /// extend into the cache line in which the next slab entry starts, so that entry is touched too.
+    /// Prefetches the events that are due soon by reading them in one loop, so that their cache misses
+    /// overlap. An event may extend into the cache line in which the next slab entry starts, so that entry is
+    /// read too.
     fn prefetch(&self, keys: &[Key]) {
         let near = |&key: &Key| self.slab[slot_of(key)..].iter().take(2).filter(|it| it.is_some()).count();
         std::hint::black_box(keys.iter().map(near).sum::<usize>());

@@ -26,13 +26,13 @@ pub enum Purpose {
     Disk = 4,
     /// The service times of a node's inputs.
     Service = 5,
-    /// The wander of a node's hardware clock.
+    /// The random walk of the drift of a node's hardware clock.
     Clock = 6,
     /// Faults that happen with some probability.
     Fault = 7,
     /// Arrivals and requests of a workload.
     Workload = 8,
-    /// The fault plans of a nemesis.
+    /// The random fault plans that a `Nemesis` generates.
     Nemesis = 9,
     /// The virtual-memory simulator: random replacement policies and reference strings.
     Memory = 10,

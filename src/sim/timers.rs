@@ -13,9 +13,9 @@ use super::protocol::Time;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Slot<T> {
     name: T,
-    /// The deadline as a value of the clock's counter, or `None` if the timer is not armed.
+    /// The deadline as a value of the node's monotonic clock counter, or `None` if the timer is not armed.
     due: Option<i64>,
-    /// The range of counter values from which the deadline was drawn.
+    /// The range of counter values from which the deadline was drawn, or the sentinel `WHEN_DONE`.
     span: (i64, i64),
     /// The deadline in world time at the clock's current rate. `Time::MAX` means never.
     at: Time,
@@ -52,7 +52,7 @@ impl<T: Ord + Serialize> Serialize for Slots<T> {
 
 impl<T: Ord> Slots<T> {
     fn find(&self, name: &T) -> Result<usize, usize> {
-        // Probe the last slot first: names often count up, and the newest is looked up most.
+        // Probe the last slot first: names are often increasing numbers, and the newest is looked up most.
         let (mut low, mut high) = (0, self.list.len());
         let mut at = high.saturating_sub(1);
         while low < high {
@@ -94,14 +94,16 @@ impl<T: Ord> Slots<T> {
 pub struct Timers<T> {
     slots: Slots<T>,
     idle: usize,
-    /// The number of idle slots above which a sweep runs.
+    /// A slot is idle while its timer is not armed. `sweep` drops idle slots when there are more than this
+    /// many.
     sweep_at: usize,
 }
 
-/// The `span` of a timer that fires when a task completes, regardless of the node's clock.
+/// Sentinel value of `Slot::span` for a timer that fires when a task completes, regardless of the node's
+/// clock.
 const WHEN_DONE: (i64, i64) = (i64::MIN, i64::MAX);
 
-/// The minimum number of idle slots for a sweep.
+/// The minimum number of idle (unarmed) slots at which `sweep` scans all slots.
 const SWEEP: usize = 16;
 
 impl<T> Default for Timers<T> {
@@ -169,7 +171,7 @@ impl<T: Ord + Clone> Timers<T> {
 
     /// Handles a timer entry that was popped from the event queue at `(at, number)`.
     pub fn on_entry_popped(&mut self, name: &T, at: Time, number: u64) -> Due {
-        // When names count up, the first slot is usually the next to expire.
+        // When names are increasing numbers, the first slot is usually the next to expire.
         let is_first = self.slots.list.front().is_some_and(|it| it.name == *name);
         let found = if is_first { self.slots.list.front_mut() } else { self.slots.get_mut(name) };
         let Some(slot) = found else { return Due::Stale };

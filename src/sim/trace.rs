@@ -44,7 +44,7 @@ pub enum RowKind {
     Write,
     /// A disk sync completed.
     Sync,
-    /// A protocol recorded a note. `id` is the associated number.
+    /// A protocol recorded a notable event with `Cx::note`. `id` is the associated number.
     Note,
     /// A node crashed.
     Crash,
@@ -54,7 +54,7 @@ pub enum RowKind {
     Resume,
     /// Any other fault or repair. The label gives its kind.
     Fault,
-    /// A protocol recorded a remark. `id` is the associated number.
+    /// A protocol recorded a routine event with `Cx::remark`. `id` is the associated number.
     Remark,
     /// A node was notified that `peer` has crashed.
     Notice,

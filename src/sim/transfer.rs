@@ -67,7 +67,7 @@ pub(super) enum Stage {
     Waits,
     /// The message is on its way to the receiver's interface.
     Reaches,
-    /// The message has been scheduled through all hops, and arrives with its last byte.
+    /// The message has passed or been queued at every hop, and is delivered when its last byte arrives.
     Whole,
 }
 
@@ -117,8 +117,8 @@ impl Transits {
         self.all[number as usize].expect("the transit number is in use")
     }
 
-    /// Marks the messages that `node` has not finished sending as torn, after a power loss. Returns their
-    /// receivers.
+    /// Marks the messages that `node` has not finished sending as torn (never delivered), after a power loss.
+    /// Returns their receivers.
     pub(super) fn tear(&mut self, node: NodeId, now: Time) -> Vec<NodeId> {
         let cut_short = self.all.iter_mut().flatten().filter(|it| it.from == node && it.left_at > now);
         let torn = cut_short.map(|it| {
@@ -128,8 +128,8 @@ impl Transits {
         torn.collect()
     }
 
-    /// Returns the time at which the last intact message that `node`'s interface is receiving will be
-    /// complete.
+    /// Returns the time at which `node`'s interface finishes receiving the messages queued there, ignoring
+    /// torn ones, or 0 if there are none.
     pub(super) fn received_until(&self, node: NodeId) -> Time {
         let coming = |it: &&Transit| it.to == node && it.stage == Stage::Whole && !it.torn;
         self.all.iter().flatten().filter(coming).map(|it| it.passing.last).max().unwrap_or(0)

@@ -19,7 +19,7 @@ pub struct Plan<P: Protocol> {
     /// The messages to send over the network at the start of the trial, as (from, to, message).
     #[serde(default = "Vec::new")]
     pub messages: Vec<(NodeId, NodeId, P::Msg)>,
-    /// The trial ends when a node records a new note with this label.
+    /// The trial ends when any node calls `Cx::note` with this label.
     pub until_note: String,
     /// The maximum duration of a trial, in nanoseconds.
     pub deadline: Time,

@@ -38,8 +38,8 @@ impl Exchange {
         (received - sent) + (answered - returned)
     }
 
-    /// Returns the round-trip delay: (T4 - T1) - (T3 - T2). It is negative only if a clock was set during the
-    /// exchange.
+    /// Returns the round-trip delay: (T4 - T1) - (T3 - T2). It can be negative if a clock was set during the
+    /// exchange, or if the two clocks run at different rates.
     pub fn delay(&self) -> i64 {
         let [sent, received, answered, returned] = self.wide();
         narrow((returned - sent) - (answered - received))

@@ -3,8 +3,8 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::{Error, Relation};
 
-/// An interval `earliest..=latest` that contains the true time, in nanoseconds. Two intervals are causally
-/// ordered only if they do not overlap.
+/// An interval `earliest..=latest` that contains the true time, in nanoseconds. The order of two events is
+/// known only if their intervals do not overlap.
 ///
 /// ```
 /// use distlab_components::clocks::{Interval, Relation};

@@ -6,7 +6,7 @@
 //! | ErrorBound | a node's clock error is within the bound that the node reports |
 //! | SlewRate | a clock is corrected no faster than the slew rate, except for steps above the threshold |
 //!
-//! Both assume sound hardware. A hardware clock that jumps, or drifts more than the protocol allows for,
+//! Both assume a correct hardware clock. One that jumps, or drifts more than the protocol allows for,
 //! violates ErrorBound, which is how such faults are detected.
 
 use distlab_data::{Deserialize, Serialize};

@@ -105,17 +105,17 @@ impl RecordedOutcome {
 pub enum Write {
     /// Stores the node's incarnation when it starts.
     Incarnation(u32),
-    /// Atomically replaces the records of one transaction. Boxed, because the largest write sets the size of
-    /// all protocols' effects.
+    /// Atomically replaces the records of one transaction. Boxed, because the largest write type of any
+    /// protocol determines the size of every effect.
     Record(Box<Record>),
 }
 
 /// An atomic update of the records and data of one transaction.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Record {
-    /// The transaction.
+    /// The transaction whose records are replaced.
     pub txn: Txn,
-    /// The new open record; `None` removes it.
+    /// The new entry in `Ledger::open`; `None` removes the entry.
     pub open: Option<Open>,
     /// The outcome, or `None` if the transaction is undecided.
     pub settled: Option<RecordedOutcome>,

@@ -38,8 +38,8 @@ impl Txn {
         (u64::from(self.client.0) << 48) | (self.seq & 0xffff_ffff_ffff)
     }
 
-    /// Formats the identifier for an invariant violation, in which the world replaces the client's id with
-    /// its name.
+    /// Formats the identifier for the message of an invariant violation. The client is written in its `Debug`
+    /// form, which the simulator replaces with the node's name.
     pub fn named(self) -> String {
         let text = self.to_string();
         format!("{:?}.{}", self.client, text.split_once('.').map_or("", |(_, rest)| rest))

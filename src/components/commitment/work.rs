@@ -19,26 +19,26 @@ pub type Values = BTreeMap<Key, Value>;
 pub enum Op {
     /// Reads a key.
     Get {
-        /// The key.
+        /// The key to read.
         key: Key,
     },
     /// Writes a key.
     Put {
-        /// The key.
+        /// The key to write.
         key: Key,
         /// The new value.
         value: Value,
     },
     /// Appends an item to the list stored at a key.
     Append {
-        /// The key.
+        /// The key that holds the list.
         key: Key,
-        /// The item.
+        /// The item to append.
         value: Value,
     },
     /// Adds to the integer stored at a key (0 if the key is missing). Returns the previous value.
     Add {
-        /// The key.
+        /// The key that holds the integer.
         key: Key,
         /// The amount to add; may be negative.
         by: i64,
@@ -55,7 +55,7 @@ pub enum Op {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Part {
-    /// The participant.
+    /// The participant that executes the operations.
     pub node: NodeId,
     /// The operations, in execution order.
     pub ops: Arc<[Op]>,
@@ -73,7 +73,7 @@ pub struct Staged {
 }
 
 impl Op {
-    /// Returns the key that the operation accesses.
+    /// Returns the key that the operation accesses, or `None` for `Refuse`.
     pub fn key(&self) -> Option<&Key> {
         match self {
             Self::Get { key } | Self::Put { key, .. } | Self::Append { key, .. } | Self::Add { key, .. } => {

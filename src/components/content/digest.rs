@@ -5,13 +5,13 @@
 //! `sum = b[0] / 256^n + ... + b[n-1] / 256`. This base lets one Montgomery reduction process eight bytes.
 //! The hash is not cryptographic, but it detects every burst error of up to seven bytes.
 
-/// The largest prime below 2^63 divided by the golden ratio.
+/// The modulus: the largest prime below 2^63 / phi, where phi is the golden ratio.
 const PRIME: u64 = 0x4f1b_bcdc_bfa5_3e09;
 /// -1 / `PRIME`, modulo 2^64.
 const FACTOR: u64 = 0xa60e_fd0c_5f28_4fc7;
 
-/// Entry `i` is the weight of a byte that is followed by 2^i more bytes, in Montgomery form (multiplied by
-/// 2^64).
+/// Entry `i` is 1 / 256^(2^i), the factor by which appending 2^i bytes multiplies a sum, in Montgomery form
+/// (multiplied by 2^64).
 const WEIGHTS: [u64; 64] = {
     let mut weights = [1 << 56; 64];
     let mut i = 1;
@@ -72,7 +72,7 @@ const SMALL: usize = 256;
 /// Number of independent sums per block, for instruction-level parallelism.
 const LANES: usize = 4;
 
-/// Returns the sum of a prefix whose sum is `before`, followed by one block.
+/// Appends one block to a byte string whose checksum is `before`, and returns the new checksum.
 #[inline]
 fn block<const SIZE: usize>(before: u64, bytes: &[u8; SIZE]) -> u64 {
     let (words, lane_words) = (bytes.as_chunks::<8>().0, SIZE / LANES / 8);

@@ -1,8 +1,8 @@
 //! Serialization of contents.
 //!
-//! A content is serialized as a list of runs, and a piece that several contents share is stored once. If the
-//! value is only being converted, for example to Python, each content is replaced by an index into a side
-//! table (`distlab_data::side_table`).
+//! A content is serialized as the list of its runs (the leaves of the rope), and a buffer that several
+//! contents share is stored once. If the value is only being converted, for example to Python, each content
+//! is replaced by an index into a side table (`distlab_data::side_table`).
 use std::sync::Arc;
 
 use distlab_data::side_table;
@@ -17,11 +17,11 @@ use super::{Content, MAX_LEN, PERIOD};
 /// The newtype name by which a serializer recognizes the side-table index of a content.
 pub const NAME: &str = "distlab::Content";
 
-/// The serialized form of a run.
+/// The serialized form of a run, which is one leaf of the rope.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Run", rename_all = "snake_case")]
 enum Saved {
-    /// A range of a shared piece.
+    /// A range of a shared buffer.
     Bytes {
         #[serde(with = "distlab_data::shared")]
         piece: Arc<Piece>,

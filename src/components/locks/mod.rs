@@ -6,11 +6,11 @@
 //! the optimistic alternative.
 //!
 //! - [`LockTable`] holds the locks of one server. Requests are granted in queue order, so none starves. An
-//!   upgrade from shared to exclusive goes to the front of the queue.
+//!   upgrade from shared to exclusive goes ahead of all requests that are not upgrades.
 //! - [`WaitGraph`] is the wait-for graph that a deadlock detector collects from all servers. It selects the
 //!   victims.
 //!
-//! Owners are ordered by age: the smaller owner is the older one.
+//! The owner of a lock is a transaction. Owners are ordered by age: the smaller owner is the older one.
 mod old_names;
 mod table;
 mod waits;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Ghost;
 
-/// Up to this many waiters, the wait-for graph has all pairs of a queue.
+/// For a queue of up to this many waiters, the wait-for graph has an edge for every (waiter, blocker) pair.
+/// Longer queues contribute only the edges that deadlock detection needs.
 const SHORT_QUEUE: usize = 8;
 
 /// The mode of a lock.
@@ -179,7 +180,8 @@ impl<T: Ord + Copy> Lock<T> {
         })
     }
 
-    /// Returns the first of [`pairs`](Self::pairs) whose blocker is `eligible` and `outranks` its waiter, in one pass.
+    /// Returns the first of [`pairs`](Self::pairs) for which `eligible(blocker)` and
+    /// `outranks(blocker, waiter)` hold. Takes one pass over the queue.
     fn first_pair(&self, eligible: impl Fn(&T) -> bool, outranks: impl Fn(T, T) -> bool) -> Option<(T, T)> {
         // The highest-ranking owner seen so far: in any mode, and in exclusive mode.
         let (mut any, mut exclusive): (Option<T>, Option<T>) = (None, None);
@@ -348,7 +350,7 @@ impl<T: Ord + Copy> LockTable<T> {
         self.locks.get(key).into_iter().flat_map(Lock::edges)
     }
 
-    /// Returns the owners for which an older one waits, with duplicates.
+    /// Returns the owners that block an older owner. The list may have duplicates.
     pub fn blocking_older(&self) -> Vec<T> {
         let mut found = Vec::new();
         for lock in self.contended() {

@@ -112,7 +112,7 @@ impl<'a, N: Copy + PartialEq> Voters<'a, N> {
 mod tests {
     use super::*;
 
-    /// The election result for a candidate that has its own vote and receives the listed votes.
+    /// Checks the election result for a candidate that has its own vote and receives the listed votes.
     #[test]
     fn elections_in_one_round() {
         let (y, n) = (true, false);
@@ -139,7 +139,7 @@ mod tests {
         }
     }
 
-    /// The commit index after a given number of followers have acknowledged entry 1.
+    /// Checks the commit index after a given number of followers have acknowledged entry 1.
     #[test]
     fn leader_commits_what_a_majority_has() {
         for (size, acks, want) in [
@@ -164,8 +164,7 @@ mod tests {
         assert_eq!(tally(&[], majority(0)), Tally::Lost);
     }
 
-    /// The commit index under simple and joint majorities. An index of 0 means no acknowledgment
-    /// yet.
+    /// Checks the commit index under simple and joint majorities. An index of 0 means no acknowledgment yet.
     #[test]
     fn joint_commit_index_needs_both_majorities() {
         type Case = (&'static [u8], &'static [u8], &'static [u64], Option<u64>);

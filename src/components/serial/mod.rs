@@ -64,7 +64,8 @@ pub struct Verdict {
 /// Maximum number of steps in the search for a smallest set of aborts.
 const MAX_STEPS: u64 = 2_000;
 
-/// Maximum number of nodes and edges that this search visits in total. Each step visits the whole graph.
+/// Maximum total number of vertices and edges that the search for a smallest set of aborts visits. Each step
+/// visits the whole graph.
 const MAX_VISITS: u64 = 400_000;
 
 impl Footprint {

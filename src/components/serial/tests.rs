@@ -114,8 +114,7 @@ fn every_policy_leaves_a_serializable_set() {
     assert!(none > 100 && fewer > 20, "the cases are varied: {none} {fewer}");
 }
 
-/// Timestamp validation aborts every transaction that the cycle test aborts, and some others needlessly (law
-/// L18, second half).
+/// Timestamp validation aborts every transaction that the cycle test aborts, and some others needlessly.
 #[test]
 fn timestamps_abort_a_superset_of_the_cycle_test() {
     let mut rng = Rng::stream(6, Purpose::Workload, 0, 0);
@@ -143,8 +142,7 @@ fn timestamps_abort_a_superset_of_the_cycle_test() {
     assert!(needed > 1_000 && unneeded > 1_000, "both occur: {needed} {unneeded}");
 }
 
-/// Two transactions that each access k of D items overlap with probability 1 - C(D-k,k)/C(D,k) (law L18,
-/// first half).
+/// Two transactions that each access k of D items overlap with probability 1 - C(D-k,k)/C(D,k).
 #[test]
 fn overlap_probability_matches_the_formula() {
     for (items, k) in [(10_u32, 1_u32), (10, 3), (50, 4), (100, 10), (8, 5)] {

@@ -2,7 +2,7 @@
 //! alone.
 //!
 //! Lecture notes, Theorem 6.1 and Example 6.3: "each transaction is assigned a unique timestamp (ID), which
-//! aids order agreement between TCs. The downside: unnecessary aborts."
+//! aids order agreement between TCs. The downside: unnecessary aborts." A TC is a transaction coordinator.
 use super::{Footprint, dependencies};
 
 /// The result of validating one server's part of a batch.

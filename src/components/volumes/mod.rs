@@ -1,7 +1,8 @@
 //! A model of replica placement and re-replication for many volumes on servers that fail.
 //!
 //! Follows van Renesse and Schneider, *Chain Replication for Supporting High Throughput and Availability*
-//! (2004), sections 5.2 to 5.4. Each volume has its own chain, and each server belongs to many chains.
+//! (2004), sections 5.2 to 5.4. A volume is a group of objects that are replicated together. Each volume has
+//! its own chain (its replicas, ordered from head to tail), and each server belongs to many chains.
 //! [`until_unavailable`] simulates the time until some volume becomes unavailable (figure 7 of the paper).
 //! [`throughput`](throughput()) simulates client throughput, also during server failures (figures 5 and 6).
 //!

@@ -60,8 +60,8 @@ struct Request {
 enum Event {
     /// The request arrives at its first server: the head for an update, the tail for a query.
     Arrive(Request),
-    /// The request arrives at the hop after a server. The times are those of its arrival and completion at
-    /// that server.
+    /// The request has been processed by the given server, and arrives at the next server of the chain or
+    /// back at the client. The two times are those of its arrival and its completion at the given server.
     Leave(Request, u32, Time, Time),
     Lose(u32),
     Remove(u32),
@@ -203,7 +203,8 @@ impl Run<'_> {
         }
     }
 
-    /// Sends the next request of a client, through a dispatcher.
+    /// Sends the next request of a client. It passes through a dispatcher, so it takes two message latencies
+    /// to reach a server.
     fn send_request(&mut self, now: Time, client: u32) {
         let sequence = self.sequences[client as usize] + 1;
         self.sequences[client as usize] = sequence;

@@ -2,10 +2,11 @@
 //! [`Deserialize`](macro@crate::Deserialize) derives.
 //!
 //! For each type, serde's own derive generates the code that matches names and detects missing or duplicate
-//! fields. For the thousand types of this project, that was more than half of the code that the compiler had
-//! to check. Our derive generates only a table of names and the few lines that build the value, and shares
-//! the rest through this module. When serializing, it also announces the struct's [field list](FIELD_LIST).
-//! The traits and the data model are serde's, so types that use either derive can be mixed.
+//! fields. For the roughly one thousand types of this project, that would be more than half of the code that
+//! the compiler has to check. Our derive generates only a table of names and the few lines that build the
+//! value, and shares the rest through this module. When serializing, it also announces the struct's
+//! [field list](FIELD_LIST). The traits and the data model are serde's, so types that use either derive can
+//! be mixed.
 //!
 //! ```
 //! use distlab_data::{Deserialize, Serialize};

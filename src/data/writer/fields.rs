@@ -1,4 +1,5 @@
-//! Serializes structs, as a shape number followed by the field values.
+//! Serializes a struct as the index of its shape (its list of field names) in the name table, followed by the
+//! field values.
 //!
 //! serde passes the field names one at a time, so the writer collects them and fills in the shape number at
 //! the end. A derived struct first announces its [field list](crate::derived::FIELD_LIST). Once that list is

@@ -28,12 +28,13 @@ pub struct Writer<'p> {
     body: Vec<u8>,
     /// The selected parts of the next value.
     parts: &'p Selection,
-    /// The names of the types whose values are marked, or `None` when writing a file.
+    /// The names of the types whose values get a `MARK` tag, so that a reader can recognize them (for example
+    /// node IDs), or `None` when writing a file.
     marks: Option<&'static [&'static str]>,
     human_readable: bool,
     /// The addresses of the shared values written so far. The index is the value's number.
     shared: IndexSet<usize, FxBuildHasher>,
-    /// The number of the most recent shared value.
+    /// The number of the shared value that was last written or referenced.
     last_shared: usize,
     /// The stack of open lists, tuples and maps whose items are counted, outermost first.
     lists: Vec<List<'p>>,
@@ -67,7 +68,8 @@ pub struct Scratch {
 
 impl Scratch {
     /// Serializes the selected `parts` of `value` in its human-readable representation, and returns the
-    /// tokens. Values of the types named in `marks` are preceded by a mark.
+    /// tokens. Each value of a type named in `marks` is preceded by a `Token::Marked` with the index of that
+    /// name.
     ///
     /// # Errors
     /// Fails if the value's `Serialize` implementation fails.
@@ -80,8 +82,8 @@ impl Scratch {
         self.write_tokens(&|writer| value.serialize(writer), parts, marks, true)
     }
 
-    /// Serializes `value` in the representation used for files, and returns the tokens. Values of the types
-    /// named in `marks` are preceded by a mark.
+    /// Serializes `value` in the representation used for files, and returns the tokens. Each value of a type
+    /// named in `marks` is preceded by a `Token::Marked` with the index of that name.
     ///
     /// # Errors
     /// Fails if the value's `Serialize` implementation fails.
@@ -274,7 +276,8 @@ impl<'p> Writer<'p> {
         Ok(self.parts.is_whole() || self.enter(self.parts, name))
     }
 
-    /// Starts a newtype variant of the enum `of`. Returns `true` if its content is selected.
+    /// Starts a newtype variant of the enum `of`. If that enum is a marked type, writes the mark instead of
+    /// the variant's name. Returns `true` if the content must be written.
     #[inline(never)]
     fn enter_newtype_variant(&mut self, of: &str, name: &'static str) -> Result<bool, Error> {
         Ok(self.marks.is_some() && self.mark(of) || self.enter_variant(name)?)

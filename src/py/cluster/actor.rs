@@ -1,8 +1,8 @@
 //! The node type of worlds created from Python: a built-in node (`Ours`), a node written in Python
 //! (`Theirs`), or a snapshot recorder that wraps either.
 //!
-//! Built-in and Python nodes can exchange messages. A Python node receives and sends built-in messages in the
-//! form that the bridge uses, such as `{"raft": {"request_vote": {...}}}`.
+//! Built-in and Python nodes can exchange messages. A Python node receives and sends built-in messages as
+//! nested dicts, such as `{"raft": {"request_vote": {...}}}`.
 use distlab_data::{Deserialize, Serialize};
 use distlab_protocols::snapshot::{self, Snapshot};
 use distlab_protocols::{AnyCall, AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyReply, AnyTimer, AnyWrite};
@@ -48,8 +48,8 @@ either! { /** A response. */ Reply { /** The request does not belong to the node
 either! { /** A disk. */ #[derive(Default)] Disk { /** Not yet initialized. */ #[default] Blank, } AnyDisk, Whole<Plain> }
 either! { /** A write to a disk. */ Write {} AnyWrite, Plain }
 
-/// Wraps an effect of a built-in node as an effect of an [`Actor`]. As in the union of built-in protocols,
-/// this is a plain function and not a `Part`.
+/// Wraps an effect of a built-in node as an effect of an [`Actor`]. As in `AnyNode`, this is a plain function
+/// and not a `Part` with function pointers.
 #[inline]
 fn builtin(effect: Effect<AnyNode>) -> Option<Effect<Actor>> {
     Some(effect.map(Msg::Ours, Timer::Ours, Reply::Ours, Write::Ours))
@@ -75,8 +75,8 @@ const PYTHON: Part<Actor, PyNode> = Part {
     write: Write::Theirs,
 };
 
-/// Embeds the snapshot recorder. Plain application messages are unwrapped, so they look the same as without
-/// snapshots.
+/// Maps the snapshot recorder's messages, timers, replies and writes to those of an `Actor`. Plain
+/// application messages are unwrapped, so they look the same as without snapshots.
 const SNAPSHOT: Part<Actor, Snapshot<Actor>> = Part {
     msg: Msg::from,
     timer: |timer| timer,

@@ -21,7 +21,8 @@ pub struct HandlerEnv {
     /// The single context object that is passed to every handler. It forwards to the `Cx` of the running
     /// handler.
     pub context: Py<Context>,
-    /// The user's functions that falsify messages, indexed by the number in `LieKind::Own`.
+    /// The user's functions that falsify messages (Byzantine faults), indexed by the number in
+    /// `LieKind::Own`.
     pub lies: Vec<Py<PyAny>>,
 }
 
@@ -161,9 +162,9 @@ impl Context {
         with_cx(|cx| cx.disarm(name))
     }
 
-    /// Subscribe to the crashes of ``node`` (a perfect failure detector): ``on_down`` is called ``after``
-    /// each crash, and also if ``node`` is already down. The subscription lasts until this node crashes or
-    /// calls ``unwatch``.
+    /// Subscribe to the crashes of ``node`` (a perfect failure detector): ``on_down`` is called with the
+    /// delay ``after`` following each crash, and also if ``node`` is already down. The subscription lasts
+    /// until this node crashes or calls ``unwatch``.
     #[pyo3(signature = (node, after = None))]
     fn watch(&self, node: &Bound<'_, PyAny>, after: Option<&Bound<'_, PyAny>>) -> PyResult<()> {
         let after = after.map_or(Ok(0), |it| duration::nanoseconds(it, "after"))?;
@@ -217,8 +218,9 @@ impl Context {
         with_cx(|cx| cx.durable())
     }
 
-    /// Respond to an operation once all earlier writes are durable. ``outcome`` says whether it took effect:
-    /// ``"ok"``, ``"fail"``, or ``"info"`` if that is unknown.
+    /// Respond to an operation once all earlier writes are durable, or immediately if ``at_once`` is true.
+    /// ``outcome`` says whether the operation took effect: ``"ok"``, ``"fail"``, or ``"info"`` if that is
+    /// unknown.
     #[pyo3(signature = (op, value = None, *, outcome = "ok", at_once = false))]
     fn reply(&self, op: u64, value: Option<&Bound<'_, PyAny>>, outcome: &str, at_once: bool) -> PyResult<()> {
         let outcome = match outcome {

@@ -5,8 +5,8 @@
 //! must not change the state. This is checked by encoding the state before and after each query, which takes
 //! time proportional to its size.
 //!
-//! A class whose method names belong to the user, such as an RPC service, defines `__apply__(command)`
-//! instead of those four methods. Its state is always its attributes.
+//! A class whose method names are all chosen by the user, such as an RPC service, defines
+//! `__apply__(command)` instead of those four methods. Its state is always its attributes.
 use std::sync::{Arc, OnceLock};
 
 use distlab_components::store::custom::{Behavior, Factory, NewMachine};
@@ -171,8 +171,9 @@ fn make(kind: &str, state: Option<&[u8]>) -> NewMachine {
     .map(|it| Arc::new(it) as Arc<dyn Behavior>)
 }
 
-/// The state machine classes by kind name. Classes with the same name, which a notebook creates when a cell
-/// is run again, get a numeric suffix.
+/// The state machine classes by kind name, which identifies a class in saved state. The kind name is the
+/// class's name, with a suffix such as `#2` for later classes of the same name, which a notebook creates when
+/// a cell is run again.
 static KINDS: Mutex<Vec<(String, Arc<Class>)>> = Mutex::new(Vec::new());
 
 /// Returns the class of `kind`. For a kind from another process, falls back to the class with the same name.

@@ -181,7 +181,8 @@ impl PyNode {
         Self::of(object, handlers)
     }
 
-    /// Calls the method `handler`. `args` builds its arguments, of which the context is the first.
+    /// Calls the method `handler`. `args` builds its arguments, of which the context is the first. An
+    /// exception is stored and raised at the end of the event.
     fn call_handler(
         &self,
         cx: &mut Cx<'_, Self>,
@@ -211,7 +212,8 @@ impl PyNode {
         called.unwrap_or_else(|error| fault::store(Some(node), error));
     }
 
-    /// Defers an error for an input that the class has no handler for.
+    /// Stores a `HandlerError`, to be raised at the end of the event, for an input that the class has no
+    /// handler for.
     fn missing_handler(&self, cx: &Cx<'_, Self>, what: &str, handler: &str) {
         let error = Python::attach(|py| {
             let class = self.object.bind(py).get_type().name().map(|it| it.to_string()).unwrap_or_default();

@@ -55,7 +55,8 @@ impl PyFaultRun {
     }
 }
 
-/// Returns, for each fault of a plan, its index and the index of its repair.
+/// Pairs each fault of a plan with the entry that undoes it, such as a crash with its restart. Returns the
+/// two indices, of which the second is `None` if the fault is never undone.
 #[pyfunction]
 pub fn paired_faults(
     py: Python<'_>,

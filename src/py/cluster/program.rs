@@ -11,10 +11,10 @@ use pyo3::exceptions::PyStopIteration;
 use pyo3::intern;
 use pyo3::prelude::*;
 
-/// The number of identical rounds of requests after which a program is considered to be spinning on another
+/// The number of identical loop iterations after which a program is considered to be busy-waiting for another
 /// machine.
 const SPIN_ROUNDS: u32 = 100_000;
-/// The same threshold for a loop that has already been paused for spinning.
+/// The lower threshold that applies to a loop that has already been paused for busy-waiting.
 const REPEATED_SPIN_ROUNDS: u32 = 1_000;
 /// The maximum backoff of a spinning program, in nanoseconds.
 const MAX_BACKOFF: Time = 50_000_000;
@@ -31,7 +31,8 @@ pub struct Request {
     at: u64,
     /// For the write of an integer, the value to write.
     number: i64,
-    /// For an array access, the array's bytes. `answer` is the object to send back after a read.
+    /// For an array access, the array's bytes. The next field, `answer`, is the object to send to the
+    /// generator after such a read.
     bytes: Option<Py<PyArray1<u8>>>,
     answer: Option<Py<PyAny>>,
     /// Whether the request has been yielded.
@@ -81,13 +82,14 @@ struct Generator {
 #[derive(Default)]
 struct SpinDetector {
     steps: u64,
-    /// The remembered request. `ago` counts the steps since it occurred, and it is replaced after `window`
-    /// steps.
+    /// The remembered request, as `(kind, address, value)`. `ago` counts the steps since it occurred, and it
+    /// is replaced after `window` steps.
     mark: Option<(u8, u64, i64)>,
     ago: u64,
     window: u64,
-    /// The hash sum and the bitmask of kinds of the requests in the current round. `before` is the same for
-    /// the previous round, and `waited_for` for the round that last caused a pause.
+    /// A summary of the current round (the requests between two occurrences of `mark`): the sum of their
+    /// hashes and a bitmask of their kinds. `before` is the same for the previous round, and `waited_for` for
+    /// the round that last caused a pause.
     now: (u64, u8),
     before: (u64, u8),
     waited_for: (u64, u8),
@@ -227,7 +229,8 @@ impl Generator {
 }
 
 /// Executes a request on the local memory and returns the result, or `Err` with the action that the node must
-/// take first.
+/// take first. The kinds are 0 and 1 (read and write an integer), 2 and 3 (read and write an array), 4
+/// (lock), 5 (unlock), 6 (barrier) and 7 (work).
 fn serve(py: Python<'_>, request: &Request, memory: &mut dyn Shared) -> PyResult<Result<Py<PyAny>, Next>> {
     let (at, none) = (request.at, || Ok(py.None()));
     let fault = |len: usize, write| Ok(Err(Next::Fault { at, len: len as u64, write }));

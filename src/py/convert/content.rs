@@ -42,7 +42,8 @@ pub fn read(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<Content> {
     Ok(value.py().detach(|| Content::new(bytes)))
 }
 
-/// Converts `value` to a content, stores it in the side table, and returns its index.
+/// Converts `value` to a content, stores it in the side table, and returns its index, or `u64::MAX` if no
+/// side table is active.
 pub(super) fn store(value: &Bound<'_, PyAny>) -> PyResult<u64> {
     let content = read(value, "content")?;
     Ok(side_table::put(|| Arc::new(content)).unwrap_or(u64::MAX))

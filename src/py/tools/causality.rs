@@ -50,8 +50,8 @@ impl PyCausality {
         py.detach(|| Causality::new(&columns, nodes, budget_bytes)).map(Self).map_err(raise)
     }
 
-    /// Returns three columns: each row's node, its index on that node, and for a delivery the row of its
-    /// send.
+    /// Returns three columns: each row's node, its index on that node, and for a delivery the row of its send
+    /// (`u32::MAX` for other rows).
     fn events<'py>(&self, py: Python<'py>) -> (Column<'py>, Column<'py>, Column<'py>) {
         let layout = self.0.layout();
         let sends = (0..layout.rows()).map(|row| layout.send_of(row).map_or(u32::MAX, |send| send as u32));
@@ -153,8 +153,9 @@ fn rows(py: Python<'_>, rows: Vec<usize>) -> Bound<'_, PyArray1<i64>> {
     PyArray1::from_iter(py, rows.into_iter().map(|row| row as i64))
 }
 
-/// Converts a cut into three lists of row pairs: messages delivered inside but sent outside, events inside
-/// with an earlier event of their node outside, and messages in flight.
+/// Converts a cut into three lists of row pairs: (send, delivery) of messages delivered inside the cut but
+/// sent outside; (missing, present) for events inside whose node has an earlier event outside; and messages
+/// in flight.
 fn cut(py: Python<'_>, cut: Cut) -> PyResult<Bound<'_, PyTuple>> {
     let messages: Pairs = cut
         .gaps

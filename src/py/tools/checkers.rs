@@ -17,7 +17,7 @@ pub(crate) fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(misordered_commits, m)?)
 }
 
-/// Runs a checker without the interpreter lock, with a default budget. Ctrl+C cancels it.
+/// Runs a checker with the GIL released and a default budget. Ctrl-C cancels it.
 pub(crate) fn interruptible<T: Send>(
     py: Python<'_>,
     check: impl FnOnce(&Budget<'_>) -> T + Send,
@@ -35,15 +35,15 @@ pub(crate) fn out_of_memory(task: &str) -> PyErr {
     ))
 }
 
-/// The columns `at`, `size` and `kind` of a machine's access log, and its numbers of earlier epochs and
-/// barriers.
+/// One machine's access log: the columns `at` (address), `size` and `kind`, followed by the numbers of epochs
+/// and barriers that precede the log.
 type LogColumns<'py> =
     (PyReadonlyArray1<'py, u64>, PyReadonlyArray1<'py, u32>, PyReadonlyArray1<'py, u32>, u32, u32);
 
 /// A race: the index of the variable, and for both accesses the index of the machine and "read" or "write".
 type RaceRow = (usize, [(usize, &'static str); 2]);
 
-/// Returns the data races in the logs of machines.
+/// Returns the data races in the access logs of the machines of a distributed shared memory.
 #[pyfunction]
 fn find_races(py: Python<'_>, logs: Vec<LogColumns<'_>>, variables: Vec<u64>) -> PyResult<Vec<RaceRow>> {
     let logs = logs.iter().map(log).collect::<PyResult<Vec<_>>>()?;
@@ -81,10 +81,11 @@ fn log((at, size, kind, earlier_epochs, earlier_barriers): &LogColumns<'_>) -> P
     Ok(Log { events, earlier_epochs: *earlier_epochs, earlier_barriers: *earlier_barriers })
 }
 
-/// A read: its path, its invocation time, and the handle and version of each chunk.
+/// A file read: its path, its invocation time, and the handle and version of each chunk.
 type ReadRow = (String, f64, Vec<(u64, u64)>);
 
-/// Returns the indices of the stale reads. `files` is called with a list of paths if their chunks are needed.
+/// Returns the indices of the file reads that saw a stale chunk. `files` is called with a list of paths if
+/// their chunks are needed.
 #[pyfunction]
 fn stale_chunk_reads(
     versions: Vec<(u64, u64, f64)>,

@@ -14,7 +14,8 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(quorum_trials, m)?)
 }
 
-/// The distributions of W, A, R and S.
+/// The four delay distributions of the WARS model: write request, write acknowledgement, read request and
+/// read response.
 type WarsDelays<'py> = [Bound<'py, PyAny>; 4];
 
 /// The columns of `Trials`, in nanoseconds: the time until a read is fresh, the write latency and the read

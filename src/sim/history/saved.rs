@@ -23,7 +23,7 @@ pub struct History<P: Protocol> {
 #[derive(Default, Serialize, Deserialize)]
 struct Numbers {
     node: Vec<NodeId>,
-    /// The workload index plus one, so that `NO_LOAD` becomes 0.
+    /// The workload index plus one, wrapping, so that the sentinel `NO_LOAD` (`u32::MAX`) becomes 0.
     load: Vec<u32>,
     /// The invocation time, relative to the previous invocation.
     called_at: Vec<u64>,

@@ -1,8 +1,8 @@
 //! Double-ended iterators over sorted maps and sets.
 use super::runs::{IntoItems, Items, ItemsMut};
 
-/// Iterates over the end of one run, some whole runs, and the start of another. Equivalent to `flatten`, but
-/// compiles to less code.
+/// Iterates over a range of a chunked list: the end of one chunk (run), some whole chunks, and the start of
+/// another. Equivalent to `flatten`, but compiles to less code.
 #[derive(Clone, Debug)]
 pub(super) struct Flat<I, R> {
     front: I,

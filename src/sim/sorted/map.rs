@@ -26,7 +26,8 @@ pub struct Position(At);
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Hint(u32);
 
-/// The number of hint bits that hold the index within a run.
+/// The number of low bits of a `Hint` that hold the index within a chunk (run). The other bits hold the index
+/// of the chunk.
 const INDEX_BITS: u32 = 9;
 
 impl From<Position> for Hint {
@@ -145,7 +146,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         K: Borrow<Q>,
     {
         if matches!(&self.0, Runs::One(run) if run.is_empty()) {
-            return Err(At::default()); // many maps stay empty in runs without faults
+            return Err(At::default()); // many maps stay empty in simulations without faults
         }
         self.0.search(|it| it.0.borrow().cmp(key))
     }
@@ -320,7 +321,7 @@ impl<'a, K, V> IntoIterator for &'a mut SortedMap<K, V> {
     }
 }
 
-// Equality, ordering and hashing do not depend on how the entries are split into runs.
+// Equality, ordering and hashing do not depend on how the entries are split into chunks.
 impl<K: PartialEq, V: PartialEq> PartialEq for SortedMap<K, V> {
     #[inline(never)]
     fn eq(&self, other: &Self) -> bool {

@@ -1,5 +1,5 @@
-//! Sorted maps and sets for node state, implemented as sorted vectors that are split into runs when they
-//! grow.
+//! Sorted maps and sets for node state, implemented as sorted vectors that are split into chunks of bounded
+//! length (*runs*) when they grow.
 //!
 //! They exist to reduce build time: a map is compiled separately for each of about two hundred entry types,
 //! and [`BTreeMap`](std::collections::BTreeMap) made up nearly a fifth of the native code.

@@ -1,4 +1,5 @@
-//! A list stored in runs of bounded length, so that an insertion or removal moves only the rest of one run.
+//! A list stored in chunks of bounded length, called *runs*, so that an insertion or removal moves only the
+//! rest of one run.
 use std::cmp::Ordering;
 use std::{mem, slice, vec};
 

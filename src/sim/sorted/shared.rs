@@ -27,7 +27,8 @@ pub struct SharedMap<K, V> {
 
 #[derive(Clone)]
 struct Chunk<K, V> {
-    /// All keys of earlier chunks are less than this key. Unused in the first chunk.
+    /// A lower bound of the keys in this chunk. All keys of earlier chunks are less than it. Unused in the
+    /// first chunk.
     bound: K,
     entries: Arc<Vec<(K, V)>>,
 }
@@ -54,21 +55,24 @@ impl<K, V> SharedMap<K, V> {
         self.iter_from(|_| false)
     }
 
-    /// Iterates in key order, starting after the keys for which `is_before` is true. Those must be the lowest keys.
+    /// Iterates in key order, skipping the keys for which `is_before` is true. Those must be a prefix of the
+    /// keys.
     fn iter_from(&self, is_before: impl Fn(&K) -> bool) -> impl Iterator<Item = (&K, &V)> {
         let chunks = &self.chunks[self.chunk_after(&is_before)..];
         let skipped = chunks.first().map_or(0, |it| it.entries.partition_point(|it| is_before(&it.0)));
         chunks.iter().flat_map(|it| it.entries.iter()).skip(skipped).map(|(key, value)| (key, value))
     }
 
-    /// Returns the index of the last chunk whose bound `is_before`, or 0.
+    /// Returns the index of the last chunk for whose `bound` the predicate `is_before` is true, or 0 if there
+    /// is none.
     fn chunk_after(&self, is_before: impl Fn(&K) -> bool) -> usize {
         self.chunks.get(1..).map_or(0, |later| later.partition_point(|it| is_before(&it.bound)))
     }
 }
 
 impl<K: Ord, V> SharedMap<K, V> {
-    /// Returns the chunk of a key, and the index that the key has (`Ok`) or would have (`Err`) in it.
+    /// Returns the index of the chunk for a key, and the index that the key has (`Ok`) or would have (`Err`)
+    /// in that chunk.
     #[inline]
     fn search(&self, key: &K) -> (usize, Result<usize, usize>) {
         let chunk = self.chunk_after(|it| it <= key);

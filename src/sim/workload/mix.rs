@@ -86,7 +86,7 @@ impl Ycsb {
 }
 
 impl Mix {
-    /// Returns a mix of reads, with the given probability, and updates.
+    /// Returns a mix in which a request is a read with the given probability, and an update otherwise.
     pub fn reads(probability: f64) -> Self {
         Self { read: probability, update: 1.0 - probability, ..Self::default() }
     }

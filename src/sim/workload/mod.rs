@@ -288,7 +288,8 @@ impl Generator {
         self.admit(Arrival { at, client })
     }
 
-    /// Returns `true` if this is a closed loop of `client` that has begun and has more to request.
+    /// Returns `true` if this workload is a closed loop that includes `client`, has started, and has not
+    /// reached its end time or operation limit.
     pub(crate) fn waits_for_replies(&self, client: NodeId, now: Time) -> bool {
         let Workload { clients, from, until, limit, .. } = &self.workload;
         let has_more =

@@ -277,7 +277,8 @@ impl<P: Protocol> World<P> {
         (0..self.nodes.len() as u32).for_each(|id| body(self, NodeId(id)));
     }
 
-    /// Takes one step of a clock's random walk, and schedules the next.
+    /// Takes one step of the random walk of a clock's drift, and schedules the next. Does nothing if the walk
+    /// numbered `turn` has been replaced.
     pub(super) fn wander(&mut self, id: NodeId, turn: u32) {
         let machine = &mut self.nodes[id.index()].machine;
         if machine.wander.turn != turn {

@@ -344,7 +344,8 @@ impl<P: Protocol> World<P> {
         self.core.queue.in_order().into_iter().find(|(_, _, event)| !is_quiet(event)).map(|(_, id, _)| id)
     }
 
-    /// Like [`settle`](Self::settle), when the caller has already delivered `events` of the `max_events`.
+    /// Like [`settle`](Self::settle), but continues a count: `events` of the `max_events` have already been
+    /// delivered.
     #[doc(hidden)]
     pub fn settle_from(&mut self, mut events: u64, max_events: u64) -> Result<u64, Error> {
         loop {

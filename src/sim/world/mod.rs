@@ -130,7 +130,7 @@ enum Event<P: Protocol> {
         #[serde(default)]
         lasted: Time,
     },
-    /// A message in transit reaches its next hop.
+    /// A message reaches its next bandwidth-limited hop. `transit` is its index in `Core::transits`.
     Transit { from: NodeId, to: NodeId, msg: P::Msg, transit: u32 },
     /// A node's message to itself arrives.
     Loopback { node: NodeId, incarnation: u32, msg: P::Msg },
@@ -139,7 +139,7 @@ enum Event<P: Protocol> {
     Served { node: NodeId, incarnation: u32, input: Box<Input<P>> },
     /// A timer may be due, unless it was postponed or cancelled.
     Timer { node: NodeId, timer: P::Timer },
-    /// A sync completes.
+    /// A disk sync completes. It is ignored if the node has lost power since, which `boot` detects.
     Sync { node: NodeId, boot: u32 },
     /// A node starts for the first time.
     Start { node: NodeId },
@@ -149,7 +149,8 @@ enum Event<P: Protocol> {
     Fault(Box<Fault>),
     /// A workload issues its next request.
     Next { load: u32, client: NodeId },
-    /// A wandering clock changes its drift.
+    /// A clock's drift takes the next step of its random walk, unless the walk numbered `turn` has been
+    /// replaced.
     Wander { node: NodeId, turn: u32 },
     /// `node` is notified that incarnation `life` of the node `of` has crashed.
     Notice { node: NodeId, incarnation: u32, of: NodeId, life: u32 },
@@ -184,7 +185,8 @@ struct Core<P: Protocol> {
     lasted: Time,
     #[serde(default)]
     watchers: Watchers,
-    /// Operations of closed loops that were open when their node restarted. Their clients no longer wait for them.
+    /// Operations of closed-loop workloads that were pending when their node restarted. Their clients no
+    /// longer wait for them.
     #[serde(default)]
     abandoned: SortedSet<OpId>,
 }
@@ -207,7 +209,7 @@ pub struct World<P: Protocol> {
     last_node: Option<NodeId>,
     /// The number of events handled since time last advanced.
     at_this_instant: u64,
-    /// The faults that were injected by role and are not yet repaired.
+    /// The faults that were aimed at a role, such as the leader, and are not yet repaired.
     #[serde(default = "Vec::new")]
     struck: Vec<roles::RoleFault>,
 }

@@ -198,7 +198,8 @@ impl<P: Protocol> Port<'_, P> {
 }
 
 impl<P: Protocol> Core<P> {
-    /// Sends a message, after applying the sender's omission and Byzantine faults.
+    /// Sends a message, after applying the sender's omission and Byzantine faults. `left` gives the times at
+    /// which its first and last byte leave the sender, and `count` is the number of nodes.
     pub(super) fn transmit(
         &mut self,
         from: NodeId,

@@ -10,7 +10,7 @@ use crate::protocol::{NodeId, Protocol};
 use crate::trace::{NO_NODE, RowKind};
 use crate::value::Value;
 
-/// A fault that was injected by role and is not yet repaired.
+/// A fault that was aimed at a role and is not yet repaired.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct RoleFault {
     /// The repair as it appears in the plan, addressed to the role.

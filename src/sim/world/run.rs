@@ -53,8 +53,8 @@ impl<P: Protocol> World<P> {
         self.run_while(deadline, max_events, events, |_| true)
     }
 
-    /// Like [`run_some`](Self::run_some), but also calls `proceed` after each event, and stops when it
-    /// returns `false`.
+    /// Like [`run_some`](Self::run_some), but also calls `proceed` after each event, and stops when that
+    /// returns `false`. Returns `true` if it stopped for this reason or after `max_events` events.
     ///
     /// # Errors
     /// See [`step`](Self::step).
@@ -238,8 +238,8 @@ impl<P: Protocol> World<P> {
         self.serve(node, Input::Call(op, call), 0)
     }
 
-    /// Calls the handler for `input`, unless the node is down or paused. Every handler call goes through this
-    /// function.
+    /// Calls the handler for `input`. The input is dropped if the node is down, and queued if it is paused.
+    /// Every call of an input handler goes through this function.
     pub(super) fn dispatch(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
         let count = self.nodes.len() as u32;
         let node = &mut self.nodes[id.index()];

@@ -23,7 +23,8 @@ pub struct Service {
 }
 
 impl Service {
-    /// Returns the specificity of the rule if it matches, where a node outranks a kind, and `None` otherwise.
+    /// Returns `None` if the rule does not match. Otherwise returns its specificity: 2 points if it names a
+    /// node, plus 1 if it names a kind.
     fn specificity(&self, node: NodeId, kind: &str) -> Option<u8> {
         let matches = self.node.is_none_or(|it| it == node) && self.kind.as_ref().is_none_or(|it| it == kind);
         matches.then(|| u8::from(self.node.is_some()) * 2 + u8::from(self.kind.is_some()))

@@ -49,7 +49,8 @@ pub struct NodeSnapshot<P: Protocol> {
     /// The number of leading `unsynced` writes that the sync in progress covers, or 0 if there is no such
     /// sync.
     pub syncing: u32,
-    /// The held messages and replies in order, each with the number of `unsynced` writes that it waits for.
+    /// The messages and replies that are held back until a sync, in order, each with the number of `unsynced`
+    /// writes that it waits for.
     pub held: Vec<(u32, HeldOutput<P>)>,
     /// Whether writes are durable as soon as they are made.
     pub instant_disk: bool,

@@ -75,7 +75,7 @@ impl<P: Protocol> Core<P> {
             && sender == transit.from
             && self.links.network.interface.is_none()
         {
-            // A crash of the sender can no longer tear the message, so it needs no transit record.
+            // A crash of the sender can no longer cut the transfer short, so it needs no transit record.
             let arrive =
                 Event::Arrive { from: sender, to: transit.to, msg, lasted: transit.passing.duration() };
             return self.queue.push_numbered(last.max(self.now), number, arrive);
@@ -87,8 +87,8 @@ impl<P: Protocol> Core<P> {
 }
 
 impl<P: Protocol> World<P> {
-    /// Handles a message that has reached its next hop. Returns `true` if it was delivered or torn, and
-    /// `false` otherwise.
+    /// Handles a message that has reached its next hop. Returns `true` if it reached its receiver or was lost
+    /// because its sender lost power, and `false` if it has further hops to pass or was dropped on the link.
     pub(super) fn in_transit(
         &mut self,
         number: u64,

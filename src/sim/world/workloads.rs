@@ -41,8 +41,8 @@ impl<P: Protocol> World<P> {
         self.core.loads.iter().map(Generator::workload)
     }
 
-    /// Resumes the closed loops of a restarting node. The operation that each loop was waiting for gets no
-    /// response, so its outcome is unknown.
+    /// Resumes the closed-loop workloads of a restarting client. The operation that each was waiting for is
+    /// abandoned: the client sends its next request without waiting for a response.
     pub(super) fn resume_closed_loops(&mut self, client: NodeId) {
         let core = &mut self.core;
         let is_active = |load: &u32| core.loads[*load as usize].waits_for_replies(client, core.now);

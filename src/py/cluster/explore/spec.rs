@@ -25,7 +25,7 @@ struct Components {
     initial: Vec<Py<PyAny>>,
     /// The function `actions(state)`, which yields pairs of an action name and a successor state.
     actions: Py<PyAny>,
-    /// The properties as (name, claim, predicate).
+    /// The properties as (name, claim, predicate), where the claim is `always`, `sometimes` or `eventually`.
     properties: Vec<(String, String, Py<PyAny>)>,
     /// The function `representative(state)` for symmetry reduction, if there is one.
     representative: Option<Py<PyAny>>,

@@ -48,7 +48,7 @@ fn with<R>(body: impl FnOnce(Current<'_>) -> PyResult<R>) -> PyResult<R> {
     CURRENT.with(body)
 }
 
-/// A state of a cluster during model checking. Valid only while the property that received it runs.
+/// A state of a cluster during model checking. Valid only while the predicate that received it runs.
 #[pyclass(frozen, module = "distlab", name = "View")]
 pub struct PyView;
 

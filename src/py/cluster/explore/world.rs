@@ -172,8 +172,8 @@ pub fn explore<'py>(
     let inner = world.inner()?;
     let setup = read(&inner, setup)?;
     if inner.calls_out && !setup.symmetry.is_empty() {
-        // Python nodes hold node names as plain strings, which a permutation cannot find, so distinct states
-        // would be merged.
+        // Python nodes hold node names as plain strings, which symmetry reduction cannot permute, so it would
+        // merge distinct states.
         let why = "symmetry: nodes written in Python may refer to others by name; explore without it";
         return Err(UnexplorableError::new_err(why));
     }
@@ -246,7 +246,7 @@ fn read(inner: &Inner, given: &Bound<'_, PyDict>) -> PyResult<Setup<Actor>> {
     })
 }
 
-/// Parses the calls for each node, in that node's protocol.
+/// Parses pairs of a node name and its client requests. Each request is parsed in that node's protocol.
 pub fn read_calls(inner: &Inner, calls: &Object<'_>) -> PyResult<Vec<(NodeId, Vec<Call>)>> {
     let mut read = Vec::new();
     for pair in calls.try_iter()? {

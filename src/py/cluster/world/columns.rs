@@ -44,7 +44,8 @@ pub fn trace<'py>(py: Python<'py>, inner: &Inner, start: usize) -> PyResult<Boun
     Ok(columns)
 }
 
-/// Returns the hardware reading, the estimated time and the error bound of each node's clock.
+/// Returns columns with the hardware reading, the estimated time and the error bound (-1 for none) of each
+/// node's clock, and whether the node is up.
 pub fn clocks<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Bound<'py, PyDict>> {
     let now = inner.world.now();
     let nodes = inner.world.nodes();
@@ -84,8 +85,9 @@ impl<K: Ord + Clone> Interner<K> {
     }
 }
 
-/// Returns the node, workload, times and outcome of each operation from index `start` on. It is cheap,
-/// because it does not convert requests.
+/// Returns the node, workload, times and outcome of each operation from index `start` on. A missing workload
+/// or response time is -1, and the outcome is 0 (ok), 1 (fail) or 2 (unknown). It is cheap, because it does
+/// not convert requests.
 pub fn outcomes<'py>(
     py: Python<'py>,
     history: &History<Actor>,

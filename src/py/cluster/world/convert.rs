@@ -176,7 +176,8 @@ impl Inner {
         Ok(shown)
     }
 
-    /// Converts a pending event to a dict.
+    /// Converts a pending event to a dict. Its message, timer or request is included only if `payload` is
+    /// set.
     pub fn show_pending<'py>(
         &self,
         py: Python<'py>,

@@ -20,8 +20,8 @@ use crate::context::{HandlerEnv, in_env};
 pub struct Engine {
     inner: Mutex<Inner>,
     status: SharedStatus,
-    /// Called without the lock after every event and every other change. It checks the invariants written in
-    /// Python.
+    /// The observer: a Python callback that checks the invariants written in Python. It is called, without
+    /// the lock, after every event and every other change.
     observer: Mutex<Option<Py<PyAny>>>,
 }
 
@@ -40,12 +40,12 @@ pub struct Inner {
     /// Whether the world contains Python code, such as nodes or state machines, and so needs the GIL at every
     /// step.
     pub calls_out: bool,
-    /// The reason why the world was halted for good, such as a panic.
+    /// The reason why the world was halted permanently, such as a panic.
     halted: Option<String>,
 }
 
-/// The target wall-clock duration of a slice, in nanoseconds. Cancellation and Ctrl-C are checked between
-/// slices.
+/// The target wall-clock duration of a slice (a batch of events), in nanoseconds. Cancellation and Ctrl-C are
+/// checked between slices.
 const SLICE_NS: u128 = 10_000_000;
 
 /// The result of running one slice of events: `true` if there is more to do.
@@ -77,13 +77,13 @@ impl Engine {
         self.status.cancelled.store(true, Ordering::Relaxed);
     }
 
-    /// Sets or removes the observer.
+    /// Sets or removes the callback that is called after every event and every other change.
     pub fn set_observer(&self, observer: Option<Py<PyAny>>) {
         let previous = std::mem::replace(&mut *self.observer.lock(), observer);
         drop(previous); // may run Python code, so the lock must be released first
     }
 
-    /// Returns `true` if there is an observer.
+    /// Returns `true` if an observer callback is set.
     pub fn is_observed(&self) -> bool {
         self.observer.lock().is_some()
     }
@@ -134,8 +134,9 @@ impl Engine {
         self.notify(py)
     }
 
-    /// Runs the world in slices of about ten milliseconds, until `slice` returns `false`. Between slices,
-    /// checks for Ctrl-C and calls `between`.
+    /// Runs the world in batches of about ten milliseconds of wall-clock time. `slice` executes one batch of
+    /// at most the given number of events, and returns `false` when the run is over. Between batches, checks
+    /// for Ctrl-C and calls `between`.
     pub fn run(
         &self,
         py: Python<'_>,

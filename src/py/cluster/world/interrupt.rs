@@ -1,5 +1,5 @@
 //! Defers Ctrl-C to the end of the current event while Python nodes run, because an interrupted handler would
-//! leave its node in an unreachable state. A second Ctrl-C takes effect immediately.
+//! leave its node half updated. A second Ctrl-C takes effect immediately.
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use pyo3::intern;

@@ -37,7 +37,8 @@ pub fn begin(world: &mut World<Actor>, initiator: NodeId, algorithm: Algorithm) 
     Ok(number)
 }
 
-/// Wraps every node that does not have one yet in a recorder, which takes part from snapshot `number` on.
+/// Wraps each node in a snapshot recorder, unless it has one already. New recorders take part from snapshot
+/// `number` on.
 fn wrap_in_recorders(world: &mut World<Actor>, number: u64) {
     let peers: Arc<[NodeId]> = (0..world.nodes().len() as u32).map(NodeId).collect();
     let now = world.now();
@@ -124,8 +125,8 @@ impl Counts {
     }
 }
 
-/// Returns the snapshot that `initiator` is collecting. Returns `None` if it has not started, or if the
-/// initiator has crashed since.
+/// Returns the snapshot `number` that `initiator` is collecting or has collected. Returns `None` if it has
+/// not started, or if the initiator has crashed since.
 pub fn find<'a>(
     inner: &'a Inner,
     initiator: &Object<'_>,

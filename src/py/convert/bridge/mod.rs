@@ -1,9 +1,9 @@
 //! Converts any serializable Rust value to and from Python objects.
 //!
 //! The Python form is easy to write by hand. A struct is a dict, a unit variant is its name, a variant with
-//! data is `{"variant": data}`, and the unit value is `None`. A node id is the node's name. A value of a
-//! Python node ([`Plain`](super::plain::Plain)) is the original value, and a file content is `bytes` or a
-//! `Content`.
+//! data is `{"variant": data}`, and the unit value is `None`. A node id is the node's name. An encoded Python
+//! value ([`Plain`](super::plain::Plain)) is the original object. File contents become a `Content` object,
+//! and may also be given as `bytes`.
 //!
 //! All type-specific work is done by `distlab_data`, as for files, so this module is compiled only once.
 mod de;

@@ -43,7 +43,8 @@ struct Registry {
     given: Vec<Arc<Class>>,
 }
 
-/// No Python code runs while this is locked. Classes are never dropped, so their addresses are never reused.
+/// The global registry. No Python code runs while it is locked. Classes are never dropped, so their addresses
+/// are never reused.
 static REGISTRY: Mutex<Registry> =
     Mutex::new(Registry { by_address: BTreeMap::new(), by_key: BTreeMap::new(), given: Vec::new() });
 
@@ -94,7 +95,8 @@ pub fn give<R>(classes: &[Bound<'_, PyAny>], open: impl FnOnce() -> PyResult<R>)
     open()
 }
 
-/// Returns the class that was given for `key`, while a file is being loaded.
+/// Returns the class named `key` among those passed to `give`. Returns `None` if there is none, or if no file
+/// is being loaded.
 pub fn given(key: &str) -> Option<Arc<Class>> {
     OPENING.get().then(|| find_by_name(&REGISTRY.lock().given, key))?
 }

@@ -210,7 +210,7 @@ pub(super) fn class(bytes: &[u8]) -> Option<&str> {
     }
 }
 
-/// Returns the number of bytes that the value's contents represent beyond their encodings.
+/// Returns the total size of the `Content` objects in the value, minus the size of their encodings.
 pub(super) fn generated_bytes(bytes: &[u8]) -> u64 {
     let (mut reader, mut more) = (Reader::new(bytes), 0);
     while let (false, Ok(token)) = (reader.rest.is_empty(), reader.token()) {
@@ -421,8 +421,8 @@ fn short(class: &str) -> &str {
     class.rsplit([':', '.']).next().unwrap_or(class)
 }
 
-/// The maximum number of distinct kinds. Their names are leaked, so a program that generates endless kinds
-/// must be capped.
+/// The maximum number of distinct message kinds. Their names are leaked, so the number must be bounded.
+/// Further kinds are all named `message`.
 const MAX_KINDS: usize = 4096;
 
 static KINDS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
@@ -505,7 +505,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Returns `it` if it is suitable as a label.
+/// Returns `it` if it is suitable as a label: 1 to 40 bytes of letters, digits, `_`, `-` or `.`.
 fn word(it: &str) -> Option<&str> {
     let fit = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.');
     (!it.is_empty() && it.len() <= 40 && it.chars().all(fit)).then_some(it)

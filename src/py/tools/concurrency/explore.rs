@@ -86,7 +86,8 @@ impl Watchdog {
 }
 
 impl Inner {
-    /// Returns the host that executes a Python program during exploration, or `None` for Go source.
+    /// Returns the host (the executor of goroutines written in Python) for an exploration, or `None` if the
+    /// program is Go source.
     fn explorer(&self, py: Python<'_>) -> PyResult<Option<ExploreHost>> {
         self.python.as_ref().map(|(main, host)| ExploreHost::new(py, main.bind(py), &host.log)).transpose()
     }

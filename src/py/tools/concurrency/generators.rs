@@ -15,11 +15,11 @@ use super::captures::detach_entry_point;
 use super::requests::{EntryPoint, PyGo, PyRequest, Registry, ResultKind};
 use super::values::object;
 
-/// The key of the main function.
+/// The key under which the main function is registered in `Functions`.
 pub const MAIN: u64 = 1;
 
-/// Number of requests that a goroutine may create without yielding them before this is an error. At its end,
-/// none may be left.
+/// Maximum number of requests that a goroutine may have created but not yielded. More is an error, and so is
+/// any that is left when the goroutine ends.
 const MAX_UNYIELDED: i64 = 1_000;
 
 /// A suspended goroutine.
@@ -27,12 +27,14 @@ pub struct Generator {
     /// `None` if the function is not a generator, and has already returned.
     generator: Option<Py<PyIterator>>,
     expects: ResultKind,
-    /// Number of requests that it has created but not yielded, and the last line at which there were none.
+    /// Number of requests that the goroutine has created but not yielded, and the last source line at which
+    /// there were none.
     unused: (i64, u32),
     line: u32,
 }
 
-/// The functions of a program's goroutines, by key.
+/// The functions of a program's goroutines, by key: `MAIN`, or a hash that identifies the `go` call that
+/// started the goroutine.
 pub struct Functions {
     registry: Arc<Registry>,
     entry_points: FxHashMap<u64, EntryPoint>,

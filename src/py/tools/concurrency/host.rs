@@ -2,7 +2,9 @@
 //!
 //! A generator cannot be copied. In a run, each goroutine has one generator and all responses are logged; a
 //! fork replays the log into new generators. An exploration jumps between schedules, so it caches the request
-//! that follows each history of responses, and replays a history into a new generator when it needs one.
+//! that follows each history of responses, and replays a history into a new generator when it needs one. A
+//! history is identified by its *history hash*, a running hash of the responses that one goroutine has
+//! received.
 use distlab_go::runtime::{Foreign, Host, HostError, HostRequest, Request, Response, extend_history};
 use distlab_py_convert::errors::class::LivelockError;
 use pyo3::exceptions::PyException;
@@ -25,7 +27,8 @@ const MAX_IDENTICAL_READS: usize = 20;
 /// The host of a single run.
 pub struct RunHost {
     functions: Functions,
-    /// The generator and history hash of each goroutine, by goroutine number.
+    /// The generator of each goroutine and the hash of the responses that it has received, by goroutine
+    /// number.
     workers: FxHashMap<u32, (Generator, u64)>,
     /// All responses so far.
     pub log: Log,
@@ -133,7 +136,7 @@ struct CachedStep {
     before: u64,
     answer: Response,
     asked: HostRequest,
-    /// Number of consecutive read-only requests directly before this one.
+    /// Number of consecutive read-only requests directly before this step's request.
     reads: u32,
 }
 
@@ -152,7 +155,7 @@ fn is_read_only(request: &Request, answer: &Response) -> bool {
 pub struct ExploreHost {
     functions: Functions,
     known: FxHashMap<u64, CachedStep>,
-    /// Suspended generators, by history hash.
+    /// Suspended generators, by the hash of the responses that they have received.
     live: FxHashMap<u64, Generator>,
     captures: FxHashMap<u64, Captures>,
     /// Whether the exploration is exhaustive. Busy-wait loops are then errors, because each iteration is a

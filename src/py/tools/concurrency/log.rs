@@ -21,7 +21,7 @@ pub struct Entry {
     pub number: u32,
     /// The key of the goroutine's function, if this is the goroutine's first entry.
     pub key: Option<u64>,
-    /// The response.
+    /// The response that the goroutine received.
     pub answer: Response,
     /// One byte of the hash of the request that followed.
     pub check: u8,

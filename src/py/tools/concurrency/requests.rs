@@ -26,9 +26,10 @@ pub struct Registry {
 
 #[derive(Default)]
 struct RegistryState {
-    /// The history hash of the running goroutine; 0 if none is running.
+    /// The hash of the responses that the running goroutine has received, from which the handles of its new
+    /// objects are derived. 0 if no goroutine is running.
     creator: u64,
-    /// Number of objects that it has created since its last request.
+    /// Number of objects that the running goroutine has created since it was resumed.
     count: u64,
     made: Vec<NewObject>,
     /// All objects created so far, by handle.
@@ -36,7 +37,8 @@ struct RegistryState {
 }
 
 impl Registry {
-    /// Notes that the goroutine with the history hash `creator` resumes, and attributes new objects to it.
+    /// Records that a goroutine resumes, and attributes new objects to it. `creator` is the hash of the
+    /// responses that it has received.
     pub fn enter(&self, creator: u64) {
         let mut state = self.state.lock();
         (state.creator, state.count) = (creator, 0);
@@ -44,8 +46,8 @@ impl Registry {
         self.requests.store(0, Ordering::Relaxed);
     }
 
-    /// Notes that the goroutine has yielded. Returns the objects and the number of requests that it has
-    /// created.
+    /// Records that the goroutine has yielded. Returns the objects and the number of requests that it has
+    /// created since it was resumed.
     pub fn leave(&self) -> (Vec<NewObject>, i64) {
         let mut state = self.state.lock();
         state.creator = 0;

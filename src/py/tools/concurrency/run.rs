@@ -27,8 +27,8 @@ use super::steps::{packed, unpacked};
 
 /// The kind tag of a saved run.
 const KIND: &str = "goroutines";
-/// Maximum number of requests that a Python program may make while simulated time stands still. They take one
-/// or two seconds.
+/// Maximum number of requests that a Python program may make while simulated time stands still. That many
+/// take one or two seconds of wall-clock time.
 const MAX_PYTHON_ROUNDS: u64 = 2_000_000;
 
 /// The contents of a saved run.
@@ -273,8 +273,9 @@ impl PyRun {
         self.read(|it| it.births().into_iter().map(|(birth, name)| (birth.parent, name)).collect())
     }
 
-    /// Returns all turns as columns: processor, thread, goroutine and line; begin, end, first and last; and
-    /// the stop reason.
+    /// Returns all turns (intervals in which one goroutine ran on a processor) as three groups of columns:
+    /// processor, thread, goroutine and source line; start and end time, and the sequence numbers of start
+    /// and end; and the reason why each turn ended.
     #[allow(clippy::type_complexity)]
     fn turns<'py>(
         &self,
@@ -340,8 +341,8 @@ impl PyRun {
         self.with(|it| Ok(packed(py, &it.simplify(py, &steps, synchronous)?)))
     }
 
-    /// Replays `steps`, or only the `first` of them. Returns the resulting run and a description of each
-    /// step.
+    /// Replays the schedule `steps`, truncated to `first` steps if that is given. Returns the resulting run
+    /// and a description of each step.
     #[pyo3(signature = (steps, synchronous, first = None))]
     fn after<'py>(
         &self,

@@ -21,7 +21,8 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<Mmu>()
 }
 
-/// Returns a complete geometry, given a preset name or `(bits, page_bits, word_bits)`.
+/// Returns the full description of a page table layout, given a preset name or
+/// `(bits, page_bits, word_bits)`.
 #[pyfunction]
 fn memory_geometry<'py>(py: Python<'py>, given: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
     let found = match given.extract::<String>() {

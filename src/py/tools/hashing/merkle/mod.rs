@@ -158,7 +158,7 @@ impl MerkleTree {
         self.change(|tree| tree.put(found, value)).map_err(|it| to_py_err(key.py(), it))
     }
 
-    /// Like `put`, but takes the hash of the pair instead of its value.
+    /// Like `put`, but takes the precomputed hash of the key-value pair instead of the value.
     fn put_hash(&self, key: &Bound<'_, PyAny>, hash: &[u8]) -> PyResult<bool> {
         let found = single_key(key)?;
         self.change(|tree| tree.put_hash(found, hash)).map_err(|it| to_py_err(key.py(), it))
@@ -316,8 +316,8 @@ fn all_keys(list: &Bound<'_, PyList>, parameter: &str) -> PyResult<Vec<Key>> {
     list.iter().enumerate().map(|(i, it)| key(&it, &|| format!("{parameter}[{i}]"))).collect()
 }
 
-/// Creates an empty tree whose leaves are key ranges divided at `splits`. If `width` is given, the tree
-/// concatenates precomputed hashes of that many bytes.
+/// Creates an empty tree whose leaves are key ranges divided at `splits`. If `width` is given, the tree uses
+/// no hash function: it takes precomputed pair hashes of that many bytes, and combines them by concatenation.
 #[pyfunction]
 #[pyo3(signature = (hash, encoding, splits, width = None))]
 fn merkle_sorted(

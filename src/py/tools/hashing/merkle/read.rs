@@ -168,7 +168,7 @@ pub struct Columns<'py> {
 /// A chunk of key-value pairs.
 #[derive(Default)]
 pub struct Chunk {
-    /// The keys.
+    /// The keys of the pairs, in input order.
     pub keys: Vec<Key>,
     /// The value of each key.
     pub values: Values,

@@ -20,7 +20,8 @@ pub fn servers(names: Vec<String>, weights: Vec<f64>, racks: Vec<Option<String>>
     all.map(|((name, weight), rack)| Server { name, weight, rack }).collect()
 }
 
-/// The token rules by name. If a name occurs twice, new rings use its first entry.
+/// The rules that place a server's tokens on the ring, by name. If a name occurs twice, new rings use its
+/// first entry.
 const RULES: [(&str, Rule); 9] = [
     ("hashed", Rule::Hashed),
     ("even", Rule::Even),
