@@ -10,7 +10,7 @@ use super::tree::{Location, Pair, Tree};
 /// Number of nodes hashed between two checks for cancellation.
 pub(super) const CANCEL_CHECK_INTERVAL: usize = 1 << 14;
 
-/// Collects pairs for [`Tree::extend`]. If a key is pushed more than once, the last value wins.
+/// Collects key-value pairs for [`Tree::extend`]. If a key is pushed more than once, the last value wins.
 #[derive(Debug)]
 pub struct Builder<'a> {
     scheme: Scheme,

@@ -33,7 +33,8 @@ pub enum Content {
 pub struct Message {
     /// The kind of payload.
     pub content: Content,
-    /// `true` if the sender is the replica that holds the other tree.
+    /// `true` if the message is sent by the replica that holds the `other` tree of `Tree::diff`, and `false`
+    /// if by the replica that started the comparison.
     pub is_answer: bool,
     /// Number of node hashes in the message.
     pub hashes: u64,
@@ -63,7 +64,7 @@ pub struct Diff {
     pub missing_there: Vec<Key>,
     /// Keys that both have, with different values.
     pub different: Vec<Key>,
-    /// Leaves that differ.
+    /// Indices of the leaves whose hashes differ.
     pub leaves: Vec<u32>,
     /// Every node that was compared, level by level.
     pub compared: Vec<Compared>,
@@ -86,7 +87,8 @@ pub struct Scan {
 }
 
 impl Diff {
-    /// Returns the number of node hashes in all messages. For one difference, this is 1 + 2 log2 L.
+    /// Returns the number of node hashes in all messages. For one difference in a tree with L leaves, this is
+    /// 1 + 2 log2 L.
     pub fn hashes(&self) -> u64 {
         self.messages.iter().map(|it| it.hashes).sum()
     }
@@ -112,7 +114,8 @@ impl Diff {
 impl Tree {
     /// Compares this tree with `other` and returns their differences.
     ///
-    /// Takes O(d log L) time for d differences, plus time linear in the size of the differing buckets.
+    /// Takes O(d log L) time for d differences and L leaves, plus time linear in the size of the differing
+    /// buckets.
     pub fn diff(&self, other: &Self) -> Result<Diff, Error> {
         self.comparable(other)?;
         let mut diff = Diff::default();
@@ -154,7 +157,7 @@ impl Tree {
     }
 
     /// Compares the differing leaves key by key, and records the last two messages. `bits` is the size in
-    /// bytes of the response to the last list of hashes.
+    /// bytes of the bitmap that marks which of the leaf hashes differ.
     fn compare_leaves(&self, other: &Self, leaves: Vec<u32>, bits: u64, diff: &mut Diff) {
         if leaves.is_empty() {
             return;
@@ -220,7 +223,8 @@ enum Presence {
     Both { differ: bool },
 }
 
-/// Walks two sorted buckets in key order. Calls `each` with every key and its [`Presence`] in the two.
+/// Walks two sorted buckets in key order. Calls `each` with every key and a [`Presence`] that tells which of
+/// the buckets contain it.
 fn merge<'a>(
     a: impl Iterator<Item = (&'a Location, &'a Pair)>,
     b: impl Iterator<Item = (&'a Location, &'a Pair)>,

@@ -1,5 +1,5 @@
 //! Merkle trees for anti-entropy: two replicas find the keys on which they differ without sending all their
-//! data (notes 2.12, definition 12.5; Merkle 1987; Dynamo 2007, section 4.7).
+//! data (lecture notes, section 2.12, definition 12.5; Merkle 1987; Dynamo 2007, section 4.7).
 //!
 //! A [`Tree`] is a perfect binary tree over a key space with a fixed partition into `L = 2^depth` leaves. The
 //! same key-value pairs therefore give the same tree in any insertion order, and two replicas can compare

@@ -5,7 +5,7 @@
 //! equal the hashes of a node's children has the same hash as that node (a second-preimage attack).
 //! [`Encoding::Framed`] therefore starts each input with a domain separation byte, as RFC 6962 does:
 //!
-//! | | framed | concatenated (the notes) |
+//! | | framed | concatenated (lecture notes) |
 //! |---|---|---|
 //! | pair | `H(00 tag len(key) key tag value)` | `H(key value)` |
 //! | leaf with one pair | the pair's hash | the pair's hash |
@@ -25,7 +25,7 @@ use super::key::{Key, Value};
 /// Size in bytes of the longest supported hash.
 pub const MAX_HASH_BYTES: usize = 32;
 
-/// The hash of a pair, stored in the first [`Scheme::width`] bytes and padded with zeros.
+/// The hash of a key-value pair, stored in the first [`Scheme::width`] bytes and padded with zeros.
 pub type PairHash = [u8; MAX_HASH_BYTES];
 
 /// A hash function.
@@ -212,7 +212,7 @@ impl Scheme {
         }
     }
 
-    /// Returns the hash of a pair.
+    /// Returns the hash of a key-value pair.
     #[inline]
     pub fn pair(&self, key: &Key, value: Value<'_>) -> PairHash {
         let mut out = [0; MAX_HASH_BYTES];

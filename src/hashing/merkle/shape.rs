@@ -124,7 +124,8 @@ impl Shape {
         }
     }
 
-    /// Returns the index of the leaf that holds `key`.
+    /// Returns the index of the leaf that holds `key`. Fails if the key's ring position is outside the tree's
+    /// range.
     #[inline]
     pub fn leaf_of(&self, key: &Key) -> Result<u32, Error> {
         match &self.order {

@@ -12,8 +12,8 @@ use super::key::{Key, Value};
 use super::scheme::{Hash, MAX_HASH_BYTES, PairHash, Scheme};
 use super::shape::Shape;
 
-/// Maximum total size of a tree's node hashes. With [`Hash::Concatenation`], the size also grows with the
-/// depth.
+/// Maximum total size of a tree's node hashes, in bytes. With [`Hash::Concatenation`], a node's hash doubles
+/// in size with each level above the leaves.
 const MAX_NODE_BYTES: u64 = 1 << 31;
 
 /// A Merkle tree. It stores keys and the hashes of key-value pairs; the values stay in the caller's store.

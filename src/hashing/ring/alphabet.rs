@@ -1,5 +1,5 @@
-//! Range partitioning (notes 2.9, "alphabetical"). Keys are not hashed, so adjacent keys and keys with a
-//! common prefix tend to be on the same server.
+//! Range partitioning (called "alphabetical" in section 2.9 of the lecture notes). Keys are not hashed, so
+//! adjacent keys and keys with a common prefix tend to be on the same server.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 

@@ -21,7 +21,7 @@ use super::servers::{Error, Server, Servers};
 pub struct BoundedRing {
     ring: HashRing,
     epsilon: f64,
-    /// The sequence number of each key, in insertion order.
+    /// Maps each stored key to its sequence number, which gives the insertion order.
     numbers: BTreeMap<Name, u64>,
     held: BTreeMap<u64, Held>,
     next: u64,
@@ -168,8 +168,8 @@ impl BoundedRing {
     }
 }
 
-/// Returns the first server clockwise from `slot` that is not full. One exists, because the total capacity
-/// exceeds the number of keys.
+/// Returns the first server that is not full, going clockwise from the virtual node with index `slot`. One
+/// exists, because the total capacity exceeds the number of keys.
 fn first_below_capacity(owners: &[u32], slot: usize, full: impl Fn(u32) -> bool) -> u32 {
     let slot = slot % owners.len();
     let round = owners[slot..].iter().chain(&owners[..slot]);

@@ -111,17 +111,18 @@ pub trait Function {
     }
 }
 
-/// See [`Hash::Xxh3`].
+/// The XXH3 hash function as a type; see [`Hash::Xxh3`].
 pub struct Xxh3;
-/// See [`Hash::Xxh64`].
+/// The XXH64 hash function as a type; see [`Hash::Xxh64`].
 pub struct Xxh64;
-/// See [`Hash::Blake3`].
+/// The BLAKE3 hash function as a type; see [`Hash::Blake3`].
 pub struct Blake3;
-/// See [`Hash::Ketama`].
+/// Ketama's hash function as a type; see [`Hash::Ketama`].
 pub struct Ketama;
-/// See [`Hash::OneAtATime`].
+/// Jenkins's one-at-a-time hash function as a type; see [`Hash::OneAtATime`].
 pub struct OneAtATime;
-/// See [`Hash::Identity`]. Only [`Hash::of_bytes`] uses this type; rings handle integer keys directly.
+/// The identity function as a type; see [`Hash::Identity`]. Only [`Hash::of_bytes`] uses this type; rings
+/// handle integer keys directly.
 pub struct Identity;
 /// Adapts a [`Digest`] whose output has at least 16 bytes.
 pub struct Of<D>(std::marker::PhantomData<D>);
@@ -213,7 +214,7 @@ pub trait Word: Copy + Ord + Send + Sync + fmt::Debug + 'static {
     fn hash_int<F: Function>(int: u64) -> Self;
     /// Returns the top `64 - shift` bits.
     fn top(self, shift: u32) -> usize;
-    /// Left-aligns a position on a ring with 2^`bits` positions.
+    /// Returns the smallest left-aligned hash with this position on a ring with 2^`bits` positions.
     fn at(position: u128, bits: u32) -> Self;
     /// Returns the position of this hash on a ring with 2^`bits` positions.
     fn position(self, bits: u32) -> u128;

@@ -1,4 +1,4 @@
-//! The consistent hashing ring (notes, definitions 9.3 and 9.4; Karger et al. 1997).
+//! The consistent hashing ring (lecture notes, definitions 9.3 and 9.4; Karger et al. 1997).
 //!
 //! The ring has 2^m positions, numbered clockwise. Each server has virtual nodes at some positions, called
 //! its tokens. A key belongs to the first virtual node at or after the key's position. If two virtual nodes
@@ -246,7 +246,8 @@ impl HashRing {
     }
 
     /// Writes the slots of the keys `from..from + out.len()` to `out`. A slot is the index into
-    /// [`owners`](Self::owners) of the first virtual node at or after the key.
+    /// [`owners`](Self::owners) of the first virtual node at or after the key. A key past the last virtual
+    /// node gets `owners().len()`, which stands for index 0.
     pub fn slots(&self, keys: &Keys<'_>, from: usize, out: &mut [usize]) -> Result<(), Invalid> {
         let hashing = self.settings.hashing();
         match &self.points {
@@ -255,7 +256,7 @@ impl HashRing {
         }
     }
 
-    /// Returns the slot of one key; see [`slots`](Self::slots).
+    /// Returns the index of the virtual node that owns `key`; see [`slots`](Self::slots).
     pub fn slot(&self, key: Key<'_>) -> Result<usize, Invalid> {
         self.points.slot(&self.settings.hashing(), key)
     }
@@ -280,7 +281,7 @@ impl HashRing {
         Ok(Walk { owners: self.points.owners(), count, rack_of, racks: racks.len() })
     }
 
-    /// Returns the last ring position that maps to each slot, in slot order.
+    /// Returns the last ring position that each virtual node owns, in clockwise order.
     pub fn lasts(&self) -> Vec<u128> {
         let bits = self.settings.bits;
         match &self.points {
@@ -289,13 +290,13 @@ impl HashRing {
         }
     }
 
-    /// Returns the server of each slot, in clockwise order.
+    /// Returns the server of each virtual node, in clockwise order.
     pub fn owners(&self) -> &[u32] {
         self.points.owners()
     }
 
-    /// Converts a loaded [`Rule::WholeNames`] ring to [`Rule::Libmemcached`] if both rules give the same
-    /// points.
+    /// Converts a deserialized [`Rule::WholeNames`] ring to [`Rule::Libmemcached`] if both rules give the
+    /// same virtual nodes.
     fn migrated(self) -> Self {
         let settings = Settings { rule: Rule::Libmemcached, ..self.settings };
         let now = Self::new(settings, self.servers.all().to_vec());
@@ -559,7 +560,7 @@ impl Walk<'_> {
         self.count
     }
 
-    /// Returns the preference list that starts at `slot`.
+    /// Returns the preference list that starts at the virtual node with index `slot`.
     pub fn from(&self, slot: usize) -> Vec<u32> {
         let mut list: Vec<u32> = Vec::with_capacity(self.count);
         let mut racks: Vec<u32> = Vec::new();

@@ -7,8 +7,8 @@ use super::keys::Keys;
 use super::placement::{Placement, Tally, by_hash, unweighted};
 use super::servers::{Error, Server, Servers};
 
-/// Assigns a key to server `hash % n` (notes, figure 2.49). Adding or removing a server moves nearly all
-/// keys.
+/// Assigns a key to server `hash % n` (lecture notes, figure 2.49). Adding or removing a server moves nearly
+/// all keys.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Modulo {
     servers: Servers,

@@ -1,4 +1,5 @@
-//! Algorithms that assign keys to servers: consistent hashing and its alternatives (notes 2.9).
+//! Algorithms that assign keys to servers: consistent hashing and its alternatives (lecture notes, section
+//! 2.9).
 //!
 //! | module | algorithm | source |
 //! |---|---|---|
@@ -7,9 +8,9 @@
 //! | [`multiprobe`] | multi-probe consistent hashing | Appleton, O'Reilly 2015 |
 //! | [`rendezvous`] | rendezvous (highest random weight) hashing | Thaler, Ravishankar 1998 |
 //! | [`maglev`] | Maglev lookup table | Eisenbud et al. 2016 |
-//! | [`listed`] | jump consistent hash; hash modulo n | Lamping, Veach 2014; notes |
-//! | [`table`] | random lookup table | notes |
-//! | [`alphabet`] | range partitioning | notes |
+//! | [`listed`] | jump consistent hash; hash modulo n | Lamping, Veach 2014; lecture notes |
+//! | [`table`] | random lookup table | lecture notes |
+//! | [`alphabet`] | range partitioning | lecture notes |
 //!
 //! Each implements [`Placement`], which adds, removes and reweights servers and assigns batches of keys to
 //! them. [`keys`] and [`hash`](mod@hash) hash the keys. [`tokens`] and [`memcached`] compute the positions of

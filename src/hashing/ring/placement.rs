@@ -45,17 +45,19 @@ impl Tally {
     }
 }
 
-/// The parameters that fully determine a placement that does not depend on the order of past changes.
+/// The parameters from which a Maglev, rendezvous or multi-probe placement is rebuilt. They determine it
+/// fully, because these algorithms keep no history of past changes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename = "Made")]
 pub struct Params {
-    /// The servers.
+    /// The servers that keys are assigned to.
     pub servers: Servers,
     /// The hash function for keys and server names.
     pub hash: Hash,
     /// Seed for the hashes of server names.
     pub seed: u64,
-    /// The table size, or the number of probes per key.
+    /// The table size for Maglev, or the number of probes per key for multi-probe hashing. Rendezvous hashing
+    /// does not use it.
     pub size: u32,
 }
 

@@ -13,8 +13,8 @@ use super::keys::Keys;
 use super::placement::Placement as _;
 use super::servers::Error;
 
-/// The positions from `first` clockwise to `last`, with their slots in the old ring (`before`) and the new
-/// ring (`after`).
+/// The positions from `first` clockwise to `last`, with the index of the virtual node that owns them in the
+/// old ring (`before`) and in the new ring (`after`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Arc {
     first: u128,
@@ -26,7 +26,7 @@ struct Arc {
 /// A transfer of the keys in a range of ring positions from one server to another.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Transfer {
-    /// The first position.
+    /// The first ring position of the range.
     pub first: u128,
     /// The last position, inclusive. It is below `first` if the range wraps around zero.
     pub last: u128,
@@ -56,7 +56,7 @@ pub struct Moves {
 pub enum Content<'a> {
     /// This many bytes in total, spread evenly over the ring.
     Even(u64),
-    /// Keys and their sizes in bytes.
+    /// Explicit keys, and the size in bytes of each key's data.
     Keys(&'a Keys<'a>, &'a [u64]),
 }
 
@@ -211,7 +211,7 @@ impl PlanBuilder {
     }
 
     /// Appends a transfer, or merges it into the previous one between the same servers if their ranges are
-    /// adjacent and equally replicated.
+    /// adjacent and have the same number of surviving replicas.
     fn push(&mut self, next: Transfer) {
         let latest = self.open.entry((next.source, next.target)).or_insert(usize::MAX);
         if let Some(open) = self.transfers.get_mut(*latest)

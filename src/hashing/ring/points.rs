@@ -86,7 +86,7 @@ impl<W: Word> Points<W> {
         &self.owners[..self.len()]
     }
 
-    /// Returns the last hash of each virtual node, in clockwise order.
+    /// Returns the largest hash that each virtual node owns, in clockwise order.
     pub fn lasts(&self) -> &[W] {
         &self.lasts[..self.len()]
     }

@@ -1,5 +1,5 @@
-//! Placement by a random lookup table (notes 2.9, "randomized"). The load is balanced, but the table must be
-//! stored and consulted for every key.
+//! Placement by a random lookup table (called "randomized" in section 2.9 of the lecture notes). The load is
+//! balanced, but the table must be stored and consulted for every key.
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Invalid, Purpose, Rng};
 

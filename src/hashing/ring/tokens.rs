@@ -35,8 +35,8 @@ pub enum Rule {
     Libmemcached,
     /// libmemcached with plain `KETAMA`: one point per hash, and no weights.
     LibmemcachedUnweighted,
-    /// RJ's original libketama: names are hashed unchanged, and the number of digests is computed in `f64`
-    /// and then rounded to `f32`.
+    /// Richard Jones's original libketama: names are hashed unchanged, and the number of digests is computed
+    /// in `f64` and then rounded to `f32`.
     RjKetama,
 }
 
@@ -140,7 +140,8 @@ pub fn even(counts: &[usize], bits: u32) -> Result<Vec<Vec<u128>>, Error> {
     Ok(tokens)
 }
 
-/// Returns evenly spaced position number `slot` out of `total`: `slot * 2^bits / total`, rounded down.
+/// Returns the position of token number `slot` among `total` evenly spaced tokens: `slot * 2^bits / total`,
+/// rounded down.
 fn spread(slot: u128, total: u128, bits: u32) -> u128 {
     // Long division in two 64-bit steps. `total` is far below 2^64, so neither shift overflows.
     let (high, low) = (bits.saturating_sub(64), bits.min(64));

@@ -7,9 +7,9 @@
 //! | 2 | T random tokens per node | Q of equal size | the first N nodes clockwise from its end |
 //! | 3 | Q/S per node, assigned at random | Q of equal size | its owner and the next N - 1 distinct owners |
 //!
-//! A node's load is the fraction of the key space that it replicates, which assumes uniform access to keys.
-//! Efficiency is the mean load divided by the maximum load. [`EqualPartitions`] implements strategy 3 with
-//! nodes that join and leave.
+//! S is the number of nodes, and N the replication factor. A node's load is the fraction of the key space
+//! that it replicates, which assumes uniform access to keys. Efficiency is the mean load divided by the
+//! maximum load. [`EqualPartitions`] implements strategy 3 with nodes that join and leave.
 mod partitions;
 
 use distlab_sim::{Invalid, Purpose, Rng};
@@ -62,7 +62,7 @@ impl Cluster {
 }
 
 impl Strategy {
-    /// Returns the strategy's number in the paper.
+    /// Returns the strategy's number in the Dynamo paper: 1, 2 or 3.
     pub fn number(self) -> u32 {
         match self {
             Self::RandomTokens { .. } => 1,
@@ -95,8 +95,8 @@ impl Strategy {
         }
     }
 
-    /// Generates a random ring from `seed` and the sample number `ring`. Returns each node's load: the
-    /// fraction of the key space that it replicates.
+    /// Generates the random ring for `seed` and `ring`; each value of `ring` gives an independent sample.
+    /// Returns each node's load: the fraction of the key space that it replicates.
     pub fn loads(self, cluster: Cluster, seed: u64, ring: u32) -> Result<Vec<f64>, Invalid> {
         self.check(cluster)?;
         let mut rng = Rng::stream(seed, Purpose::Hashing, 0x0d1a_0000 + self.number(), ring);
