@@ -59,7 +59,7 @@ pub enum Msg {
     Located(Arc<Located>),
     /// Client to master: a namespace operation.
     Ask(Arc<NamespaceRequest>),
-    /// Master to client: the response to `NamespaceRequest`.
+    /// Master to client: the response to `Ask`.
     Told(Arc<NamespaceResponse>),
     /// Data for a chunkserver to buffer and forward along the chain.
     Push(Arc<Pushing>),

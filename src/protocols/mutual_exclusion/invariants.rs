@@ -17,8 +17,8 @@ pub const INVARIANTS: &[&str] = &["MutualExclusion", "GrantOrder"];
 /// The monitor for the invariants of mutual exclusion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    /// The nodes in the critical section, each with its request. A node that crashes there stays, because it
-    /// never released the lock.
+    /// The nodes in the critical section, each with its request. A node that crashes there stays in this map,
+    /// because it never released the lock.
     inside: SortedMap<NodeId, Stamp>,
     /// The highest timestamp of a granted request.
     latest: Option<Stamp>,

@@ -19,14 +19,14 @@ pub enum Msg {
     Ack {
         /// The sender's clock.
         stamp: Stamp,
-        /// The counter of the acknowledged request.
+        /// The clock counter in the timestamp of the acknowledged request, which identifies it.
         request: u64,
     },
-    /// Lamport: the sender has left the critical section.
+    /// The sender has left the critical section. Only Lamport's algorithm sends this message.
     Release {
         /// The sender's clock.
         stamp: Stamp,
-        /// The counter of the released request.
+        /// The clock counter in the timestamp of the released request, which identifies it.
         request: u64,
     },
 }

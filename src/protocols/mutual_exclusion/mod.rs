@@ -61,13 +61,14 @@ pub struct Node {
     others: Vec<NodeId>,
     /// The queued calls, each with its hold time. `None` holds the lock until [`Call::Release`].
     next: VecDeque<(OpId, Option<Time>)>,
-    /// Lamport: all requests that have not been released, in timestamp order.
+    /// In Lamport's algorithm, all requests that have not been released, in timestamp order.
     queue: SortedSet<Stamp>,
-    /// Lamport: the highest counter received from each other node.
+    /// In Lamport's algorithm, the highest clock counter received from each other node.
     heard: SortedMap<NodeId, u64>,
-    /// Ricart and Agrawala: the nodes that have replied to this node's current request.
+    /// In Ricart-Agrawala, the nodes that have replied to this node's current request.
     answered: SortedSet<NodeId>,
-    /// Ricart and Agrawala: the requests whose replies are deferred until this node leaves.
+    /// In Ricart-Agrawala, the requests whose replies are deferred until this node leaves the critical
+    /// section.
     deferred: Vec<Stamp>,
     forgotten: bool,
 }

@@ -72,6 +72,6 @@ pub enum Mutant {
     NoDispersion,
     /// Leaves its upstream's root delay and root dispersion out of its error bound.
     ForgetRoot,
-    /// Follows the lowest stratum, even if it is a falseticker.
+    /// Follows the upstream with the lowest stratum, even if it contradicts the majority (a falseticker).
     TrustStratum,
 }

@@ -245,7 +245,8 @@ impl Node {
         self.select(cx);
     }
 
-    /// Selects the best upstream among the truechimers, and corrects the clock toward it.
+    /// Selects the best upstream among the truechimers (those that agree with the majority), and corrects the
+    /// clock toward it.
     fn select(&mut self, cx: &mut Cx<'_, Self>) {
         let (now, this) = (cx.now(), cx.id);
         let candidates: Vec<(NodeId, Candidate, Interval)> = (self.upstreams.iter())

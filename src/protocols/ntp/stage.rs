@@ -9,7 +9,7 @@ use distlab_sim::{Reading, Time};
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
     /// NSET: the clock had not been set at the last poll. Any offset is corrected immediately, because the
-    /// first response to arrive may be from a falseticker.
+    /// first response to arrive may be from a server with a wrong time.
     #[default]
     Unset,
     /// SYNC: the clock has been set.
@@ -53,7 +53,8 @@ impl Stage {
         accepted
     }
 
-    /// Returns the distance between the clock and the latest measurement.
+    /// Returns the part of the latest measured offset that the clock has not applied, because it is still
+    /// slewing or is ignoring a spike.
     pub fn error(self, clock: &Software, now: Reading) -> Time {
         match self {
             Self::Spike { ahead, .. } => clock.ahead(now).abs_diff(ahead),

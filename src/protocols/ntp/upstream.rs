@@ -37,7 +37,7 @@ pub struct Sample {
 /// The state of the association with one upstream server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Upstream {
-    /// T1 of the request in flight, if any.
+    /// The hardware reading at which the request in flight was sent (T1), if there is one.
     asked: Option<Reading>,
     /// The reachability register: one bit for each recent poll, set if it was answered. The lowest bit is the
     /// latest poll.

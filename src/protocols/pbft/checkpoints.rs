@@ -30,8 +30,8 @@ impl Hasher for Words {
 }
 
 impl Replica {
-    /// Returns the number of requests by which the interval after a checkpoint with this state exceeds the
-    /// configured one.
+    /// Returns how many requests are added to the configured checkpoint interval after a checkpoint of
+    /// `state`. This is 0 unless the state is large.
     pub(super) fn extension(&self, state: &replicas::Replica) -> u64 {
         let mut words = Words(0);
         state.hash(&mut words);

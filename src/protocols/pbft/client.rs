@@ -38,20 +38,20 @@ pub struct Client {
     /// The latest view that the client has learned from replies.
     #[serde(default)]
     view: u32,
-    /// The lanes, each of which runs one operation at a time.
+    /// The client's sessions (lanes), each of which runs one operation at a time.
     #[serde(default)]
     lanes: Vec<Lane>,
-    /// The operations that wait for a free lane.
+    /// The operations that wait because `MAX_LANES` operations are already in flight.
     #[serde(default)]
     queue: VecDeque<(OpId, Op)>,
 }
 
-/// A slot for one operation at a time.
+/// A client session, which runs one operation at a time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lane {
     /// Sequence number of the lane's latest operation.
     seq: u64,
-    /// That operation, until it completes.
+    /// The operation in flight, if any.
     asking: Option<PendingOp>,
 }
 
@@ -81,7 +81,7 @@ impl Client {
         cx.write(Write::Lives(lives));
     }
 
-    /// Starts an operation on a free lane, or queues it.
+    /// Starts an operation in an idle lane (session), or queues it if all are busy.
     pub(super) fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, operation: Op) {
         let lane = match self.lanes.iter().position(|it| it.asking.is_none()) {
             Some(lane) => lane,
@@ -142,7 +142,8 @@ impl Client {
         }
     }
 
-    /// Returns the operation that a reply belongs to, unless it has completed or the sender is no replica.
+    /// Returns the operation that a reply belongs to, or `None` if it has completed or the sender is not a
+    /// replica.
     fn pending(&mut self, from: NodeId, (lane, seq): (u32, u64)) -> Option<&mut PendingOp> {
         let slot = self.lanes.get_mut(lane as usize).filter(|it| it.seq == seq)?;
         slot.asking.as_mut().filter(|_| self.config.replicas.contains(&from))
@@ -179,7 +180,8 @@ impl Client {
         self.complete(cx, id.0, answer);
     }
 
-    /// Completes a read once a quorum of replies match, or has it ordered once that is impossible.
+    /// Handles a reply to a read-only request. Completes the read once a quorum of replies match, or
+    /// resubmits it as an ordered request once that is impossible.
     fn on_read_reply(&mut self, cx: &mut Cx<'_, Node>, id: (u32, u64), reply: (NodeId, u64, Answer)) {
         let (needed, replicas) = (self.replies_needed(true), self.config.replicas.len());
         let Some(asking) = self.pending(reply.0, id) else { return };
@@ -201,7 +203,7 @@ impl Client {
         }
     }
 
-    /// Responds to the operation on a lane, and starts the next queued operation.
+    /// Completes the operation in a lane (session), and starts the next queued operation.
     fn complete(&mut self, cx: &mut Cx<'_, Node>, lane: u32, answer: Answer) {
         let Some(asking) = self.lanes[lane as usize].asking.take() else { return };
         cx.disarm(Timer::Retry(lane));

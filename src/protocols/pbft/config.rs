@@ -45,7 +45,7 @@ pub struct Config {
 pub enum Equivocation {
     /// A random subset. The model checker tries every subset.
     Any,
-    /// These backups.
+    /// Exactly the listed backups.
     Second(Vec<NodeId>),
 }
 
@@ -74,7 +74,7 @@ impl Config {
     }
 }
 
-/// A deliberate bug. Each variant disables one rule, at the call of `breaks(..)` next to that rule.
+/// A deliberate bug, for mutation testing. Each variant disables one rule of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {

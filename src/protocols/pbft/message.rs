@@ -45,7 +45,7 @@ pub fn digest(proposal: &Proposal) -> Proof {
 pub struct Certificate {
     /// The view of the votes.
     pub view: u32,
-    /// The proposal.
+    /// The request that was voted for, or `None` for the null request.
     #[serde(default)]
     pub proposal: Proposal,
     /// The signatures of the voters.
@@ -110,26 +110,26 @@ pub enum Msg {
     PrePrepare {
         /// The view of the primary.
         view: u32,
-        /// The sequence number.
+        /// The sequence number that is assigned.
         number: u64,
-        /// The request.
+        /// The proposed request, or `None` for the null request.
         #[serde(default)]
         proposal: Proposal,
     },
     /// A backup has accepted the pre-prepare, and no conflicting one.
     Prepare {
-        /// The view.
+        /// The view in which the vote is cast.
         view: u32,
-        /// The sequence number.
+        /// The sequence number that the primary assigned to the request.
         number: u64,
         /// The digest of the request.
         digest: Proof,
     },
     /// A replica has a prepared certificate for the request.
     Commit {
-        /// The view.
+        /// The view in which the vote is cast.
         view: u32,
-        /// The sequence number.
+        /// The sequence number that the primary assigned to the request.
         number: u64,
         /// The digest of the request.
         digest: Proof,
@@ -138,7 +138,7 @@ pub enum Msg {
     Reply {
         /// The replica's view.
         view: u32,
-        /// The client's lane.
+        /// The index of the client's lane: a session that runs one operation at a time.
         lane: u32,
         /// Sequence number of the operation on that lane.
         seq: u64,
@@ -164,12 +164,12 @@ pub enum Msg {
     },
     /// A replica that may be lagging requests a state transfer.
     Fetch {
-        /// Sequence number of the last request that it has executed.
+        /// Sequence number of the last request that the sender has executed.
         executed: u64,
         /// Sequence number of its stable checkpoint.
         #[serde(default)]
         stable: u64,
-        /// The first view that it has not entered.
+        /// The first view that the sender has not entered.
         view: u32,
     },
     /// The response to `Fetch`.
@@ -184,7 +184,7 @@ pub enum Msg {
     },
     /// A replica's reply to `ReadOnly`.
     ReadReply {
-        /// The client's lane.
+        /// The index of the client's lane: a session that runs one operation at a time.
         lane: u32,
         /// Sequence number of the operation on that lane.
         seq: u64,
@@ -195,11 +195,11 @@ pub enum Msg {
     },
 }
 
-/// A timer.
+/// A timer of a PBFT client or replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// Client: the request on this lane has timed out.
+    /// Client: the request of the lane (session) with this index has timed out.
     Retry(u32),
     /// Replica: the wait for the execution of a request, or for a new view, has timed out.
     Progress,
@@ -211,7 +211,7 @@ pub enum Timer {
 pub enum Call {
     /// Client: executes an operation exactly once.
     Execute {
-        /// The operation.
+        /// The operation to apply to the replicated state machine.
         op: Op,
     },
 }
@@ -227,7 +227,7 @@ pub enum Reply {
     },
     /// The call was made on a node that cannot handle it.
     Refused {
-        /// The explanation.
+        /// The reason for the refusal.
         reason: Label,
     },
 }

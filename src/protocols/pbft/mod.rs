@@ -1,7 +1,8 @@
 //! Practical Byzantine Fault Tolerance (PBFT): state machine replication that tolerates f Byzantine replicas
 //! out of 3f + 1.
 //!
-//! Follows Castro and Liskov, *Practical Byzantine Fault Tolerance* (1999). See also the notes, section 2.4.
+//! Follows Castro and Liskov, *Practical Byzantine Fault Tolerance* (1999). See also the lecture notes,
+//! section 2.4.
 //!
 //! # Invariants
 //! 1. *SameRequests*: no two replicas commit different requests with the same sequence number.

@@ -46,7 +46,7 @@ pub struct Replica {
     /// The prepare and commit votes received, by sequence number.
     #[serde(default)]
     pub(super) votes: SortedMap<u64, Votes>,
-    /// The requests that have not been executed yet, at most one per client and lane.
+    /// The requests that have not been executed yet, at most one per client session (client and lane).
     #[serde(default)]
     pub(super) pending: SortedMap<(NodeId, u32), Arc<Request>>,
     /// Buffered pre-prepares for views that this replica has not entered, as view, sequence number and
@@ -83,7 +83,7 @@ pub struct Replica {
     /// The number of requests by which the current checkpoint interval exceeds the configured one, for a large state.
     #[serde(default)]
     pub(super) extended: u64,
-    /// The same for the interval that follows the stable checkpoint.
+    /// Like `extended`, for the interval that follows the stable checkpoint.
     #[serde(default)]
     pub(super) stable_extended: u64,
 }
@@ -378,7 +378,8 @@ impl Replica {
         if !genuine && !self.config.breaks(Mutant::TrustPrimary) {
             return cx.note("unauthenticated request", number);
         }
-        // A new view starts after a checkpoint that may not be stable here yet. The numbers up to it are taken.
+        // A new view starts after a checkpoint that may not be stable here yet. Sequence numbers up to it
+        // must not be reassigned.
         let checkpointed = self.checkpoints.get(&cx.id).is_some_and(|it| number <= it.0);
         let committed = cx.disk().slots.get(&number).and_then(|it| it.committed.as_ref());
         if checkpointed && committed.is_some_and(|it| it.proposal != proposal) {
@@ -511,8 +512,7 @@ impl Replica {
         }
     }
 
-    // --- an equivocating primary
-    // ---------------------------------------------------------------------------------
+    // --- an equivocating primary ---------------------------------------------------------------------------------
 
     /// Returns `true` if `id` is the primary that is configured to equivocate.
     pub(super) fn is_two_faced(&self, id: NodeId) -> bool {

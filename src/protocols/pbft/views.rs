@@ -97,7 +97,8 @@ impl Replica {
         }
     }
 
-    /// Enters a view. With `announces`, broadcasts the new-view message once the view is on disk.
+    /// Enters a view. If `announces` is set (on the new primary), broadcasts the new-view message once the
+    /// view is on disk.
     fn begin_view(&mut self, cx: &mut Cx<'_, Node>, new: Arc<NewView>, announces: bool) {
         self.view = View { number: new.view, begun: true };
         cx.note("view", new.view.into());
@@ -111,7 +112,8 @@ impl Replica {
         }
         self.last = agreed.keys().last().copied().unwrap_or(base).max(self.executed);
         let stable = cx.disk().stable.number;
-        // A primary records the view last: after a crash in between it must not lead without these proposals.
+        // The new primary persists the view after the carried-over proposals, so that a crash in between
+        // cannot leave it leading without them.
         if !announces {
             cx.write(Write::View(self.view));
         }

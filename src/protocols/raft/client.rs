@@ -1,7 +1,8 @@
 //! The Raft client. It finds the leader and retries on timeouts; sessions make each operation execute exactly
 //! once.
 //!
-//! Concurrent operations use separate *lanes*. Each lane has at most one operation in flight:
+//! Concurrent operations use separate sessions, called *lanes*. Each lane has at most one operation in
+//! flight:
 //! ```text
 //!               .--NotLeader with a hint: resend to that server [on_response]--.
 //!               v                                                              |
@@ -26,7 +27,8 @@ use super::disk::Write;
 use super::log::Command;
 use super::message::{Call, Msg, Reply, Response, Timer};
 
-/// Set in the sequence number of a registration, so that it differs from those of all commands.
+/// A flag bit that is set in the sequence number of a session registration, so that it differs from those of
+/// all commands.
 const REGISTRATION: u64 = 1 << 63;
 
 /// A client. All fields except `config` are volatile and have defaults.
@@ -38,21 +40,21 @@ pub struct Client {
     /// The presumed leader: the server that last responded as leader.
     #[serde(default)]
     pub leader: Option<NodeId>,
-    /// All lanes that have been created.
+    /// The client's sessions (lanes), one for each concurrent operation. They are created on demand.
     #[serde(default)]
     lanes: Vec<Lane>,
-    /// A stack of the lanes that have no operation in flight.
+    /// A stack of the indices of the lanes that have no operation in flight.
     #[serde(default)]
     idle: Vec<u32>,
     /// The highest log index in any response; stays 0 unless the servers have `tell_index`.
     #[serde(default)]
     pub seen: u64,
-    /// Operations that wait for a free lane.
+    /// Operations that wait because `max_lanes` operations are already in flight.
     #[serde(default)]
     queue: VecDeque<(OpId, Op)>,
 }
 
-/// A sequence of operations, of which at most one is in flight. Each lane has its own session.
+/// A client session: a sequence of operations, of which at most one is in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lane {
     /// The sequence number of the latest operation.
@@ -128,12 +130,13 @@ impl Client {
         vec![("outstanding", outstanding.into()), ("leader", self.leader.map(|id| i64::from(id.0)).into())]
     }
 
-    /// Sends an operation on a free lane, or queues it if all lanes are busy.
+    /// Sends an operation in an idle lane (session), or queues it if all are busy.
     fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, operation: Op) {
         let lane = match self.idle.pop() {
             Some(lane) => lane,
             None if self.lanes.len() < self.config.max_lanes.max(1) as usize => {
-                // Lanes are lost in a crash. The incarnation keeps new sequence numbers above the old ones.
+                // Lanes are lost in a crash. Putting the incarnation in the high bits keeps new sequence
+                // numbers above the old ones.
                 let seq = u64::from(cx.disk().incarnation) << 32;
                 self.lanes.push(Lane { seq, registered: false, registrations: 0, asking: None });
                 (self.lanes.len() - 1) as u32

@@ -15,7 +15,7 @@ pub struct Disk {
     pub term: u64,
     /// `votedFor`: the candidate that received the server's vote in the current term.
     pub voted_for: Option<NodeId>,
-    /// The log.
+    /// The replicated log, without the prefix that compaction has removed.
     pub log: Log,
     /// Number of times a client has started. It keeps sequence numbers unique across crashes.
     pub incarnation: u32,

@@ -13,7 +13,7 @@
 //! | StateOrdering | figure 2: compacted <= snapshot <= lastApplied <= commitIndex <= last index | `CommitIndexBounds` |
 //! | MaxOneReconfigurationAtATime | thesis, 4.3: no change before the previous one is committed | `MaxOneReconfigurationAtATime` |
 //! | ConfigurationInLog | thesis, 4.1: the latest configuration in the log, committed or not | |
-//! | SnapshotSafety | notes, proof 3.1: snapshots cover only committed entries, and those of one prefix are equal | |
+//! | SnapshotSafety | lecture notes, proof 3.1: snapshots cover only committed entries, and those of one prefix are equal | |
 //!
 //! The cost of a check is proportional to the changes of the step. The monitor hashes every log prefix that
 //! it sees, so two logs agree up to an index exactly if their hashes there are equal. Leader completeness and
@@ -47,7 +47,8 @@ pub struct Monitor {
     guessed: bool,
     /// The hash of each snapshot, by its last included index.
     snapshots: SortedMap<u64, u64>,
-    /// The states of user-defined state machines.
+    /// Recent states of user-defined state machines, which are compared across servers to detect
+    /// nondeterminism.
     states: States,
 }
 
@@ -189,7 +190,8 @@ impl Monitor {
                 removed |= !entries.is_empty();
             }
             Write::Begin { first, entries, .. } => {
-                // A single voter can append, commit and compact an entry in one step: the undo record is all that is left of it.
+                // A single voter can append, commit and compact an entry in one step. The entry then exists
+                // only in the undo record.
                 compacted.extend((*first..).zip(entries.iter().cloned()).filter(|it| it.0 >= from));
                 from = from.min(disk.log.first_index());
             }
@@ -484,8 +486,8 @@ struct ObservedEntry {
 }
 
 impl Prefixes {
-    /// Returns the hash of the prefix `before` extended by `entry` at `index`. Returns the hash as an error
-    /// if a different entry with the same index and term is known, which violates log matching.
+    /// Returns the hash of the prefix `before` extended by `entry` at `index`. Returns it as `Err` if a known
+    /// entry with the same index and term has a different command or prefix, which violates log matching.
     fn extend(&mut self, index: u64, before: Prefix, entry: &Entry) -> Result<Prefix, Prefix> {
         let at = (index - 1) as usize;
         let known = self.known.get(at).map_or(&[][..], |it| it);

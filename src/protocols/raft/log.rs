@@ -17,7 +17,7 @@ use serde::Serializer;
 pub struct Entry {
     /// The term of the leader that created the entry.
     pub term: u64,
-    /// The command.
+    /// The command that servers apply once the entry is committed.
     #[serde(with = "distlab_data::shared")]
     pub command: Arc<Command>,
 }
@@ -32,15 +32,15 @@ pub enum Command {
     Apply {
         /// The client's identifier for the command, used to detect duplicates.
         session: Option<Session>,
-        /// The operation.
+        /// The operation to apply.
         op: Op,
     },
     /// A new cluster configuration. It does not affect the state machine.
     Configure {
-        /// The configuration.
+        /// The new voters and learners.
         membership: Arc<Membership<NodeId>>,
     },
-    /// Opens a session for a client's lane.
+    /// Opens a client session, which is used to detect duplicate commands.
     Register {
         /// The client's identifier for the registration.
         session: Session,
@@ -125,7 +125,7 @@ impl Log {
     pub fn last_term(&self) -> u64 {
         self.entries.last().map_or(self.before, |entry| entry.term)
     }
-    /// Returns the entry at `index`.
+    /// Returns the entry at `index`, or `None` if it was compacted or is beyond the end of the log.
     pub fn entry(&self, index: u64) -> Option<&Entry> {
         self.entries.get(self.position(index)?)
     }

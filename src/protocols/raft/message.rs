@@ -69,7 +69,7 @@ pub enum Msg {
     },
     /// A client requests a read that bypasses the log.
     Query {
-        /// The client's lane.
+        /// The index of the client's lane: a session that runs one operation at a time.
         lane: u32,
         /// The operation's sequence number in the lane.
         seq: u64,
@@ -80,7 +80,7 @@ pub enum Msg {
     },
     /// A server's response to a client.
     Response {
-        /// The client's lane.
+        /// The index of the client's lane: a session that runs one operation at a time.
         lane: u32,
         /// The operation's sequence number in the lane.
         seq: u64,
@@ -138,7 +138,7 @@ pub enum Msg {
         term: u64,
         /// Index of the last entry that the snapshot covers.
         last_included_index: u64,
-        /// The chunk.
+        /// The next part of the serialized snapshot.
         chunk: Arc<Chunk>,
         /// The leader's current heartbeat round. The reply echoes it.
         round: u32,
@@ -157,7 +157,7 @@ pub enum Msg {
     },
     /// A client requests a read from any server that has applied `index` ([`ReadMode::Session`]).
     SessionQuery {
-        /// The client's lane.
+        /// The index of the client's lane: a session that runs one operation at a time.
         lane: u32,
         /// The operation's sequence number in the lane.
         seq: u64,
@@ -209,11 +209,11 @@ pub enum Timer {
     Election,
     /// The leader's next heartbeat is due.
     Heartbeat,
-    /// The client's request on this lane has timed out.
+    /// The request of the client's lane (session) with this index has timed out.
     Retry(u32),
     /// The minimum election timeout has passed since the last message from the leader.
     Silence,
-    /// The leader's periodic check-quorum.
+    /// The leader's periodic check that a quorum still responds (check-quorum) is due.
     Quorum,
     /// A leadership transfer has timed out.
     Transfer,
@@ -231,17 +231,17 @@ pub enum Timer {
 pub enum Call {
     /// To a client: executes an operation exactly once, retrying until a leader responds.
     Execute {
-        /// The operation.
+        /// The operation to apply to the state machine.
         op: Op,
     },
     /// To a server: replicates an operation, if the server is the leader.
     Propose {
-        /// The operation.
+        /// The operation to append to the log.
         op: Op,
     },
     /// To a server: replicates several operations at once. The response is that of the last.
     ProposeBatch {
-        /// The operations.
+        /// The operations to append to the log, in order.
         ops: Vec<Op>,
     },
     /// To a server: executes a read.
@@ -297,12 +297,12 @@ pub enum Transition {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// From a client: the operation was executed.
+    /// A client node's response: the operation was executed.
     Executed {
         /// The operation's result.
         answer: Answer,
     },
-    /// From a server: the operation is committed and applied.
+    /// A server's response: the operation is committed and applied, or the administrative call has succeeded.
     Done {
         /// The index of the entry or, for a read, the applied index that it observed.
         index: u64,
@@ -311,13 +311,13 @@ pub enum Reply {
         /// The operation's result.
         answer: Answer,
     },
-    /// From a server that is not the leader. The request had no effect.
+    /// The server is not the leader. The request had no effect.
     NotLeader {
         /// The server to try next, usually the current leader, if one is known.
         hint: Option<NodeId>,
     },
-    /// From a former leader: the outcome is unknown, usually because a new leader overwrote the entry on this
-    /// server. The entry can still be committed if a server that has it is elected.
+    /// The server has lost leadership and the outcome is unknown, usually because a new leader overwrote the
+    /// entry on this server. The entry can still be committed if a server that has it is elected.
     Lost {
         /// The index of the entry.
         index: u64,

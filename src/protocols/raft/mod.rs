@@ -1,7 +1,7 @@
 //! Raft: consensus on a replicated log.
 //!
-//! Notes, section 2.3; Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm* (2014);
-//! Ongaro's thesis (2014) for the extensions.
+//! Sources: the lecture notes, section 2.3; Ongaro and Ousterhout, *In Search of an Understandable Consensus
+//! Algorithm* (2014); Ongaro's thesis (2014) for the extensions.
 //!
 //! # Invariants
 //! 1. *Election safety*: at most one leader is elected in a term.

@@ -27,7 +27,7 @@ use super::log::Log;
 /// The leader's state for one server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Peer {
-    /// The server.
+    /// The server's node ID.
     pub id: NodeId,
     /// `matchIndex`: the highest index known to be durable on the server.
     pub match_index: u64,
@@ -39,8 +39,8 @@ pub struct Peer {
     pub window: u32,
     /// The latest heartbeat round that the server has replied to.
     pub round: u32,
-    /// The leader's round when `match_index` last increased. A message of a later round arrives after the
-    /// server had that index.
+    /// The leader's heartbeat round when `match_index` last increased. Any message of a later round reaches
+    /// the server after it stored that index, which tells stale rejections from a lost disk.
     pub since: u32,
 }
 

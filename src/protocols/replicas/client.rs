@@ -43,13 +43,13 @@ pub struct Client {
     /// The joining members of that configuration.
     #[serde(default)]
     joining: Vec<NodeId>,
-    /// All lanes that have been created.
+    /// The client's sessions (lanes), one for each concurrent operation. They are created on demand.
     #[serde(default)]
     lanes: Vec<Lane>,
-    /// A stack of the lanes that have no operation in flight.
+    /// A stack of the indices of the lanes that have no operation in flight.
     #[serde(default)]
     idle: Vec<u32>,
-    /// Operations that wait for a free lane.
+    /// Operations that wait because `MAX_LANES` operations are already in flight.
     #[serde(default)]
     queue: VecDeque<(OpId, Op, Option<NodeId>)>,
     /// Round-robin counter for reads that any server may serve.
@@ -57,7 +57,7 @@ pub struct Client {
     turn: u32,
 }
 
-/// A sequence of operations, of which at most one is in flight.
+/// A client session: a sequence of operations, of which at most one is in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lane {
     /// The sequence number of the latest operation.
@@ -153,12 +153,13 @@ impl Client {
         }
     }
 
-    /// Sends an operation on a free lane, or queues it if all lanes are busy.
+    /// Sends an operation in an idle lane (session), or queues it if all are busy.
     fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, operation: Op, server: Option<NodeId>) {
         let lane = match self.idle.pop() {
             Some(lane) => lane,
             None if self.lanes.len() < MAX_LANES => {
-                // Lanes are lost in a crash. The incarnation keeps new sequence numbers above the old ones.
+                // Lanes are lost in a crash. Putting the incarnation in the high bits keeps new sequence
+                // numbers above the old ones.
                 self.lanes.push(Lane { seq: u64::from(cx.disk().own().incarnation) << 32, asking: None });
                 (self.lanes.len() - 1) as u32
             }
@@ -253,7 +254,8 @@ impl Client {
         self.complete(cx, lane);
     }
 
-    /// Finishes the lane's operation and returns `true` if all members have responded in the current epoch.
+    /// With active replication, finishes a lane's operation if all members have responded in the current
+    /// epoch. Returns `false` if it is still in flight.
     fn complete(&mut self, cx: &mut Cx<'_, Node>, lane: u32) -> bool {
         let Some(asking) = self.in_flight(lane) else { return true };
         let mut members = self.serving.iter().chain(&self.joining);

@@ -23,10 +23,10 @@ pub enum Disk {
 pub struct PersistentState {
     /// Number of times the node has started.
     pub incarnation: u32,
-    /// The incarnation since which the disk is intact: it has all writes from then on. The two largest values
-    /// mark a blank and a corrupted disk.
+    /// The incarnation since which the disk is intact: it has all writes from then on. The sentinels `BLANK`
+    /// and `NEVER` mark a blank and a corrupted disk.
     pub since: u32,
-    /// The latest epoch that the server has promised. It rejects messages of earlier epochs.
+    /// The latest epoch to which the server is fenced. It rejects messages of earlier epochs.
     pub promise: u32,
     /// The log of requests.
     pub log: Log,
@@ -70,9 +70,11 @@ pub enum Write {
     Service(configuration::Write),
 }
 
-/// The `since` of a corrupted disk. It exceeds all real incarnations, so the disk never counts as intact.
+/// A sentinel for `since` that marks a corrupted disk. It exceeds all real incarnations, so the disk never
+/// counts as intact.
 pub const NEVER: u32 = u32::MAX;
-/// The `since` of a blank disk that has not received a state yet. It also exceeds all real incarnations.
+/// A sentinel for `since` that marks a blank disk that has not received a state yet. It also exceeds all real
+/// incarnations.
 pub const BLANK: u32 = NEVER - 1;
 
 static EMPTY: PersistentState = PersistentState {

@@ -25,7 +25,7 @@ use crate::configuration::Scheme;
 /// The state of the invariant checker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
-    /// The first (`false`) and last (`true`) server of each epoch.
+    /// The first and the last server of each epoch, keyed by `(epoch, is_last)`.
     ends: SortedMap<(u32, bool), NodeId>,
     /// Each client's requests in flight.
     open: SortedMap<NodeId, Vec<Session>>,
@@ -44,8 +44,8 @@ struct Index {
     len: u32,
     /// The nodes that are not known to be clients.
     hosts: SortedSet<NodeId>,
-    /// For each client and lane, the latest sequence number and the lowest log index at which that request
-    /// has appeared.
+    /// For each client session (client and lane), the latest sequence number and the lowest log index at
+    /// which that request has appeared.
     placed: SortedMap<(NodeId, u32), (u64, u64)>,
     /// The members when the logs of all pairs were last compared.
     compared: Vec<Member>,
@@ -107,7 +107,7 @@ struct ReplicaSummary {
     applied: u64,
     /// Number of requests executed.
     count: u64,
-    /// The last applied sequence number of each client lane.
+    /// The last applied sequence number of each client session (client and lane).
     lanes: SortedMap<(NodeId, u32), u64>,
     /// Whether `lanes` is complete. It is not after a restart, a state transfer or a compaction.
     whole: bool,
@@ -237,7 +237,8 @@ impl Monitor {
     }
 }
 
-/// Returns the first log index that a step has changed, or `u64::MAX` if it may have changed the membership.
+/// Returns the first log index that a step has changed, the sentinel `u64::MAX` if it may have changed the
+/// membership, or `None` if it changed neither.
 fn first_changed(step: &Step<'_, Node>) -> Option<u64> {
     let mut from = None;
     (step.writes)(&mut |write| match write {

@@ -27,7 +27,7 @@ pub enum Msg {
     },
     /// A server's response to a client.
     Answer {
-        /// The client's lane.
+        /// The index of the client's lane: a session that runs one operation at a time.
         lane: u32,
         /// The server's epoch when it responded.
         epoch: u32,
@@ -38,16 +38,16 @@ pub enum Msg {
     },
     /// A server forwards a request downstream.
     Forward {
-        /// The epoch.
+        /// The sender's configuration epoch.
         epoch: u32,
         /// The request's log index.
         index: u64,
-        /// The request.
+        /// The client's request, to be stored at `index`.
         command: Arc<Command>,
     },
     /// A server reports its progress upstream.
     Ack {
-        /// The epoch.
+        /// The sender's configuration epoch.
         epoch: u32,
         /// The index of the last request in the sender's log.
         length: u64,
@@ -56,26 +56,26 @@ pub enum Msg {
     },
     /// A joining server requests the state.
     Blank {
-        /// The epoch.
+        /// The sender's configuration epoch.
         epoch: u32,
     },
     /// A state transfer to a server that is joining or has fallen behind the sender's log.
     State {
-        /// The epoch.
+        /// The sender's configuration epoch.
         epoch: u32,
         /// The state, with its log index.
         snapshot: Arc<Snapshot>,
     },
     /// A server asks the tail for its applied index (CRAQ's version query).
     Version {
-        /// The epoch.
+        /// The sender's configuration epoch.
         epoch: u32,
         /// The sender's id for the read.
         read: u64,
     },
     /// Reply to `Version`.
     VersionIs {
-        /// The epoch.
+        /// The sender's configuration epoch.
         epoch: u32,
         /// The id of the read.
         read: u64,
@@ -122,11 +122,11 @@ impl Msg {
     }
 }
 
-/// A timer.
+/// A timer of a client, a server or the configuration service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// The client's request on this lane has timed out.
+    /// The request of the client's lane (session) with this index has timed out.
     Retry(u32),
     /// A server's retransmission timeout for unacknowledged or missing entries.
     Resend,
@@ -144,7 +144,7 @@ pub enum Timer {
 pub enum Call {
     /// To a client: executes an operation exactly once.
     Execute {
-        /// The operation.
+        /// The operation to apply to the replicated state machine.
         op: Op,
         /// The server for the first attempt, overriding the client's choice.
         #[serde(default)]
@@ -172,7 +172,7 @@ pub enum Reply {
     },
     /// A server's response: the result of the test-and-set.
     Tested {
-        /// Whether the server won.
+        /// Whether the server won, and so may become primary.
         won: bool,
         /// The resulting epoch or flag.
         value: u32,

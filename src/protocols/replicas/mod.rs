@@ -59,7 +59,7 @@ pub use {PersistentState as Kept, RoleState as Office};
 use crate::configuration::{self, Service};
 use crate::detector;
 
-/// A node.
+/// A node of a replicated service: a server, a client or a node of the configuration service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant)] // there are few nodes, and most are the large variant

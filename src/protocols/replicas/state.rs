@@ -85,7 +85,7 @@ fn to_answer(once: Once<Answer>) -> Answer {
 pub struct Snapshot {
     /// The index of the last applied request.
     pub index: u64,
-    /// The state.
+    /// The state machine and the client sessions at that index.
     pub replica: Replica,
 }
 

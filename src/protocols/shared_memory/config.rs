@@ -35,8 +35,8 @@ pub struct Config {
     /// Size of one machine's stored diffs, in bytes, above which the next barrier collects garbage.
     #[serde(default = "default_limit")]
     pub collect_above: u64,
-    /// Maximum number of bytes of remote changes that are recorded for an external program. Beyond that, the
-    /// program cannot be copied.
+    /// Maximum number of bytes of remote changes that are recorded to replay an external (such as Python)
+    /// program. Beyond that, the program cannot be cloned or saved.
     #[serde(default = "default_limit")]
     pub replay_limit: u64,
     /// A deliberate bug, for mutation testing.

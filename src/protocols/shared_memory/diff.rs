@@ -5,7 +5,7 @@ use distlab_sim::Bytes;
 /// Word size in bytes: the default granularity of a diff.
 pub const WORD: usize = 4;
 
-/// The changed items of a page, with their new values.
+/// The changed parts of a page, with their new values.
 ///
 /// Pages are compared by words, or by items of 1 or 2 bytes if the array on the page has such small elements.
 /// A coarser diff would overwrite a neighboring element that another machine has changed. The size of a diff

@@ -21,7 +21,7 @@ type Changes = Vec<(u32, Arc<Diff>)>;
 const APPLY_LAST: u64 = 1 << 63;
 
 impl Machine {
-    /// Returns the copy set of a page, as far as it is known to this machine.
+    /// Returns the copy set of a page (the machines that have a copy), as far as it is known to this machine.
     pub(super) fn copies(&mut self, page: u32) -> &mut SortedSet<NodeId> {
         let (all, home) = (self.config.machines, self.memory.pages[page as usize].home);
         let first = match self.config.start {

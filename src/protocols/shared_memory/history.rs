@@ -29,9 +29,10 @@ pub enum ProgramOp {
 #[derive(Clone, Debug, Default)]
 pub struct ProgramHistory {
     /// One `(index << 3 | kind, value)` per operation, where `index` is that of the 8-byte word or of the
-    /// lock.
+    /// lock, and `kind` is the `ProgramOp`.
     rows: Chunked<(u64, i64)>,
-    /// The time of each row whose time differs from that of the previous row, with the row's index.
+    /// The times of the rows, run-length encoded: each entry is a row index and the time that applies from
+    /// that row on.
     instants: Chunked<(u64, When)>,
     /// The current time, if no row has been recorded with it yet.
     now: Option<When>,

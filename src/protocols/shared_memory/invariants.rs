@@ -34,12 +34,13 @@ struct Word {
     raced: bool,
 }
 
-/// Vector clocks that track which epochs happened before the current epoch of each machine.
+/// Vector clocks that track which epochs happened before the current epoch of each machine. An epoch is the
+/// part of a machine's execution up to its next release or barrier arrival.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Order")]
 struct HappensBefore {
-    /// For each machine, the number of log events processed, and the processed length of the last one in
-    /// bytes.
+    /// For each machine, the number of log events processed, and the processed length in bytes of the last
+    /// one, which may still grow.
     read: SortedMap<NodeId, (u64, u64)>,
     clocks: SortedMap<NodeId, Clock>,
     /// The clock at each release, by machine and epoch.
@@ -51,7 +52,7 @@ struct HappensBefore {
     met: SortedMap<NodeId, u32>,
 }
 
-/// For each machine, the number of its epochs that happened before.
+/// A vector clock: for each machine, the number of its epochs that happened before.
 type Clock = SortedMap<NodeId, u32>;
 
 fn join(clock: &mut Clock, other: &Clock) {

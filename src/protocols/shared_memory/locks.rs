@@ -21,7 +21,7 @@ use super::requests::RequestKind;
 pub struct Lock {
     /// Whether this machine has the lock token, so that it can acquire the lock without messages.
     pub here: bool,
-    /// Whether this machine holds it.
+    /// Whether this machine currently holds the lock.
     pub held: bool,
     /// Whether the lock was acquired by a direct call rather than by a program.
     #[serde(default)]
@@ -30,7 +30,7 @@ pub struct Lock {
     next: Option<(Tag, Arc<LockRequest>)>,
     /// On the manager, the last requester.
     last: Option<NodeId>,
-    /// The machine that released the lock last, and the epoch that this release ended.
+    /// The machine that released the lock last, and its access-log epoch at that release, for race detection.
     released: Option<(NodeId, u32)>,
     /// Without `Config::causal`: for each page and machine, the last interval with a write under this lock.
     pub(super) under: SortedMap<(u32, NodeId), u32>,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// Maximum number of events in a log. Later events are dropped.
 pub const MAX_EVENTS: usize = 4_000_000;
 
-/// An entry of the access log.
+/// An entry of the access log. Releases and barrier arrivals divide the log into numbered epochs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A read, as address and length.
@@ -69,7 +69,7 @@ impl Log {
         }
     }
 
-    /// Returns the current epoch.
+    /// Returns the current epoch: the number of releases and barrier arrivals so far.
     pub fn epoch(&self) -> u32 {
         self.epoch
     }

@@ -34,7 +34,7 @@ const CRASH_DETECTION_DELAY: Time = 100_000_000;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Machine {
-    /// The configuration.
+    /// The configuration that all machines share.
     pub config: Arc<Config>,
     /// The initial contents of the memory.
     #[serde(default)]
@@ -97,10 +97,10 @@ pub struct Machine {
     /// The first machine known to have crashed.
     #[serde(default)]
     lost: Option<NodeId>,
-    /// Cost counters.
+    /// Counters of messages, bytes, diffs and page faults.
     #[serde(default)]
     pub counts: Counts,
-    /// Rebuilt from `config` when it is first needed.
+    /// A lookup table of variables and locks by name. It is rebuilt from `config` when it is first needed.
     #[serde(skip)]
     index: Ghost<Arc<Index>>,
 }
@@ -184,7 +184,8 @@ enum Task {
 }
 
 impl Job {
-    /// Returns `true` if the job is paused until another machine changes something.
+    /// Returns `true` if the job is paused until its timer fires or a message from another machine changes a
+    /// page or lock.
     fn is_paused(&self) -> bool {
         self.rests && matches!(self.need, Some(Next::Pause(_)))
     }
@@ -195,7 +196,7 @@ impl Job {
     }
 }
 
-/// The result of trying to satisfy a job's need.
+/// The result of trying to obtain the page, lock or barrier that a job is waiting for.
 pub(super) enum Provided {
     Here,
     /// A request has been sent or a timer started, and the job must wait.
@@ -427,7 +428,7 @@ impl Machine {
         self.handle_deferred(cx);
     }
 
-    /// Marks the job's need as satisfied, and resumes the job.
+    /// Clears the action that the job was waiting for, which has completed, and resumes the job.
     pub(super) fn resume(&mut self, cx: &mut Cx<'_, Self>) {
         if let Some(job) = &mut self.job {
             (job.need, job.rests) = (None, false);
@@ -463,7 +464,7 @@ impl Machine {
         }
     }
 
-    /// Runs the current job until it completes or needs something.
+    /// Runs the current job until it completes or must wait for a page, a lock, the barrier or a timer.
     fn run_job(&mut self, cx: &mut Cx<'_, Self>) {
         let Some(mut job) = self.job.take() else { return };
         let is_blind = self.config.protocol == Kind::Treadmarks;
@@ -566,7 +567,7 @@ impl Machine {
         }
     }
 
-    /// Satisfies a need of the job, or sends a request for it.
+    /// Performs the action that the job is waiting for, or starts it by sending a request or arming a timer.
     fn provide(&mut self, cx: &mut Cx<'_, Self>, need: &Next) -> Provided {
         match need {
             Next::Fault { at, len, write } => self.handle_fault(cx, *at, *len, *write),

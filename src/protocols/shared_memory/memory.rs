@@ -116,9 +116,9 @@ pub struct Twin {
 pub struct Writer {
     /// The writing machine.
     pub machine: NodeId,
-    /// Its last interval whose diffs have been applied.
+    /// The writer's last interval whose diffs have been applied.
     pub applied: u32,
-    /// Its last interval for which a write notice has been received.
+    /// The writer's last interval for which a write notice has been received.
     pub noticed: u32,
 }
 
@@ -191,7 +191,7 @@ impl Page {
 pub struct Open {
     /// The number that the interval gets when it ends.
     pub interval: u32,
-    /// Its sort key, which is consistent with happens-before.
+    /// The interval's sort key, which is consistent with happens-before.
     pub order: u64,
 }
 

@@ -42,11 +42,11 @@ pub enum Msg {
     Grant(Tag, Arc<Grant>),
     /// To the barrier manager: the sender has arrived.
     Arrive(Tag, Arc<Arrival>),
-    /// From the barrier manager: all machines have arrived.
+    /// Barrier manager to each machine: all machines have arrived.
     Depart(Tag, Arc<Departure>),
     /// A request for the diffs of a page.
     Want(Tag, Arc<DiffRequest>),
-    /// The response to `DiffRequest`.
+    /// The response to `Want`.
     Diffs(Tag, Arc<Found>),
     /// To the manager of a page: a request for read or write access.
     Ask(Tag, PageRequest),
@@ -56,7 +56,7 @@ pub enum Msg {
     Page(Tag, Arc<Sent>),
     /// To the manager: the page has arrived.
     Confirm(Tag, PageRequest),
-    /// From the manager: a request to repeat a `Confirm` that may have been lost.
+    /// Manager to requester: a request to repeat a `Confirm` that may have been lost.
     Settle(Tag, PageRequest),
     /// A request to invalidate a page, because another machine wants to write it.
     Invalidate(Tag, PageRequest),
@@ -112,8 +112,8 @@ pub struct LockRequest {
 pub struct Grant {
     /// Number of the lock.
     pub lock: u32,
-    /// The machine that released the lock last and the epoch that this release ended, or `None` if it was
-    /// never held.
+    /// The machine that released the lock last and its access-log epoch at that release, for race detection.
+    /// `None` if the lock was never held.
     pub released: Option<(NodeId, u32)>,
     /// The intervals that the last holder has seen and the requester has not.
     pub news: IntervalUpdate,
@@ -134,7 +134,7 @@ pub struct IntervalUpdate {
 /// A period of one machine's execution between two synchronization operations, with its write notices.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Interval {
-    /// The machine.
+    /// The machine that executed the interval.
     pub machine: NodeId,
     /// Number of the interval on that machine, from 1.
     pub number: u32,
@@ -151,16 +151,16 @@ pub struct Notice {
     pub page: u32,
     /// The writing machine.
     pub machine: NodeId,
-    /// Number of its interval.
+    /// Number of the writer's interval that contains the write.
     pub interval: u32,
 }
 
 /// A machine's arrival at the barrier.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Arrival {
-    /// Its vector timestamp, and its own intervals since the last barrier.
+    /// The machine's vector timestamp, and its own intervals since the last barrier.
     pub news: IntervalUpdate,
-    /// Whether its stored diffs exceed `Config::collect_above`.
+    /// Whether the machine's stored diffs exceed `Config::collect_above`, so that garbage must be collected.
     pub full: bool,
 }
 
@@ -193,9 +193,9 @@ pub struct TimestampedDiff {
     pub order: u64,
     /// The writing machine.
     pub machine: NodeId,
-    /// Number of its interval.
+    /// Number of the writer's interval to which the diff is attributed.
     pub interval: u32,
-    /// The changes.
+    /// The changed bytes of the page.
     pub diff: Arc<Diff>,
 }
 
@@ -231,7 +231,7 @@ pub struct Fetched {
     pub owner: NodeId,
     /// The sender's version of the page.
     pub version: u64,
-    /// The data.
+    /// A diff or the whole page, or nothing if the sender is not the owner.
     pub change: Change,
 }
 
@@ -392,7 +392,7 @@ pub enum Call {
     },
     /// Runs a program.
     Run {
-        /// The program.
+        /// The program to run, with its initial state.
         program: Box<Program>,
     },
     /// Aborts a program that can never continue, for example because of a deadlock.

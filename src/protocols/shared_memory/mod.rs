@@ -2,8 +2,8 @@
 //! kept coherent page by page.
 //!
 //! Follows Li and Hudak, *Memory coherence in shared virtual memory systems* (1989); Keleher, Cox, Dwarkadas
-//! and Zwaenepoel, *TreadMarks* (1994); and the notes, section 2.8, definitions 8.1 to 8.6 and figures 2.45
-//! and 2.46.
+//! and Zwaenepoel, *TreadMarks* (1994); and the lecture notes, section 2.8, definitions 8.1 to 8.6 and
+//! figures 2.45 and 2.46.
 //!
 //! | protocol | method | files |
 //! |---|---|---|
@@ -24,8 +24,8 @@
 //! | 4 | `LockExclusive` | a lock has at most one holder |
 //!
 //! # Deviations
-//! - Definition 8.3 of the notes does not cover two concurrent writers. Here the owner of a page transfers it
-//!   to only one of them (`versions.rs`).
+//! - Definition 8.3 of the lecture notes does not cover two concurrent writers. Here the owner of a page
+//!   transfers it to only one of them (`versions.rs`).
 //! - The barrier of TreadMarks sends all intervals to all machines. This one omits the intervals that the
 //!   receiver already has.
 //! - There is no crash recovery. The other machines detect a crash, and then fail every operation that needs

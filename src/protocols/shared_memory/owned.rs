@@ -168,7 +168,7 @@ impl Machine {
     }
 
     /// On the manager: handles a retransmitted request. The `Confirm` of the request in progress may have
-    /// been lost, so requests it again.
+    /// been lost, so the manager requests it again.
     pub(super) fn request_confirmation(&mut self, cx: &mut Cx<'_, Self>, place: PageRequest) {
         if self.config.protocol == Kind::Ivy
             && let Some((tag, place, _)) = self.managed(place.page).busy.clone()

@@ -62,7 +62,7 @@ pub enum RequestKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Served {
     number: u64,
-    /// The kinds of messages already executed for the request; see [`Msg::order`].
+    /// A bit set of the kinds of messages already executed for the request; see [`Msg::order`].
     orders: u16,
     attempt: u32,
     said: Vec<(NodeId, Msg)>,

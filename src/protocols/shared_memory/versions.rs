@@ -1,5 +1,5 @@
-//! The `single_writer` protocol: pages have versions, and only the owner may write the next one (notes,
-//! definition 8.3).
+//! The `single_writer` protocol: pages have versions, and only the owner may write the next one (lecture
+//! notes, definition 8.3).
 //!
 //! ```text
 //!  read    requester --Fetch--> owner --Fetched, with a diff--> requester           both may then read
@@ -28,13 +28,13 @@ use super::message::{Answer, Change, Fetched, Msg, PageRequest, Sent, Tag};
 use super::requests::RequestKind;
 
 impl Machine {
-    /// Returns `true` if this machine has an outstanding claim to write a page.
+    /// Returns `true` if this machine has an outstanding request (a claim) for the right to write a page.
     pub(super) fn claims(&self, page: u32) -> bool {
         matches!(&self.pending, Some(pending) if matches!(pending.what, RequestKind::Claim(it, ..) if it == page))
     }
 
-    /// Returns `true` if this machine owns the page, and the requester has acknowledged a claim that has not
-    /// arrived here yet.
+    /// Returns `true` if this machine owns the page, and the requester has acknowledged a third machine's
+    /// write claim that has not arrived here yet.
     pub(super) fn awaits_claim(&self, wanted: &Sent) -> bool {
         let page = &self.memory.pages[wanted.page as usize];
         page.home == self.me && wanted.version > page.version.max(page.claimed)

@@ -52,7 +52,7 @@ pub use monitor::Inside;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Snapshot<P: Protocol> {
-    /// The application.
+    /// The wrapped application's node.
     pub inner: P,
     /// All processes that take part in snapshots initiated here.
     peers: Arc<[NodeId]>,
@@ -63,13 +63,15 @@ pub struct Snapshot<P: Protocol> {
     received: BTreeMap<NodeId, u64>,
     /// The snapshots for which this process has recorded its state.
     taken: BTreeSet<Id>,
-    /// The Lai-Yang snapshots among them. Outgoing messages are tagged with this list.
+    /// The Lai-Yang snapshots for which this process has recorded its state. Outgoing messages are tagged
+    /// with this list.
     red: Arc<[Id]>,
     /// The Chandy-Lamport recordings in progress, each with the channels that are still open.
     open: BTreeMap<Id, (Recorded<P>, BTreeSet<NodeId>)>,
     /// The snapshots that this process has initiated, by number.
     begun: BTreeMap<u64, Global<P>>,
-    /// Whether a marker may be waiting for a disk write.
+    /// Whether a marker may be waiting for a disk write. If so, later messages must wait too, so that they do
+    /// not overtake it.
     marked: bool,
     /// The number of the first snapshot in which the process may take part, or `None` if it has lost its
     /// message counts.

@@ -53,18 +53,18 @@ pub struct JobState {
     pub(super) unplaced: (SortedSet<u32>, u32),
     /// The running attempts.
     pub live: SortedMap<AttemptId, LiveAttempt>,
-    /// For each kind, a cached result: no task has exactly one running attempt, so there is nothing to back
-    /// up.
+    /// For each kind, a cached flag: `true` if no unfinished task has exactly one running attempt, so that
+    /// there is no candidate for a backup task.
     #[serde(default)]
     pub(super) covered: [bool; 2],
-    /// For each machine, the winning map outputs that it stores.
+    /// For each machine, the outputs of winning (first-to-finish) map attempts that it stores.
     pub kept: Vec<Arc<StoredOutputs>>,
     /// The log of map events.
     pub news: MapEventLog,
     /// For each kind, the total duration and the number of winning attempts.
     took: [(u64, u64); 2],
     /// For each machine and kind, the total duration and the number of attempts, including estimates for
-    /// beaten ones.
+    /// attempts that lost to a faster one.
     pace: Vec<[(u64, u64); 2]>,
     /// The record of every attempt.
     rows: Chunked<Row>,
@@ -93,7 +93,7 @@ pub enum Phase {
 /// The state of one task.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Task {
-    /// The winning attempt, or `None` if the task is not done.
+    /// The attempt that finished first, or `None` if the task is not done.
     pub winner: Option<WinningAttempt>,
     /// Number of attempts started.
     attempts: u32,
@@ -107,7 +107,7 @@ pub struct Task {
     pub published: bool,
 }
 
-/// The winning attempt of a task.
+/// The attempt of a task that finished first, and whose output is used.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Won")]
 pub struct WinningAttempt {
@@ -160,8 +160,8 @@ impl LiveAttempt {
         self.extrapolate(100, now)
     }
 
-    /// Estimates the total duration of a beaten attempt. Its progress is taken to be at least a third,
-    /// because it may have been near the end of its first stage.
+    /// Estimates the total duration of an attempt that lost to a faster one. Its progress is taken to be at
+    /// least a third, because it may have been near the end of its first stage.
     fn would_have_taken(&self, now: Reading) -> Time {
         self.extrapolate(333, now)
     }
@@ -371,7 +371,7 @@ impl JobState {
             |(sum, count): &mut (u64, u64), time| (*sum, *count) = (sum.saturating_add(time), *count + 1);
         for it in slower {
             self.record_end(it.row, AttemptStatus::Beaten, now);
-            // A slow machine may never win, so its beaten attempts must count toward its speed.
+            // A slow machine may never finish first, so its overtaken attempts must count toward its speed.
             add(&mut self.pace[it.machine as usize][kind as usize], it.would_have_taken(now));
         }
         add(&mut self.pace[machine as usize][kind as usize], live.age(now));

@@ -1,4 +1,4 @@
-//! Taking snapshots and compacting the log (notes, 3.14 and 3.15; thesis, chapter 5).
+//! Taking snapshots and compacting the log (lecture notes, 3.14 and 3.15; Ongaro's thesis, chapter 5).
 //!
 //! Each server takes snapshots independently: applied entries are committed, so no agreement is needed. A
 //! snapshot shares the state machine's contents copy-on-write. It is written before the log is compacted, so
@@ -48,7 +48,7 @@ impl Server {
         }
     }
 
-    /// Handles [`Call::Snapshot`].
+    /// Handles [`Call::Snapshot`]: takes a snapshot now, unless no entry was applied since the last one.
     pub(super) fn on_snapshot_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId) {
         if self.applied == cx.disk().snapshot_index() {
             return cx.reply_at_once(op, Reply::Refused { reason: "nothing new is applied".into() });
@@ -57,7 +57,7 @@ impl Server {
         self.reply_with_snapshot(cx, op);
     }
 
-    /// Handles [`Call::Compact`].
+    /// Handles [`Call::Compact`]: discards the log up to `index`, provided that the snapshot covers it.
     pub(super) fn on_compact_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, index: u64) {
         if index > cx.disk().snapshot_index() {
             return cx
@@ -103,7 +103,7 @@ impl Server {
     }
 
     /// Makes the log consistent with a snapshot that ends at `index` and `term`. If the log has that entry,
-    /// the later entries are kept. Otherwise the whole log is discarded (notes, 3.15, rules 6 and 7).
+    /// the later entries are kept. Otherwise the whole log is discarded (lecture notes, 3.15, rules 6 and 7).
     pub(super) fn align_log(&mut self, cx: &mut Cx<'_, Node>, index: u64, term: u64) {
         let log = &cx.disk().log;
         if log.term_at(index) == Some(term) || self.keeps_log(log, index) {

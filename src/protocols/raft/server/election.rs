@@ -152,7 +152,8 @@ impl Server {
         if self.breaks(Mutant::MinorityQuorum) { (voters / 2).max(1) } else { majority(voters) }
     }
 
-    /// Returns the greatest value of `of` that a quorum of voters has reached.
+    /// Returns the greatest value that `of` reaches or exceeds for a quorum of voters, such as the highest
+    /// match index of a majority.
     pub(super) fn quorum_value(&self, leader: &Leader, of: impl Fn(&Peer) -> u64) -> u64 {
         let (voters, peers) = (self.voters(), &leader.peers);
         if voters.outgoing.is_empty() && voters.incoming.len() == peers.len() {

@@ -35,7 +35,8 @@ impl Server {
         {
             return cx.send_at_once(leader, Msg::ReadIndex { read: same.read });
         }
-        // A reply to an earlier incarnation may still arrive, with an index that is too low: numbers must not repeat.
+        // Read IDs must not repeat after a restart, because a reply to an earlier incarnation may still
+        // arrive, with an index that is too low.
         let read = self.forwarded.next.max(u64::from(cx.boots().saturating_sub(1)) << 32);
         if self.forwarded.waiting.iter().all(|it| it.index.is_some()) {
             cx.arm(Timer::Forward, Span::exactly(self.config.heartbeat));

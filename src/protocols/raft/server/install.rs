@@ -1,5 +1,5 @@
 //! InstallSnapshot: brings a follower up to date when the leader has compacted the entries that it needs
-//! (notes, 3.15).
+//! (lecture notes, 3.15).
 //!
 //! ```text
 //!  leader:   Snapshot{0} --chunk 0--> --chunk 1--> ... --last chunk--> Replicate
@@ -28,7 +28,7 @@ pub struct Incoming {
     pub data: Vec<u8>,
 }
 
-/// The offset with which a follower reports that it needs no more chunks.
+/// The sentinel offset with which a follower reports that it needs no more chunks.
 const COMPLETE: u64 = u64::MAX;
 
 impl Server {

@@ -136,7 +136,8 @@ impl Server {
         self.become_follower(cx);
     }
 
-    /// Handles [`Call::ForgetLeader`]. A leader refuses it.
+    /// Handles [`Call::ForgetLeader`]: drops the known leader, so that this server grants votes and pre-votes
+    /// at once. A leader refuses the call.
     pub(super) fn forget_leader(&mut self, cx: &mut Cx<'_, Node>, op: OpId) {
         if self.is_leader() {
             return cx.reply_at_once(op, Reply::Refused { reason: "it leads".into() });

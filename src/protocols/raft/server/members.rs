@@ -27,7 +27,7 @@ use crate::raft::message::Transition;
 pub struct ConfigEntry {
     /// The index of the entry.
     pub index: u64,
-    /// The configuration.
+    /// The voters and learners that the entry defines.
     pub membership: Arc<Membership<NodeId>>,
 }
 
@@ -212,7 +212,8 @@ impl Server {
         }
     }
 
-    /// Handles [`Call::ChangeMembership`].
+    /// Handles [`Call::ChangeMembership`]: validates the requested configuration, and starts the change to
+    /// it.
     pub(super) fn change_membership(
         &mut self,
         cx: &mut Cx<'_, Node>,
@@ -247,7 +248,7 @@ impl Server {
         }
     }
 
-    /// Handles [`Call::LeaveJoint`].
+    /// Handles [`Call::LeaveJoint`]: appends the configuration that ends joint consensus.
     pub(super) fn leave_joint(&mut self, cx: &mut Cx<'_, Node>, op: OpId) {
         if !self.is_leader() {
             return self.redirect(cx, Requester::Operation(op));

@@ -146,11 +146,11 @@ pub struct Pending {
 pub enum Requester {
     /// An external call on this server.
     Operation(OpId),
-    /// A client's message.
+    /// A client's message, identified by its session and sequence number.
     Session(Session),
     /// A follower's ReadIndex request.
     Follower {
-        /// The follower.
+        /// The follower that requested the read index.
         id: NodeId,
         /// The follower's id for the read.
         read: u64,

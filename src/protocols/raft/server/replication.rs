@@ -128,8 +128,9 @@ impl Server {
         self.after_reply(cx, from, confirmed);
     }
 
-    /// Records that a peer has replied to `round`. Returns the peer's position, and whether this is its first
-    /// reply to so late a round.
+    /// Records that a peer has replied to `round`. Returns the peer's position, and whether `round` is later
+    /// than all that it had replied to. Returns `None` if this server is not the leader or `from` is not a
+    /// peer.
     pub(super) fn record_reply(&mut self, from: NodeId, round: u32) -> Option<(usize, bool)> {
         let checks_quorum = self.config.check_quorum;
         let leader = self.leader_mut()?;

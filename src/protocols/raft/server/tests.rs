@@ -295,7 +295,8 @@ fn follower_accepts_a_matching_predecessor_and_otherwise_sends_a_hint() {
     }
 }
 
-/// In the third case, a delayed message must not truncate the log.
+/// A follower truncates its log only at a conflict. The third case is a delayed message, which must not
+/// truncate it.
 #[test]
 fn follower_overwrites_conflicting_entries() {
     for (prev, terms, want) in [
@@ -310,8 +311,8 @@ fn follower_overwrites_conflicting_entries() {
     }
 }
 
-/// Commit = min(leader's commit, index of the last new entry), and no change if the logs
-/// conflict.
+/// The commit index becomes min(leader's commit, index of the last new entry), and does not change if the
+/// logs conflict.
 #[test]
 fn follower_commits_only_matched_entries() {
     for (prev, terms, leader_commit, want) in [
@@ -404,7 +405,7 @@ fn batches_out_of_order_lose_nothing() {
     assert_eq!((it.terms(), it.server().commit), (vec![1, 1, 1], 2));
 }
 
-/// Replies that no correct follower could send.
+/// The leader ignores acknowledgements of an earlier term, and those of an index beyond its log.
 #[test]
 fn replies_of_another_term_or_beyond_the_log_are_ignored() {
     let mut it = Harness::of(3).with_state(&[1, 1], 1, None, 0);
@@ -454,8 +455,8 @@ fn reply_offset(sent: &[(NodeId, Msg)]) -> u64 {
     }
 }
 
-/// Rules 6 to 8 of the notes' 3.15. Entries after the snapshot are kept only if the
-/// log has the snapshot's last entry. The state and the configuration are replaced by the snapshot's.
+/// Tests rules 6 to 8 of 3.15 in the lecture notes. Entries after the snapshot are kept only if the log has
+/// the snapshot's last entry. The state and the configuration are replaced by the snapshot's.
 #[test]
 fn follower_installs_a_snapshot_and_keeps_a_matching_suffix() {
     for (log, index, term, want) in [
@@ -478,8 +479,8 @@ fn follower_installs_a_snapshot_and_keeps_a_matching_suffix() {
     }
 }
 
-/// A follower receives snapshot chunks in order, duplicated and with gaps; a newer snapshot; an earlier
-/// term; an obsolete snapshot.
+/// A follower accepts only the next chunk of a snapshot. It ignores duplicates, gaps, earlier terms and
+/// obsolete snapshots, and starts over for a newer snapshot.
 #[test]
 fn follower_assembles_chunks_in_order() {
     let (old, new) = (snapshot(3, 1, 7), snapshot(5, 1, 8));

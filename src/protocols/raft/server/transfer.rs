@@ -19,7 +19,7 @@ pub struct Transfer {
 }
 
 impl Server {
-    /// Handles [`Call::Transfer`].
+    /// Handles [`Call::Transfer`]: starts a leadership transfer to `to`, which must be another voter.
     pub(super) fn transfer_leadership(&mut self, cx: &mut Cx<'_, Node>, op: OpId, to: NodeId) {
         if !self.is_leader() {
             return self.redirect(cx, Requester::Operation(op));

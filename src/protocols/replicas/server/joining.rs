@@ -59,7 +59,8 @@ impl Server {
         self.acknowledge(cx);
     }
 
-    /// Handles a joining server's first acknowledgement. From now on nothing is settled without that server.
+    /// Handles a joining server's first acknowledgement. From now on no request is settled (committed) until
+    /// that server has it too.
     pub(super) fn on_first_join_ack(&mut self, cx: &mut Cx<'_, Node>, at: usize) {
         self.advance(cx);
         let (stays, last) = (self.breaks(Mutant::TailStays), cx.disk().own().log.last());

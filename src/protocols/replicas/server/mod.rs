@@ -52,7 +52,8 @@ pub struct Server {
     /// Whether the retransmission timer is armed.
     #[serde(default)]
     resends: bool,
-    /// With `Replicate::State`, the state after all requests in the log, including unsettled ones.
+    /// With `Replicate::State`, the state after all requests in the log, including those not yet acknowledged
+    /// downstream.
     #[serde(default)]
     ahead: Option<Replica>,
     /// The failure detector, which sends this server's heartbeats or monitors other servers.
@@ -80,8 +81,8 @@ impl Server {
 
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         let (kept, boots) = (cx.disk().own(), cx.boots());
-        // A wiped disk has lost the incarnation, so use the boot count. The model checker counts no boots,
-        // but wipes no disks.
+        // A wiped disk has lost the incarnation, so use the boot count as a lower bound. The model checker
+        // does not count boots, but it never wipes a disk either.
         let incarnation = boots.max(kept.incarnation + 1);
         let blank = kept.incarnation == 0;
         let is_founder = blank && incarnation == 1 && self.config.servers.contains(&cx.id);

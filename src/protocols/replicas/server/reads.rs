@@ -1,8 +1,8 @@
 //! Reads, and other responses that must wait until they are safe.
 //!
-//! A server serves reads from its settled state. Depending on the settings, it must first make sure that it
-//! has not been replaced without its knowledge. In a chain, a server with unacknowledged writes to the key
-//! must ask the tail whether they are settled.
+//! A server serves reads from its settled (committed) state. Depending on the settings, it must first make
+//! sure that it has not been replaced without its knowledge. In a chain, a server with unacknowledged writes
+//! to the key must ask the tail whether they are settled.
 //!
 //! | condition | applies | until |
 //! |---|---|---|
@@ -24,7 +24,7 @@ pub struct Waiting {
     number: u64,
     #[serde(rename = "asker")]
     requester: Requester,
-    /// The index that must be settled.
+    /// The log index that all downstream servers must have before the response is sent.
     pub index: u64,
     /// Whether the tail must still report its applied index.
     pub version: bool,
@@ -79,7 +79,7 @@ impl Server {
         self.respond_when_safe(cx, Requester::Read(command), version);
     }
 
-    /// Returns `true` if the log has an unsettled write that may affect `read`.
+    /// Returns `true` if the log has a write that is not yet applied and may affect `read`.
     fn has_unsettled(&self, own: &PersistentState, read: &Op) -> bool {
         let key = read.key();
         own.log.after_number(self.applied).any(|it| match &it.0.effect {
@@ -88,7 +88,7 @@ impl Server {
         })
     }
 
-    /// Responds to a duplicate request once its first execution is settled.
+    /// Responds to a duplicate request once all downstream servers have its first copy.
     pub(super) fn wait_to_answer(&mut self, cx: &mut Cx<'_, Node>, session: Session) {
         self.respond_when_safe(cx, Requester::Again(session), false);
     }
@@ -166,7 +166,7 @@ impl Server {
     }
 
     /// Handles the tail's reply to a version query. Entries that the tail has applied are on all servers, and
-    /// so are settled.
+    /// so are settled (committed).
     pub(super) fn on_version_is(&mut self, cx: &mut Cx<'_, Node>, read: u64, index: u64) {
         let Some(waiting) = self.waiting.iter_mut().find(|it| it.number == read) else { return };
         (waiting.version, waiting.index) = (false, index);

@@ -37,7 +37,7 @@ impl Server {
             return;
         }
         if retry && memory != Memory::Off && self.is_pending(cx.disk().own(), &command.session) {
-            return; // the response is sent when the first copy is settled
+            return; // the response is sent when the first copy is committed
         }
         let Some(command) = self.prepare(cx, command) else { return };
         self.append(cx, Entry(command));
@@ -168,8 +168,8 @@ impl Server {
         }
     }
 
-    /// Recomputes the settled index, and executes the newly settled entries. Returns `true` if the index
-    /// advanced.
+    /// Recomputes the settled index, up to which all downstream servers have the log, and executes the
+    /// entries up to it. Returns `true` if the index advanced.
     pub(super) fn advance(&mut self, cx: &mut Cx<'_, Node>) -> bool {
         let last = cx.disk().own().log.last();
         let (scheme, early) = (self.config.scheme, self.acks_early());
@@ -178,8 +178,8 @@ impl Server {
         settled > office.settled && self.settle(cx, settled)
     }
 
-    /// Executes the entries up to `settled`, and responds to their clients if that is this server's role.
-    /// Returns `true` if the settled index advanced.
+    /// Commits and executes the entries up to index `settled`, and responds to their clients if that is this
+    /// server's role. Returns `true` if the settled index advanced.
     pub(super) fn settle(&mut self, cx: &mut Cx<'_, Node>, settled: u64) -> bool {
         let (scheme, early, memory) = (self.config.scheme, self.acks_early(), self.memory());
         let Some(office) = self.office.as_mut().filter(|it| settled > it.settled && !it.blank) else {
@@ -220,8 +220,8 @@ impl Server {
         }
     }
 
-    /// Replaces a prefix of the log with a snapshot. At least one window is kept, because downstream servers
-    /// may lag that far.
+    /// Replaces a prefix of the log with a snapshot. At least one forwarding window of entries is kept,
+    /// because downstream servers may lag that far.
     fn compact(&self, cx: &mut Cx<'_, Node>) {
         let (window, log) = (self.window(), &cx.disk().own().log);
         let snapshot = Snapshot { index: self.applied, replica: self.replica.clone() };

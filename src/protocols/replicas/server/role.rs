@@ -12,8 +12,8 @@ use crate::replicas::config::Replicate;
 use crate::replicas::state::Snapshot;
 use crate::replicas::topology::Position;
 
-/// Maximum number of entries forwarded beyond the settled index. The limit is lower if each entry is a whole
-/// state.
+/// Maximum number of entries forwarded beyond the settled (commit) index. `WINDOW_OF_STATES` is the limit if
+/// each entry is a whole state.
 const WINDOW: u64 = 4_096;
 const WINDOW_OF_STATES: u64 = 64;
 
@@ -50,7 +50,7 @@ pub struct Link {
     pub stored: Option<u64>,
     /// The index up to which the server and all its own downstream servers have the log.
     pub acked: u64,
-    /// For a joining server, the index that it must reach before it can serve. No later entry is settled
+    /// For a joining server, the index that it must reach before it can serve. No later entry is committed
     /// without it.
     pub goal: Option<u64>,
     /// The value of `acked` when the retransmission timer was armed.
@@ -88,8 +88,8 @@ impl RoleState {
         }
     }
 
-    /// Computes the settled index from the downstream acknowledgements. `last` is the length of this server's
-    /// log.
+    /// Computes the settled (commit) index from the downstream acknowledgements. `last` is the length of this
+    /// server's log.
     #[inline]
     pub(super) fn settle(&self, scheme: Scheme, last: u64) -> u64 {
         match (scheme, self.at) {
@@ -263,7 +263,7 @@ impl Server {
         }
     }
 
-    /// Returns the maximum number of entries to forward beyond the settled index.
+    /// Returns the maximum number of entries to forward beyond the settled (commit) index.
     pub(super) fn window(&self) -> u64 {
         if self.config.replicate == Replicate::State { WINDOW_OF_STATES } else { WINDOW }
     }
@@ -331,8 +331,8 @@ impl Server {
         }
     }
 
-    /// Returns `true` if all applied entries are settled. A new primary may have applied entries that its
-    /// backups lack.
+    /// Returns `true` if all downstream servers have every applied entry. A new primary may have applied
+    /// entries that its backups lack.
     pub(super) fn is_fully_settled(&self) -> bool {
         self.office.as_ref().is_some_and(|it| it.settled >= self.applied)
             || self.breaks(Mutant::AnswerUnlevelled)

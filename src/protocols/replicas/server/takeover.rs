@@ -1,9 +1,9 @@
 //! Failover without epochs, in which the servers monitor each other. This is the lecture notes' protocol, and
 //! it shows how split brain arises.
 //!
-//! A backup that suspects the primary takes over, either after a test-and-set on the notes' flag or without
-//! any arbiter. The old primary is not fenced, so it may continue too. Logs are not reconciled, so an update
-//! that reached only some backups stays missing on the others.
+//! A backup that suspects the primary takes over, either after a test-and-set on a shared flag or without any
+//! arbiter. The old primary is not fenced, so it may continue too. Logs are not reconciled, so an update that
+//! reached only some backups stays missing on the others.
 use distlab_sim::OpId;
 
 use super::*;

@@ -13,7 +13,7 @@ use distlab_sim::{Time, Value};
 use super::{MachineInfo, Next, fault, part_of};
 use crate::shared_memory::memory::Memory;
 
-/// The parameters and state of the program.
+/// The parameters and state of the Jacobi program on one machine.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Jacobi {

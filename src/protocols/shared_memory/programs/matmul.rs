@@ -7,7 +7,7 @@ use distlab_sim::{Time, Value};
 use super::{MachineInfo, Next, read_integers, write_integers};
 use crate::shared_memory::memory::Memory;
 
-/// The parameters and state of the program.
+/// The parameters and state of the matrix multiplication on one machine.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Matmul {

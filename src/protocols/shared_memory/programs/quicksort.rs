@@ -9,7 +9,7 @@ use crate::shared_memory::memory::Memory;
 /// Time for which an idle machine waits before it polls the stack again.
 const PAUSE: Time = 10_000_000;
 
-/// The parameters and state of the program.
+/// The parameters and state of the quicksort program on one machine.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Quicksort {
@@ -37,23 +37,23 @@ enum Stage {
     /// The machine has no range to sort.
     #[default]
     Idle,
-    /// It holds the lock, and pops a range.
+    /// The machine holds the lock, and pops a range.
     Takes,
     /// The stack was empty. The flag tells whether a busy machine may still push a range.
     Waits(bool),
     /// The array is sorted, and the final barrier has been passed.
     Met,
-    /// It sorts or partitions the range from start to end.
+    /// The machine sorts or partitions the range from start to end.
     Sorts(u64, u64),
-    /// It has partitioned a range, keeps the first part, and needs the lock to push the second.
+    /// The machine has partitioned a range, keeps the first part, and needs the lock to push the second.
     Puts((u64, u64), (u64, u64)),
-    /// It holds the lock, and pushes the second part.
+    /// The machine holds the lock, and pushes the second part.
     Pushes((u64, u64), (u64, u64)),
-    /// Its range is sorted.
+    /// The machine has sorted its range.
     Ends,
-    /// It holds the lock, and decrements the number of busy machines.
+    /// The machine holds the lock, and decrements the number of busy machines.
     Says,
-    /// It has released the lock, and continues with this range or becomes idle.
+    /// The machine has released the lock, and continues with this range or, with `None`, becomes idle.
     Leaves(Option<(u64, u64)>),
 }
 

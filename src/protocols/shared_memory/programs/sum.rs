@@ -8,7 +8,7 @@ use crate::shared_memory::memory::Memory;
 /// Number of values read in one access.
 const BATCH: u64 = 512;
 
-/// The parameters and state of the program.
+/// The parameters and state of the summation on one machine.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sum {

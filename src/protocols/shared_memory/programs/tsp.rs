@@ -14,7 +14,7 @@ use crate::shared_memory::memory::Memory;
 /// Number of search steps between two reads of the bound.
 const STEPS_PER_BATCH: u64 = 500;
 
-/// The parameters and state of the program.
+/// The parameters and state of the branch-and-bound search on one machine.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Tsp {
@@ -46,16 +46,16 @@ pub struct Tsp {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Stage {
-    /// The machine has no prefix to explore.
+    /// The machine has no tour prefix to explore.
     #[default]
     Idle,
-    /// It holds the lock of the work counter, and takes the next prefix.
+    /// The machine holds the lock of the work counter, and takes the next tour prefix.
     Takes,
-    /// It reads the bound, and continues the search.
+    /// The machine reads the bound, and continues the search.
     Looks,
-    /// It has found a shorter tour with this length.
+    /// The machine has found a shorter tour with this length.
     Finds(u64),
-    /// It holds the lock of the bound, and updates the bound.
+    /// The machine holds the lock of the bound, and lowers the bound to this length.
     Tells(u64),
     /// No prefix is left.
     Ends,
