@@ -17,13 +17,15 @@ pub struct Global<P: Protocol> {
     pub peers: Arc<[NodeId]>,
     /// The recording of each process that has reported.
     pub parts: BTreeMap<NodeId, Recorded<P>>,
-    /// Lai-Yang: in-flight messages that were reported before their receiver's state.
+    /// With Lai-Yang, the in-flight messages that were reported before their receiver's state, as (sender,
+    /// receiver, message).
     early: Vec<(NodeId, NodeId, P::Msg)>,
     /// Whether the snapshot is complete. A complete snapshot never changes.
     complete: bool,
 }
 
-/// A channel whose message counts do not add up.
+/// An inconsistency in a snapshot: a channel on which the messages sent do not equal those received plus
+/// those recorded as in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Flaw {
     /// The channel's sender.
@@ -85,7 +87,7 @@ impl<P: Protocol> Global<P> {
     }
 
     /// Returns the channels on which the number of sent messages differs from the number received or in
-    /// flight, among the processes that have reported. A snapshot without flaws is a consistent cut.
+    /// flight, among the processes that have reported. A snapshot without such channels is a consistent cut.
     pub fn flaws(&self) -> Vec<Flaw> {
         let mut flaws = Vec::new();
         for (from, sender) in &self.parts {

@@ -22,7 +22,7 @@
 //! it then waits for a disk write. A message that is sent after a marker waits for the same writes, so it
 //! cannot overtake the marker.
 //!
-//! Deviations from the lecture notes: a later marker closes its channel (the notes ignore it, so recording
+//! Deviations from the lecture notes: a later marker closes its channel (there it is ignored, so recording
 //! would never end); the state is recorded before markers are sent; any process may initiate a snapshot, and
 //! snapshots are identified by number.
 //!
@@ -270,7 +270,8 @@ impl<P: Protocol> Snapshot<P> {
     }
 }
 
-/// Wraps an effect of the operating system of a killed process, whose recorder is gone.
+/// Wraps an effect that the operating system produces for a killed process. The effect is not counted or
+/// recorded, because the process's snapshot state is gone.
 fn unrecorded<P: Protocol>(effect: Effect<P>) -> Option<Effect<Snapshot<P>>> {
     Some(effect.map(Msg::App, |timer| timer, |reply| reply, |write| write))
 }

@@ -8,11 +8,12 @@ use distlab_sim::{Cx, NodeId};
 use super::message::{MemberStatus, MemberUpdate, Msg, Timer};
 use super::{Node, shuffle};
 
-/// Number of protocol periods between two exchanges of a member, in a group of up to 32 members.
+/// Number of protocol periods between two push-pull exchanges that a member starts, in a group of up to 32
+/// members.
 const PUSH_PULL_PERIODS: u32 = 30;
 
 impl Node {
-    /// Starts an exchange with a random member, if one is due in this period.
+    /// Starts a push-pull exchange of member lists with a random member, if one is due in this period.
     pub(super) fn push_pull_if_due(&mut self, cx: &mut Cx<'_, Self>) {
         if !self.joining && !self.is_periodic_exchange_due(cx.id) {
             return;
@@ -54,8 +55,9 @@ impl Node {
     /// Merges another member's list into this member's.
     pub(super) fn merge(&mut self, cx: &mut Cx<'_, Self>, members: Vec<MemberUpdate>) {
         for mut update in members {
-            // The list may come from the other side of a healed partition, so a member that it calls dead gets
-            // time to refute. A joining member has no information of its own, and accepts the list as it is.
+            // The list may come from the other side of a healed partition, so a member that it lists as dead
+            // is only suspected, and can refute. A joining member has no information of its own, and accepts
+            // the list as it is.
             if update.standing == MemberStatus::Dead
                 && !self.joining
                 && self.members.contains_key(&update.about)
@@ -66,8 +68,8 @@ impl Node {
         }
     }
 
-    /// Stops probing, and tells a few members, which disseminate the update. Probes are still acknowledged,
-    /// so that no member suspects this one before the update reaches it.
+    /// Leaves the group: stops probing, and notifies a few members, which disseminate the update. Probes are
+    /// still acknowledged, so that no member suspects this one before the update reaches it.
     pub(super) fn leave(&mut self, cx: &mut Cx<'_, Self>) {
         (self.left, self.probe.unanswered) = (true, None);
         cx.note("leaves", 0);

@@ -29,7 +29,7 @@ pub enum MemberStatus {
 }
 
 impl MemberStatus {
-    /// Returns `true` for a member that is no longer probed in turn.
+    /// Returns `true` for `Dead` and `Left`. Such members are excluded from the regular probes.
     pub(super) fn is_gone(self) -> bool {
         self >= Self::Dead
     }
@@ -43,7 +43,7 @@ pub struct MemberUpdate {
     pub about: NodeId,
     /// The incarnation of that member.
     pub incarnation: Incarnation,
-    /// Its status.
+    /// The member's status in that incarnation.
     pub standing: MemberStatus,
     /// For a suspicion, the member that confirmed it last. Otherwise the sender.
     pub by: NodeId,
@@ -106,7 +106,7 @@ pub enum Msg {
     },
     /// The sender has left the group.
     Leave {
-        /// The update that says so.
+        /// The update that marks the sender as having left.
         news: Vec<MemberUpdate>,
     },
 }
@@ -136,7 +136,7 @@ pub enum Call {
     Rejoin,
 }
 
-/// A timer.
+/// A member's timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
@@ -144,6 +144,6 @@ pub enum Timer {
     Period,
     /// The direct probe has timed out, and indirect probes are due.
     Help,
-    /// A suspicion timeout of this member has expired.
+    /// The suspicion timeout for the given member has expired.
     Suspicion(NodeId),
 }

@@ -3,8 +3,8 @@
 //!
 //! Follows Das, Gupta and Motivala, *SWIM: Scalable Weakly-consistent Infection-style Process Group
 //! Membership Protocol* (2002); Dadgar, Phillips and Currey, *Lifeguard: Local Health Awareness for More
-//! Accurate Failure Detection* (2017); and the notes, section 2.4. Joining and leaving follow HashiCorp's
-//! memberlist; see `membership.rs`.
+//! Accurate Failure Detection* (2017); and the lecture notes, section 2.4. Joining and leaving follow
+//! HashiCorp's memberlist; see `membership.rs`.
 //!
 //! # Invariants
 //! 1. *NobodyAhead*: no member stores a higher incarnation for another member than that member's own.
@@ -106,7 +106,8 @@ pub struct Node {
     /// Whether this member has left the group.
     #[serde(default)]
     left: bool,
-    /// Ghost state for the invariants: the entries of `members` that the last handler changed; `None` if that is not known.
+    /// Ghost state for the invariants: the entries of `members` that the last handler may have changed, or
+    /// `None` if any may have.
     #[serde(skip)]
     changed: Ghost<Option<SmallVec<[NodeId; 4]>>>,
 }
@@ -132,7 +133,7 @@ pub struct MemberEntry {
 struct Probe {
     /// Sequence number of the probe.
     number: u32,
-    /// The target, until it has been acknowledged.
+    /// The probed member, or `None` once its ack has arrived.
     unanswered: Option<NodeId>,
 }
 

@@ -116,8 +116,8 @@ impl Node {
         cx.note("refutes", self.incarnation.1.into());
     }
 
-    /// Returns the updates to piggyback on a message: first any suspicion of the receiver itself, then the
-    /// updates sent least often. A member that has left reports only that.
+    /// Returns the updates to piggyback on a message: first the receiver's own entry if it is not listed as
+    /// alive, then the updates sent least often. A member that has left sends only its leave.
     pub(super) fn piggyback(&mut self, id: NodeId, to: NodeId) -> Vec<MemberUpdate> {
         let mut updates = Vec::new();
         if self.left {

@@ -4,7 +4,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use crate::two_phase_commit as two_phase;
 
-/// A message. The network supplies the sender.
+/// A message of three-phase commit. The network supplies the sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
@@ -12,14 +12,14 @@ pub enum Msg {
     Client(two_phase::Msg),
     /// The coordinator requests a vote.
     CanCommit {
-        /// The transaction.
+        /// The transaction to vote on.
         txn: Txn,
         /// All participants of the transaction.
         participants: Participants,
     },
     /// A participant votes.
     Vote {
-        /// The transaction.
+        /// The transaction that the vote is for.
         txn: Txn,
         /// Whether the participant can commit.
         yes: bool,
@@ -28,39 +28,39 @@ pub enum Msg {
     },
     /// All participants have voted YES.
     PreCommit {
-        /// The transaction.
+        /// The transaction that is about to commit.
         txn: Txn,
     },
     /// A participant acknowledges the pre-commit.
     PreAck {
-        /// The transaction.
+        /// The transaction whose pre-commit is acknowledged.
         txn: Txn,
     },
     /// The transaction commits.
     DoCommit {
-        /// The transaction.
+        /// The transaction to commit.
         txn: Txn,
     },
     /// The transaction is aborted.
     Abort {
-        /// The transaction.
+        /// The transaction to abort.
         txn: Txn,
     },
     /// A participant acknowledges the decision, whether commit or abort.
     HaveCommitted {
-        /// The transaction.
+        /// The transaction whose decision is acknowledged.
         txn: Txn,
     },
     /// An in-doubt node requests the receiver's state for the transaction.
     Poll {
-        /// The transaction.
+        /// The transaction whose outcome the sender needs.
         txn: Txn,
     },
     /// Reply to `Poll` from a participant that is also in doubt.
     State {
-        /// The transaction.
+        /// The transaction named in the `Poll`.
         txn: Txn,
-        /// The participant's state.
+        /// Whether the participant has the pre-commit, and whether it has crashed since it voted.
         standing: InDoubtState,
     },
 }
@@ -75,23 +75,23 @@ pub struct InDoubtState {
     pub recovered: bool,
 }
 
-/// A timer.
+/// A timeout of a coordinator, a participant or a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
     /// A timer of a client.
     Client(two_phase::Timer),
-    /// The coordinator waits for votes.
+    /// The coordinator's timeout for the votes.
     Votes(Txn),
-    /// The coordinator waits for acknowledgements of the pre-commit.
+    /// The coordinator's timeout for acknowledgements of the pre-commit.
     PreAcks(Txn),
-    /// The coordinator waits for acknowledgements of the decision.
+    /// The coordinator's timeout for acknowledgements of the decision, after which it retransmits.
     Acks(Txn),
-    /// A participant waits for the vote request, or for the operations to vote on.
+    /// A participant's timeout for the vote request, or for the operations to vote on. It then aborts.
     Prepare(Txn),
-    /// An in-doubt participant waits for the next message before it polls the others.
+    /// An in-doubt participant's timeout for the next message, after which it polls the others.
     Decision(Txn),
-    /// An in-doubt node waits for the replies to its poll or pre-commit.
+    /// An in-doubt node's timeout for the replies to its poll or pre-commit.
     Round(Txn),
 }
 

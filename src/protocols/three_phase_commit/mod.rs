@@ -1,14 +1,14 @@
 //! Three-phase commit (3PC). A pre-commit phase tells all participants that the vote was unanimous, so that
 //! they can finish without a crashed coordinator.
 //!
-//! Notes, section 2.6.3; Skeen, *Nonblocking Commit Protocols* (1981); Bernstein, Hadzilacos and Goodman,
-//! *Concurrency Control and Recovery in Database Systems* (1987), section 7.5.
+//! Sources: the lecture notes, section 2.6.3; Skeen, *Nonblocking Commit Protocols* (1981); Bernstein,
+//! Hadzilacos and Goodman, *Concurrency Control and Recovery in Database Systems* (1987), section 7.5.
 //!
 //! # Invariants
 //! Those of two-phase commit, on the same records: agreement, stability, validity, applied once, and locks.
 //! They hold if crashes are the only faults and messages arrive within the timeouts (see [`Config`]). If the
 //! network is partitioned or slow, *agreement can be violated*, because each side runs the termination
-//! protocol on its own (theorem 6.4).
+//! protocol on its own (lecture notes, theorem 6.4).
 //!
 //! They hold because:
 //! - no node commits until every live participant has the pre-commit (`coordinator.rs`, `termination.rs`)
@@ -69,11 +69,11 @@ pub use self::InDoubtState as Standing;
 use super::two_phase_commit as two_phase;
 pub use super::two_phase_commit::{Call, Client, ClientConfig, Reply};
 
-/// A node.
+/// A node of three-phase commit: a coordinator, a participant or a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Node {
-    /// The transaction coordinator (TC).
+    /// The transaction coordinator (TC in the lecture notes).
     Coordinator(Coordinator),
     /// A participant, which stores part of the data (DB in the lecture notes).
     Participant(Participant),

@@ -51,8 +51,8 @@ impl Participant {
         }
     }
 
-    /// Recovers: reacquires the locks of in-doubt transactions and polls for their outcomes. It must not
-    /// decide alone, because the others may have decided without it.
+    /// Recovers after a restart: reacquires the locks of in-doubt transactions and polls for their outcomes.
+    /// The participant must not decide alone, because the others may have decided without it.
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         let doubts: Vec<_> = cx.disk().in_doubt().map(|(txn, staged)| (txn, staged.clone())).collect();
         for (txn, staged) in doubts {

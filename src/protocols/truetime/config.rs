@@ -67,7 +67,7 @@ impl Config {
     }
 }
 
-/// A deliberate bug. Each variant disables one rule, at the `breaks(..)` call next to that rule.
+/// A deliberate bug, for mutation testing. Each variant disables one rule of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mutant {

@@ -72,7 +72,8 @@ pub struct Node {
     liars: Vec<NodeId>,
     /// The commit waits in progress, by call.
     pub waits: BTreeMap<OpId, Wait>,
-    /// Ghost state for the invariants: the only entry of `waits` that the last handler may have changed; `None`: any.
+    /// Ghost state for the invariants: the only entry of `waits` that the last handler may have changed, or
+    /// `None` if any may have.
     #[serde(skip)]
     changed: Ghost<Option<OpId>>,
 }
@@ -190,7 +191,7 @@ impl Protocol for Node {
         }
     }
 
-    /// A workload commits at daemons only.
+    /// Turns a workload request into a commit. Only daemons take part in workloads; masters return `None`.
     fn compose(&self, _: &Request) -> Option<Call> {
         (self.config.kind == Kind::Daemon).then_some(Call::Commit)
     }

@@ -1,7 +1,7 @@
 //! The safety invariants of atomic commit, checked after every step. The checks keep no state: they read the
 //! disks of all nodes, including crashed ones, and the locks of the node that took the step.
 //!
-//! | invariant | notes; Bernstein, Hadzilacos, Goodman (1987), 7.3 | TLA+ (TCommit, TwoPhase; Lamport) |
+//! | invariant | lecture notes; Bernstein, Hadzilacos, Goodman (1987), 7.3 | TLA+ (TCommit, TwoPhase; Lamport) |
 //! |---|---|---|
 //! | Agreement | definition 6.5, atomicity; AC1: all nodes that decide reach the same decision | `TCConsistent` |
 //! | DecisionStable | definition 6.7; AC2: a decision is not reversed | `[]` of `rmState` final |
@@ -27,10 +27,10 @@ pub const INVARIANTS: &[&str] = &["Agreement", "DecisionStable", "CommitValid", 
 /// locks of the transactions that the step wrote a record for are checked.
 const MAX_FULLY_CHECKED_LOCKS: usize = 16;
 
-/// Returns the configuration of a client that is up.
+/// A function that returns the configuration of a client, or `None` if the node is down or is not a client.
 pub(crate) type Clients<'f, 'a> = &'f dyn Fn(NodeId) -> Option<&'a ClientConfig>;
 
-/// The invariants of two-phase commit.
+/// The monitor that checks the invariants of two-phase commit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor;
 
@@ -61,7 +61,8 @@ pub fn check<P: Protocol<Disk = Ledger>>(
     check_with_clients(view, step, locks, &|_| None, report);
 }
 
-/// As [`check`], but reads only the disks of the nodes that the client of a transaction can have involved.
+/// Like [`check`], but uses the clients' configurations to read only the disks of the nodes that can take
+/// part in a transaction.
 pub(crate) fn check_with_clients<P: Protocol<Disk = Ledger>>(
     view: &View<'_, P>,
     step: &Step<'_, P>,
@@ -110,7 +111,8 @@ fn listed<'a>(open: Option<&'a Open>, settled: Option<&'a RecordedOutcome>) -> O
     }
 }
 
-/// Returns the nodes that may have a record of a transaction, in order: all `len` nodes if too little is known.
+/// Returns the nodes that may have a record of a transaction, sorted by ID. Falls back to all `len` nodes if
+/// the client's configuration or the participants are unknown.
 fn involved(
     len: u32,
     writer: NodeId,

@@ -5,20 +5,20 @@ use distlab_components::commitment::{Answers, Decision, Op, Part, Participants, 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Label;
 
-/// A message. The network supplies the sender.
+/// A message of two-phase commit. The network supplies the sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
     /// A client sends a participant its operations.
     Work {
-        /// The transaction.
+        /// The transaction that the operations belong to.
         txn: Txn,
         /// The participant's operations.
         ops: Arc<[Op]>,
     },
     /// A client asks the coordinator to commit a transaction. A retry requests the outcome.
     Start {
-        /// The transaction.
+        /// The transaction to commit.
         txn: Txn,
         /// The incarnation of the coordinator in which the transaction may begin.
         epoch: u32,
@@ -27,14 +27,14 @@ pub enum Msg {
     },
     /// The coordinator requests a vote.
     Prepare {
-        /// The transaction.
+        /// The transaction to vote on.
         txn: Txn,
         /// All participants of the transaction.
         participants: Participants,
     },
     /// A participant votes.
     Vote {
-        /// The transaction.
+        /// The transaction that the vote is for.
         txn: Txn,
         /// Whether the participant can commit.
         yes: bool,
@@ -43,29 +43,29 @@ pub enum Msg {
     },
     /// The transaction commits.
     Commit {
-        /// The transaction.
+        /// The transaction to commit.
         txn: Txn,
     },
     /// The transaction is aborted.
     Abort {
-        /// The transaction.
+        /// The transaction to abort.
         txn: Txn,
     },
     /// A participant acknowledges the decision.
     Ack {
-        /// The transaction.
+        /// The transaction whose decision is acknowledged.
         txn: Txn,
     },
     /// An in-doubt participant requests the decision.
     Ask {
-        /// The transaction.
+        /// The transaction whose decision the sender needs.
         txn: Txn,
     },
     /// The coordinator sends the outcome to the client.
     Result {
-        /// The transaction.
+        /// The decided transaction.
         txn: Txn,
-        /// The outcome.
+        /// Whether the transaction committed or aborted.
         decision: Decision,
         /// The values that the participants read.
         answers: Answers,
@@ -74,19 +74,19 @@ pub enum Msg {
     },
 }
 
-/// A timer.
+/// A timeout of a coordinator, a participant or a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// The coordinator waits for votes.
+    /// The coordinator's timeout for the votes, after which it aborts.
     Votes(Txn),
-    /// The coordinator waits for acknowledgements.
+    /// The coordinator's timeout for acknowledgements, after which it retransmits the decision.
     Acks(Txn),
-    /// A participant waits for the vote request, or for the operations to vote on.
+    /// A participant's timeout for the vote request, or for the operations to vote on. It then aborts.
     Prepare(Txn),
-    /// A participant waits for the decision.
+    /// An in-doubt participant's timeout for the decision, after which it requests the decision.
     Decision(Txn),
-    /// A client waits for the result.
+    /// A client's timeout for the result, after which it resends `Start`.
     Retry(Txn),
 }
 

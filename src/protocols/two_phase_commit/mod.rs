@@ -1,8 +1,8 @@
 //! Two-phase commit (2PC): a transaction takes effect at all of its participants or at none.
 //!
-//! Notes, section 2.6.2; Gray, *Notes on Data Base Operating Systems* (1978); Bernstein, Hadzilacos and Goodman,
-//! *Concurrency Control and Recovery in Database Systems* (1987), chapter 7; presumed abort from Mohan, Lindsay and
-//! Obermarck (1986).
+//! Sources: the lecture notes, section 2.6.2; Gray, *Notes on Data Base Operating Systems* (1978); Bernstein,
+//! Hadzilacos and Goodman, *Concurrency Control and Recovery in Database Systems* (1987), chapter 7; presumed
+//! abort from Mohan, Lindsay and Obermarck (1986).
 //!
 //! # Invariants
 //! 1. *Agreement*: no two nodes decide differently, including crashed nodes.
@@ -73,11 +73,11 @@ pub use invariants::{INVARIANTS, Monitor, check};
 pub use message::{Call, Msg, Reply, Timer};
 pub use participant::Participant;
 
-/// A node.
+/// A node of two-phase commit: a coordinator, a participant or a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Node {
-    /// The transaction coordinator (TC).
+    /// The transaction coordinator (TC in the lecture notes).
     Coordinator(Coordinator),
     /// A participant, which stores part of the data (DB in the lecture notes).
     Participant(Participant),
