@@ -694,6 +694,9 @@ def explore_named(
 def running_handlers() -> list[tuple[int, int, Any]] | None:
     """Return the running handler calls as ``(serial, thread, object)``, or None if the watchdog thread should exit."""
 
+def available_cores() -> int:
+    """Return the number of cores that this process may use, given its CPU affinity and its cgroup's quota."""
+
 def reset_watchdog() -> None:
     """Forget the watchdog thread and the calls of other threads, after a fork of the process."""
 

@@ -16,6 +16,7 @@
 //! let fresh = trials.fresh_after.iter().filter(|it| **it <= 1_000_000).count();
 //! assert!((fresh as f64 / 50_000.0 - 0.772).abs() < 0.01);
 //! ```
+use distlab_sim::parallel::in_pool;
 use distlab_sim::{Distribution, Invalid, Purpose, Rng};
 use rayon::prelude::*;
 
@@ -106,17 +107,19 @@ impl Quorum {
         let columns = columns.zip(all.written.par_chunks_mut(CHUNK)).zip(all.read.par_chunks_mut(CHUNK));
         let layers = Layers::new();
         let (delays, local) = (Samplers::new(delays, &layers), local.map(|it| Samplers::new(it, &layers)));
-        columns.enumerate().for_each(|(chunk, ((fresh, written), read))| {
-            if !go_on() {
-                return;
-            }
-            let mut rng = Rng::stream(seed, Purpose::Link, chunk as u32, u32::MAX);
-            let mut copies = vec![Replica::default(); self.n as usize];
-            let mut scratch = vec![0; self.n as usize];
-            for ((fresh, written), read) in fresh.iter_mut().zip(written).zip(read) {
-                let all = self.trial(&delays, local.as_ref(), &mut rng, &mut copies, &mut scratch);
-                (*fresh, *written, *read) = all;
-            }
+        in_pool(|| {
+            columns.enumerate().for_each(|(chunk, ((fresh, written), read))| {
+                if !go_on() {
+                    return;
+                }
+                let mut rng = Rng::stream(seed, Purpose::Link, chunk as u32, u32::MAX);
+                let mut copies = vec![Replica::default(); self.n as usize];
+                let mut scratch = vec![0; self.n as usize];
+                for ((fresh, written), read) in fresh.iter_mut().zip(written).zip(read) {
+                    let all = self.trial(&delays, local.as_ref(), &mut rng, &mut copies, &mut scratch);
+                    (*fresh, *written, *read) = all;
+                }
+            });
         });
         all
     }

@@ -23,6 +23,8 @@ mod node;
 mod old_names;
 mod operation;
 mod pair_set;
+#[doc(hidden)]
+pub mod parallel;
 mod protocol;
 mod queue;
 mod random_duration;

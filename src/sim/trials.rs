@@ -6,6 +6,7 @@ use rayon::prelude::*;
 
 use super::error::Error;
 use super::fault::Fault;
+use super::parallel::in_pool;
 use super::protocol::{NodeId, Protocol, Time};
 use super::world::World;
 
@@ -62,7 +63,7 @@ pub fn cancellable_trials<P: Protocol>(
     plan: &Plan<P>,
     cancelled: &AtomicBool,
 ) -> Result<Vec<Trial>, Error> {
-    seeds.par_iter().with_min_len(16).map(|&seed| trial(world, seed, plan, cancelled)).collect()
+    in_pool(|| seeds.par_iter().with_min_len(16).map(|&seed| trial(world, seed, plan, cancelled)).collect())
 }
 
 fn trial<P: Protocol>(

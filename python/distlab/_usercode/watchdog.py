@@ -30,6 +30,9 @@ BLOCKING_FACTOR = 4
 
 POLL_SECONDS = 0.1
 
+_forked: dict[int, int] = {}
+"""In a forked child: the native id of the thread that forked, by its identifier. ``threading`` may keep the old one."""
+
 
 class Stop(BaseException):
     """Raised inside a handler that has exceeded its limit. Not an ``Exception``, which the handler might catch."""
@@ -77,7 +80,7 @@ def _is_overdue(call: _Call, thread: int, owner: object) -> bool:
 
 def _cpu_seconds(thread: int) -> float:
     """Return the CPU time of a thread, or that of the process on platforms that do not report it."""
-    native = next((it.native_id for it in threading.enumerate() if it.ident == thread), None)
+    native = _forked.get(thread) or next((it.native_id for it in threading.enumerate() if it.ident == thread), None)
     if sys.platform == "linux" and native is not None:
         try:
             # Compute the clock id that pthread_getcpuclockid returns. That function may crash if the thread has ended.
@@ -115,5 +118,11 @@ def was_stopped(error: BaseException | None) -> bool:
     return isinstance(error, LivelockError) and error.line is not None and error.node.endswith(f".{error.event}")
 
 
+def _after_fork() -> None:
+    reset_watchdog()
+    _forked.clear()
+    _forked[threading.get_ident()] = threading.get_native_id()
+
+
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=reset_watchdog)
+    os.register_at_fork(after_in_child=_after_fork)

@@ -10,6 +10,7 @@ from typing import Any, Literal, NamedTuple, Self
 
 from .._core import Go, GoRun, nanoseconds
 from .._expect import CALLABLE, FLAG, INTEGER, NONE, TEXT, expect
+from .._process import cores
 from .._saved import savable, sealed, unsealed, write_whole
 from ..errors import BudgetExceeded, ConcurrencyError, ParameterError, ParameterTypeError
 from ..errors.vacuous import warn_vacuous
@@ -434,7 +435,7 @@ class Goroutines:
             "states": None if max_states is None else count(max_states, "max_states"),
             "memory_bytes": size(memory, "memory"),
             "seconds": None if time_limit is None else seconds(positive(time_limit, "time_limit")),
-            "threads": (os.cpu_count() or 1) if threads is None else count(threads, "threads"),
+            "threads": cores() if threads is None else count(threads, "threads"),
         }
         found = base._run.explore(options, progress)
         more = {name: found[name] for name in ("distinct", "generated", "depth", "stopped")}

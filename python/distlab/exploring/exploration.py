@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager
@@ -15,6 +14,7 @@ from numpy.typing import NDArray
 from .. import _core, units
 from .._expect import CALLABLE, LIST, expect
 from .._extras import optional
+from .._process import cores
 from .._saved import Savable, savable
 from ..checkers.records import table
 from ..distributions import plain_numbers
@@ -408,7 +408,7 @@ def explore(
     settings["reduction"] = units.flag(reduction, "reduction")
     symmetry = bool(symmetry) if isinstance(symmetry, np.bool_) else symmetry
     settings["symmetry"] = bool(symmetry if isinstance(symmetry, bool) else _groups(symmetry))
-    settings["threads"] = units.count(threads, "threads") if threads is not None else (os.cpu_count() or 1)
+    settings["threads"] = units.count(threads, "threads") if threads is not None else cores()
     again = _repeatable(locals())
     claims = [
         *_claims("invariants", "always", _predicates(invariants)),

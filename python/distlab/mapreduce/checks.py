@@ -6,9 +6,9 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import chain, takewhile
-from threading import RLock
 from typing import Any, Self
 
+from .._process import ProcessLock
 from ..errors import ParameterError
 from .functions import has_state
 from .inputs import Split
@@ -25,7 +25,7 @@ MAX_REPEATED = 32
 
 _active: list[Checks] = []
 """The jobs that are being executed, in any thread."""
-_lock = RLock()
+_lock = ProcessLock()
 """Keeps other threads from starting a job while shared variables are reset."""
 
 

@@ -10,12 +10,12 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from sysconfig import get_paths
-from threading import Lock
 from types import CodeType, FunctionType, GetSetDescriptorType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any, TypeVar
 from weakref import WeakValueDictionary
 
 from .._core import encode
+from .._process import ProcessLock
 from .._usercode.digests import closure_of
 from ..errors import SerializationError
 
@@ -88,7 +88,7 @@ class TaskCache:
 
 
 _entries: list[_Entry] = []
-_lock = Lock()
+_lock = ProcessLock()
 
 
 def clear_cache() -> None:

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar
 
 from .. import units
+from .._process import ProcessLock
 from ..errors import ParameterError, ParameterTypeError, SerializationError
 from .builtin import is_trusted
 from .functions import TaskFunctions, for_task, fresh_function, is_task_object
@@ -44,7 +45,7 @@ PAIRS = "a function that yields pairs (key, value)"
 PAIRS_OR_VALUE = f"{PAIRS}, or returns the value of its key"
 
 _current = threading.local()
-_random_lock = threading.RLock()
+_random_lock = ProcessLock()
 """Protects the global random generator, which all threads share."""
 
 

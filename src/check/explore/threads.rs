@@ -4,6 +4,7 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use distlab_sim::parallel::in_pool;
 use rayon::ThreadPool;
 use rayon::prelude::*;
 
@@ -23,7 +24,7 @@ pub(super) fn each<T: Send>(pieces: impl IntoIterator<Item = T>, work: impl Fn(T
 }
 
 fn each_number(count: usize, work: &(dyn Fn(usize) + Sync)) {
-    (0..count).into_par_iter().for_each(work);
+    in_pool(|| (0..count).into_par_iter().for_each(work));
 }
 
 /// Runs `explore` on `pool`, while the calling thread passes the progress to `watch`.

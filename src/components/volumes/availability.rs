@@ -2,6 +2,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
+use distlab_sim::parallel::in_pool;
 use distlab_sim::{Distribution, Purpose, Rng, Time};
 use rayon::prelude::*;
 
@@ -80,5 +81,5 @@ pub fn trials(
 ) -> Vec<Option<Time>> {
     let trial =
         |&seed| keep_going().then(|| until_unavailable(setup, mean, deadline, seed, keep_going)).flatten();
-    seeds.par_iter().map(trial).collect()
+    in_pool(|| seeds.par_iter().map(trial).collect())
 }

@@ -1,5 +1,6 @@
 //! Simulation of replacement policies on whole reference strings.
 use distlab_sim::Invalid;
+use distlab_sim::parallel::in_pool;
 use rayon::prelude::*;
 
 use super::distances;
@@ -344,7 +345,7 @@ pub fn compare(
         }
         _ => simulate(references, *kind, *size as u64, options, &mut || keep_going()),
     };
-    cells.par_iter().map(run).collect()
+    in_pool(|| cells.par_iter().map(run).collect())
 }
 
 /// Returns the number of distinct pages.

@@ -100,6 +100,7 @@ impl TraceError {
         match error.kind() {
             // An error raised by the source itself does not mean that the trace is corrupt.
             _ if error.get_ref().is_some_and(|it| it.is::<Foreign>()) => Self::Io(error),
+            io::ErrorKind::Unsupported => Self::Io(error),
             io::ErrorKind::UnexpectedEof if compressed => Self::Truncated { place },
             _ if compressed && error.raw_os_error().is_none() => {
                 Self::Damaged { place, why: error.to_string() }

@@ -181,7 +181,7 @@ pub struct Blocks {
 
 enum Producer {
     Inline(Splitter),
-    Thread { blocks: Receiver<io::Result<Vec<u8>>>, used: SyncSender<Vec<u8>> },
+    Thread { blocks: Receiver<io::Result<Vec<u8>>>, used: SyncSender<Vec<u8>>, process: u32 },
 }
 
 impl Blocks {
@@ -209,7 +209,7 @@ impl Blocks {
             }
         };
         thread::Builder::new().name("distlab-trace".into()).spawn(work)?;
-        Ok(Self { packing, from: Producer::Thread { blocks, used } })
+        Ok(Self { packing, from: Producer::Thread { blocks, used, process: std::process::id() } })
     }
 
     /// Returns `true` if the input is compressed.
@@ -221,6 +221,11 @@ impl Blocks {
     pub fn next(&mut self, timeout: Duration) -> io::Result<Next> {
         match &mut self.from {
             Producer::Inline(splitter) => Ok(splitter.next(vec![])?.map_or(Next::End, Next::Block)),
+            // A forked child does not have the thread, and would wait for it forever.
+            Producer::Thread { process, .. } if *process != std::process::id() => Err(io::Error::new(
+                io::ErrorKind::Unsupported,
+                "the trace was opened before this process was forked: open it again in this process",
+            )),
             Producer::Thread { blocks, .. } => match blocks.recv_timeout(timeout) {
                 Ok(block) => block.map(Next::Block),
                 Err(RecvTimeoutError::Timeout) => Ok(Next::Waiting),

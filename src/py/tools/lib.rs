@@ -24,6 +24,7 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     // that. A first use at the end of a long call is likely to meet a pending Ctrl-C, so initialize it now.
     drop(numpy::PyArrayMethods::readonly(&numpy::PyArray1::<u8>::from_vec(m.py(), Vec::new())));
     m.add_class::<history::PyHistory>()?;
+    m.add_function(wrap_pyfunction!(available_cores, m)?)?;
     arrow::register(m)?;
     causality::register(m)?;
     checkers::register(m)?;
@@ -35,4 +36,10 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     staleness::register(m)?;
     volumes::register(m)?;
     words::register(m)
+}
+
+/// Returns the number of cores that this process may use, given its CPU affinity and its cgroup's quota.
+#[pyfunction]
+fn available_cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
 }

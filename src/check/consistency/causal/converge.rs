@@ -5,6 +5,7 @@
 //! pairs span, so only these segments are sorted again.
 use std::collections::BTreeMap;
 
+use distlab_sim::parallel::in_pool;
 use rayon::prelude::*;
 
 use super::super::reads_from::hidden::Order;
@@ -148,7 +149,7 @@ fn conflicts(
         }
     }
     let segment = |it: &Conflict| segments.of[position[it.after as usize] as usize];
-    all.par_sort_unstable_by_key(|it| (segment(it), *it));
+    in_pool(|| all.par_sort_unstable_by_key(|it| (segment(it), *it)));
     all.dedup_by_key(|it| (it.before, it.after));
     Some(all)
 }

@@ -1,8 +1,7 @@
 //! Sorts the events of a history by time and assigns their positions.
 use std::sync::Arc;
 
-use distlab_sim::Outcome;
-use rayon::slice::ParallelSliceMut;
+use distlab_sim::{Outcome, parallel};
 
 use super::{History, Malformed, NEVER};
 
@@ -32,7 +31,7 @@ pub(super) fn arrange(history: &mut History, invoked: &[i64], completed: &[i64])
             events.push((completed[row], levels.completed[row], 2 * row as u32 + 1));
         }
     }
-    events.par_sort_unstable();
+    parallel::sort(&mut events);
     history.invoked = vec![0; invoked.len()];
     history.completed = vec![NEVER; invoked.len()];
     let process = |event: u32| history.process[event as usize / 2];

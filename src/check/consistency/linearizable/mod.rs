@@ -23,6 +23,7 @@ use std::cell::RefCell;
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use distlab_sim::parallel::in_pool;
 use rayon::prelude::*;
 
 use self::elements::Analysis;
@@ -126,7 +127,7 @@ pub fn by_intervals(history: &History, spec: &Spec, budget: &Budget) -> Result<V
         let positions = rounds.waiting().len();
         let is_long = many || !rounds.is_first();
         if positions > 1 && is_long {
-            (0..positions).into_par_iter().with_max_len(1).map(check_part).collect()
+            in_pool(|| (0..positions).into_par_iter().with_max_len(1).map(check_part).collect())
         } else {
             (0..positions).map(check_part).collect()
         }
@@ -268,7 +269,7 @@ fn without_search(subject: &Subject<'_>, parts: &Parts) -> Vec<Option<PartResult
     }
     let size = parts.len().div_ceil(CHUNKS);
     let chunks = (0..parts.len()).into_par_iter().step_by(size);
-    chunks.flat_map_iter(|start| check_part(start..parts.len().min(start + size))).collect()
+    in_pool(|| chunks.flat_map_iter(|start| check_part(start..parts.len().min(start + size))).collect())
 }
 
 impl PartResult {

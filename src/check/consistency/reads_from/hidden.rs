@@ -7,7 +7,7 @@
 //! that extends the causal order. The remaining reads are examined by a local search while that is cheap, and
 //! otherwise by two passes over the history per process. The first pass collects pairs of writes in which one
 //! may hide the other. The second, run for the process of the later write, decides each pair.
-use rayon::prelude::*;
+use distlab_sim::parallel;
 
 use super::super::Budget;
 use super::for_each_session;
@@ -92,7 +92,7 @@ impl<'r> Order<'r> {
         if let Some(read) = flaw {
             return Some(Err(read));
         }
-        overwrites.par_sort_unstable();
+        parallel::sort(&mut overwrites);
         let confirmed = self.decide(&overwrites, budget)?;
         if confirmed.contains(&true) {
             let all = overwrites

@@ -4,6 +4,7 @@
 //! without a response). Its operations are numbered session by session, so that session order is numeric
 //! order. If a value was written once, the write that a read returned is known. If it was written several
 //! times, [`check_run`] tries all candidates depth first.
+use distlab_sim::parallel::in_pool;
 use rayon::prelude::*;
 
 use self::build::Ambiguities;
@@ -57,7 +58,7 @@ pub(crate) fn for_each_session<S, T: Send>(
         let mut tools = tools();
         return sessions.iter().map(|session| task(&mut tools, *session)).collect();
     }
-    sessions.par_iter().map_init(tools, |tools, session| task(tools, *session)).collect()
+    in_pool(|| sessions.par_iter().map_init(tools, |tools, session| task(tools, *session)).collect())
 }
 
 struct Search<'a, C> {

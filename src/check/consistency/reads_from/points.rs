@@ -6,7 +6,7 @@
 //! operations are pending throughout it, so the write is placed anywhere in it outside the forward zones. In
 //! a linearizable history, every read then returns the latest write, and the check is complete. In other
 //! histories, most reads do.
-use rayon::prelude::*;
+use distlab_sim::parallel;
 
 use super::super::history::NEVER;
 use super::build::group;
@@ -36,7 +36,7 @@ pub(crate) fn positions(run: &Run<'_>) -> Option<Vec<u32>> {
     if keys.len() < 1 << 13 {
         keys.sort_unstable()
     } else {
-        keys.par_sort_unstable()
+        parallel::sort(&mut keys)
     }
     let mut position = vec![0; run.len()];
     keys.iter().zip(1..).for_each(|((_, _, op), at)| position[*op as usize] = at);

@@ -6,6 +6,7 @@ use distlab_memory::mmu::{Batch, Config, Error, Machine, Results, StopReason, Us
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::errors::{class, from_invalid};
 use distlab_py_convert::interrupt::run_interruptible;
+use distlab_sim::parallel::in_pool;
 use numpy::PyReadonlyArray1;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -44,7 +45,9 @@ fn mmu_compare<'py>(
     let addresses = addresses.as_slice()?;
     let batch = Batch { addresses, kinds, processes, supervisor: false, lenient: false };
     let found = run_interruptible(py, |cancelled| {
-        configs.par_iter().map(|config| replay(config, batch, cancelled)).collect::<Result<Vec<_>, _>>()
+        in_pool(|| {
+            configs.par_iter().map(|config| replay(config, batch, cancelled)).collect::<Result<Vec<_>, _>>()
+        })
     })?;
     let found = found.map_err(|(at, error)| to_py_err(py, at, error))?;
     found.iter().map(|it| to_python(py, None, it)).collect()

@@ -5,6 +5,7 @@
 use std::ops::Range;
 
 use distlab_sim::Outcome;
+use distlab_sim::parallel::in_pool;
 use rayon::prelude::*;
 
 use super::flaws;
@@ -52,7 +53,7 @@ pub(super) fn versions(
     let find = |range: &Range<usize>| find(history, &grouped, given, range.clone(), budget);
     let found: Vec<Result<Found, Problem>> = match ranges.len() {
         0 | 1 => ranges.iter().map(find).collect(),
-        _ => ranges.par_iter().map(find).collect(),
+        _ => in_pool(|| ranges.par_iter().map(find).collect()),
     };
     let rank = |problem: &Problem| match problem {
         Problem::Stopped => 0,
