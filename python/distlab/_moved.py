@@ -162,6 +162,10 @@ class _Package(ModuleType):
         if name != "explore" or not isinstance(value, ModuleType):
             super().__setattr__(name, value)
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        # cloudpickle writes the modules that a function uses, but it knows only their exact type.
+        return import_module, (self.__name__,)
+
 
 _finder = _Finder()
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import io
 import itertools
 import os
 import pickle
@@ -15,7 +16,8 @@ from importlib import import_module
 from pathlib import Path
 from shutil import copymode
 from threading import local
-from typing import Any, Self, TypeVar, cast
+from types import FunctionType
+from typing import Any, NamedTuple, Self, TypeVar, cast
 
 from ._core import encode, later_version, load_data, save_data
 from ._moved import stored_module
@@ -23,7 +25,9 @@ from .errors import SaveFileError
 
 __all__ = [
     "Savable",
+    "is_pickled_by_value",
     "make_known",
+    "pickled_without_code",
     "refuse_later",
     "replacing",
     "savable",
@@ -208,20 +212,87 @@ class _Nesting(local):
 _nesting = _Nesting()
 
 
+class _WithCode(NamedTuple):
+    """Sealed bytes, and the user's functions and classes to which they refer by position."""
+
+    saved: bytes
+    code: list[Any]
+
+
+def _code_at(position: int) -> Any:
+    """Stand for a function or class in a pickle. :class:`_CodeUnpickler` replaces this function."""
+    raise SaveFileError(f"this pickle lacks its function or class number {position}")
+
+
+class _CodePickler(pickle.Pickler):
+    """Collects the user's functions and classes in ``code``, and writes only their positions."""
+
+    code: list[Any]
+    with_importable: bool
+
+    def reducer_override(self, thing: Any) -> Any:
+        if not isinstance(thing, type | FunctionType):
+            return NotImplemented
+        package = str(thing.__module__).partition(".")[0]
+        is_library = package in ("distlab", "numpy") or package in sys.stdlib_module_names
+        is_importable = package != "__main__" and "<" not in thing.__qualname__
+        if is_importable and (is_library or not self.with_importable):
+            return NotImplemented
+        self.code.append(thing)
+        return _code_at, (len(self.code) - 1,)
+
+
+class _CodeUnpickler(pickle.Unpickler):
+    code: list[Any]
+
+    def find_class(self, module: str, name: str) -> Any:
+        found = super().find_class(module, name)
+        return self.code.__getitem__ if found is _code_at else found
+
+
+def pickled_without_code(value: Any, *, with_importable: bool = True) -> tuple[bytes, list[Any]]:
+    """Return a pickle of ``value``, and the user's functions and classes, which it does not contain.
+
+    Without ``with_importable``, those at the top of a module other than the main script stay in it, by name.
+    """
+    file = io.BytesIO()
+    pickler = _CodePickler(file, protocol=5)
+    pickler.code, pickler.with_importable = [], with_importable
+    was_nested, _nesting.is_nested = _nesting.is_nested, True
+    try:
+        pickler.dump(value)
+    finally:
+        _nesting.is_nested = was_nested
+    return file.getvalue(), pickler.code
+
+
 def sealed(name: str, parts: Any) -> Any:
-    """Return ``parts`` as bytes in the versioned format or, if they are nested in another value, unchanged."""
+    """Return ``parts`` as bytes in the versioned format or, if they are nested in another value, unchanged.
+
+    Lambdas and the code of the main script stay outside the bytes, so that the caller's pickler decides how to write
+    them, and Dask sees that it needs cloudpickle. For cloudpickle, which can send whole modules, all user code does.
+    """
     if _nesting.is_nested:
         return parts
-    _nesting.is_nested = True
-    try:
-        return save_data(name, pickle.dumps(parts, protocol=5))
-    finally:
-        _nesting.is_nested = False
+    pickled, code = pickled_without_code(parts, with_importable=is_pickled_by_value())
+    return _WithCode(save_data(name, pickled), code) if code else save_data(name, pickled)
 
 
 def unsealed(name: str, saved: Any) -> Any:
     """Return the parts that were passed to :func:`sealed`."""
+    if isinstance(saved, _WithCode):
+        unpickler = _CodeUnpickler(io.BytesIO(load_data(name, saved.saved)))
+        unpickler.code = saved.code
+        return unpickler.load()
     return pickle.loads(load_data(name, saved)) if isinstance(saved, bytes) else saved
+
+
+def is_pickled_by_value() -> bool:
+    """Return whether the running ``__reduce_ex__`` was called by cloudpickle, which offers no hook to detect this."""
+    frame = sys._getframe(1)
+    while frame.f_back is not None and str(frame.f_globals.get("__name__")).startswith("distlab."):
+        frame = frame.f_back
+    return "cloudpickle" in str(frame.f_globals.get("__name__"))
 
 
 def refuse_later(name: str, version: str | None, unknown: Collection[str]) -> None:
@@ -254,6 +325,7 @@ def _opened_tuple(cls: type[Any], saved: Any) -> Any:
 
 def _restore(cls: type, make: Callable[[Any], Any], saved: Any) -> Any:
     parts = unsealed(cls.__name__, saved)
+    saved = saved.saved if isinstance(saved, _WithCode) else saved
     if isinstance(saved, bytes) and (fields := getattr(cls, "__dataclass_fields__", getattr(cls, "_fields", ()))):
         refuse_later(cls.__name__, later_version(saved), set(parts) - {*fields, *cls.__annotations__, _ITEMS})
     try:

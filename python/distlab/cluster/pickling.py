@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, cast
 
 from .._core import known_classes, saved_body
+from .._saved import is_pickled_by_value
 from ..mapreduce.registry import functions_by_name
 from . import programs
 
@@ -25,7 +26,16 @@ class Picklable:
         saved = cluster.save()
         is_saved = {"tolerance", *cluster._saved_attributes()}
         attributes = {name: it for name, it in vars(self).items() if not name.startswith("_") and name not in is_saved}
+        if is_pickled_by_value():
+            return _with_code, (type(self), saved, _named_code(saved)), attributes or None
         return _unpickled, (type(self), saved, list(_references(saved))), attributes or None
+
+
+def _named_code(saved: bytes) -> list[Any]:
+    """Return the classes and functions that a saved cluster names."""
+    body = saved_body("cluster", saved)
+    named = known_classes() | programs.known() | functions_by_name
+    return list({id(it): it for name, it in named.items() if ":" in name and name.encode() in body}.values())
 
 
 def _references(saved: bytes) -> Iterator[bytes]:
@@ -33,9 +43,7 @@ def _references(saved: bytes) -> Iterator[bytes]:
 
     Lambdas and local classes cannot be pickled. They are left out, as in a saved file: this process finds them by name.
     """
-    body = saved_body("cluster", saved)
-    named = known_classes() | programs.known() | functions_by_name
-    for code in {id(it): it for name, it in named.items() if ":" in name and name.encode() in body}.values():
+    for code in _named_code(saved):
         with suppress(pickle.PicklingError, AttributeError, TypeError):
             yield pickle.dumps(code)
 
@@ -45,4 +53,8 @@ def _unpickled(cls: type[Cluster], saved: bytes, references: list[bytes]) -> Clu
     for reference in references:
         with suppress(ImportError, AttributeError):  # the cluster reports missing code if it needs it
             code.append(pickle.loads(reference))
+    return cls.load_from(saved, code)
+
+
+def _with_code(cls: type[Cluster], saved: bytes, code: list[Any]) -> Cluster:
     return cls.load_from(saved, code)
