@@ -9,7 +9,7 @@ from functools import lru_cache
 from types import CodeType
 from typing import Any
 
-__all__ = ["lambda_of", "parse", "syntax_of"]
+__all__ = ["lambda_of", "parse", "source_of_class", "syntax_of"]
 
 _RETRIES = 100
 
@@ -86,3 +86,11 @@ def _plain(node: Any) -> Any:
         return node
     fields = sorted((name, it) for name, it in ast.iter_fields(node) if it is not None and it != [] and name != "ctx")
     return [type(node).__name__, *((name, _plain(it)) for name, it in fields)]
+
+
+def source_of_class(kind: type) -> str:
+    """Return the source code of a class, as ``inspect.getsource`` does, which parses its file. See :func:`parse`."""
+    for _ in range(_RETRIES):
+        with suppress(SystemError):
+            return inspect.getsource(kind)
+    return inspect.getsource(kind)

@@ -23,7 +23,7 @@ import numpy as np
 
 from .._usercode.digests import closure_of
 from .._usercode.shared_lists import functions_of
-from .._usercode.syntax import lambda_of, parse
+from .._usercode.syntax import lambda_of, parse, source_of_class
 
 _MAIN = ("__main__", "__mp_main__")
 """The module names of notebooks and scripts, from which a test cannot import."""
@@ -208,7 +208,7 @@ def _set_later(kind: type, tree: ast.ClassDef) -> Iterator[tuple[str, Any]]:
 
 def _text_of_class(value: type) -> str:
     with suppress(OSError, TypeError):
-        return inspect.getsource(value)
+        return source_of_class(value)
     for entry in reversed(linecache.cache.values()):
         if len(entry) != 4 or entry[1] is not None:
             continue  # a file; entries without a modification time are notebook cells, of which the latest wins
