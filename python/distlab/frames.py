@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Iterable, Iterator
-from typing import Any
+from typing import Any, ClassVar
 
 import numpy as np
 
@@ -77,8 +77,10 @@ class Columns(Savable, dict[str, Any]):
     (2, 2)
     """
 
+    _tables: ClassVar[tuple[str, ...]] = TABLES
+
     def _rows(self) -> dict[str, Any]:
-        return {name: column for name, column in super().items() if name not in TABLES}
+        return {name: column for name, column in super().items() if name not in self._tables}
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._rows()) if _called_from("pandas", "polars") else super().__iter__()

@@ -8,7 +8,6 @@ import inspect
 import pickle
 import re
 import sys
-import sysconfig
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import MISSING, fields, is_dataclass
@@ -18,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from .._aliases import with_new_names
+from .._usercode.modules import is_users
 from ..exploring._definitions import Definitions
 from .inspection import attributes_of
 from .patches import patches_of_class, patches_of_module
@@ -32,8 +32,6 @@ def with_attributes(cls, attributes):
         object.__setattr__(made, name, value)
     return made
 """
-
-_INSTALLED = ("stdlib", "purelib", "platlib")
 
 _PURE = set(vars(builtins)) - {"print", "open", "input", "next", "exec", "eval", "type", "globals", "setattr"}
 """The built-in names without side effects. A constructor that uses only these can safely be called again."""
@@ -67,7 +65,7 @@ class Source(Definitions):
     def _repeat_patches(self) -> None:
         """Repeat the run-time changes to the user's classes and modules, such as those made by ``monkeypatch``."""
         things = [it for it in self._known.values() if isinstance(it, type) or inspect.isfunction(it)]
-        owners = [base for it in things for base in getattr(it, "__mro__", (it,)) if _is_users(base.__module__)]
+        owners = [base for it in things for base in getattr(it, "__mro__", (it,)) if is_users(base.__module__)]
         for kind in dict.fromkeys(it for it in owners if isinstance(it, type)):
             for name, value in patches_of_class(kind, constants=kind not in self.written.values()):
                 self.lines.append(f"{self.use(kind)}.{name} = {self.code(value)}")
@@ -182,20 +180,12 @@ def _same(value: Any, default: Any) -> bool:
     return False
 
 
-def _is_users(module: str) -> bool:
-    """Return whether a module is the user's own: not distlab, the standard library, or an installed package."""
-    file = getattr(sys.modules.get(module), "__file__", None)
-    if file is None or module.partition(".")[0] == "distlab":
-        return module == "__main__"
-    return not any(Path(file).resolve().is_relative_to(Path(sysconfig.get_path(it)).resolve()) for it in _INSTALLED)
-
-
 def _import_folders(lines: Iterable[str]) -> list[str]:
     """Return the folders that a new process needs on its path to import the user's modules in these lines."""
     folders: dict[str, None] = {}
     for name in re.findall(r"^(?:from|import) ([\w.]+)", "\n".join(lines), re.MULTILINE):
         file = getattr(sys.modules.get(name), "__file__", None)
-        if file is None or not _is_users(name):
+        if file is None or not is_users(name):
             continue
         path = Path(file).resolve()
         depth = name.count(".") + (path.stem == "__init__")

@@ -1,179 +1,240 @@
-"""Runs a Python function many times on any executor, in batches."""
+"""Executes many runs on any executor, in batches, and finds the runs that end their worker."""
 
 from __future__ import annotations
 
-import importlib
-import os
 import pickle
 import queue
-import sys
 import time
+import uuid
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import Executor, Future, ThreadPoolExecutor
-from functools import lru_cache
-from importlib.machinery import PathFinder
-from typing import Any, NamedTuple
+from collections.abc import Callable, Iterator
+from concurrent.futures import BrokenExecutor, Executor, Future, InvalidStateError, ThreadPoolExecutor
+from contextlib import suppress
+from typing import Any, NamedTuple, Self
 
-import numpy as np
-
-from .. import units
-from ..cluster.pickling import Picklable
-from ..errors import ParameterTypeError
+from .._process import cores
+from ..errors import ParameterError
+from . import _executors
+from ._payload import NotLoaded, has_cluster, loaded, payloads, unpickled
 from ._workers import WorkerDied, Workers
-
-BATCH_SECONDS = 0.1
-"""Target duration of a batch: long compared with sending it to a process, and short compared with the sweep."""
 
 MAX_BATCH = 4_096
 
+OVERRUN = 5
+"""A batch that has taken this many times its target duration returns, and its remaining runs are submitted again."""
 
-class Row(NamedTuple):
-    """The result of one run, with the index of its grid point and its seed."""
+POLL_SECONDS = 0.5
+"""Interval between counts of the workers. It also bounds each wait, which Ctrl+C does not interrupt on some systems."""
 
-    point: int
-    seed: int
+
+class Pace(NamedTuple):
+    """The target duration of a batch in seconds, and the number of batches in flight for each worker."""
+
+    seconds: float
+    depth: int
+
+
+LOCAL = Pace(0.1, 2)
+"""A batch is long compared with sending it to a process, and short compared with the whole experiment."""
+
+ELASTIC = Pace(1.0, 8)
+"""A Dask scheduler takes about 1,000 tasks per second, and ``adapt()`` adds workers only for a backlog above 5 s."""
+
+Work = Callable[[Any, Any, Callable[[], bool]], tuple[int, Any]]
+"""Executes a batch in a worker: ``work(shared, part, is_overdue)`` returns the number of runs made, and their result.
+
+It makes the runs in order and at least one of them, and stops early when ``is_overdue()``.
+"""
+
+
+class Done(NamedTuple):
+    """The positions of some consecutive runs, and their result: a :class:`WorkerDied` for one that ended its worker."""
+
+    runs: range
     result: Any
-    error: str
 
 
-def run_batch(
-    experiment: Callable[..., Any] | bytes, points: dict[int, dict[str, Any]], runs: Sequence[tuple[int, int]]
-) -> tuple[list[Row], float]:
-    """Execute a batch, and return its rows and duration in seconds. An exception or ``sys.exit()`` is an error row."""
-    call = _unpickled(experiment) if isinstance(experiment, bytes) else experiment
-    began, rows = time.perf_counter(), []
-    for point, seed in runs:
-        try:
-            rows.append(Row(point, seed, plain(call(**points[point], seed=seed)), ""))
-        except KeyboardInterrupt:
-            raise
-        except BaseException as error:
-            rows.append(Row(point, seed, None, f"{type(error).__name__}: {error}"))
-    return rows, time.perf_counter() - began
+class _Task:
+    """A batch as an executor gets it. Dask looks for task keys inside lists and dicts, but not inside an object."""
+
+    def __init__(self, work: Work, shared: Any, part: Any, limit_seconds: float) -> None:
+        self.work, self.shared, self.part, self.limit_seconds = work, shared, part, limit_seconds
+        self.token = uuid.uuid4().hex  # otherwise Dask answers a repeated batch from its cache, even with an error
 
 
-_unpickled = lru_cache(maxsize=4)(pickle.loads)
+def run_batch(task: _Task) -> tuple[int, Any, float]:
+    """Execute a batch. Return the number of runs made, their result, and their duration in seconds."""
+    is_pickled = isinstance(task.shared, bytes)
+    shared, part = (loaded(task.shared), unpickled(task.part)) if is_pickled else (task.shared, task.part)
+    began = time.perf_counter()
+    count, result = task.work(shared, part, lambda: time.perf_counter() - began > task.limit_seconds)
+    return count, result, time.perf_counter() - began
 
 
-def plain(result: Any) -> Any:
-    """Convert a result to a JSON-compatible value or dict of values."""
-    if callable(getattr(result, "_asdict", None)):  # a named tuple
-        result = result._asdict()
-    if isinstance(result, Mapping):
-        return {str(name): _cell(it) for name, it in result.items()}
-    return _cell(result)
+class Batches:
+    """The runs of an experiment on an executor. Iteration yields lists of the batches that have completed.
 
+    Parameters
+    ----------
+    work : callable
+        The function that executes a batch. Workers import it.
+    shared : object
+        The user's code, which every batch needs.
+    count : int
+        The number of runs.
+    part : callable
+        Returns the data that a worker needs for the runs at a range of positions.
+    executor : Executor or None
+        None stands for worker processes, or for threads if they cannot get ``shared``.
+    """
 
-def _cell(value: Any) -> Any:
-    return units.json_like(value.tolist() if isinstance(value, np.generic | np.ndarray) else value)
+    def __init__(self, work: Work, shared: Any, count: int, part: Callable[[range], Any], executor: Any) -> None:
+        self._work, self._shared, self._part = work, shared, part
+        self._executor, self._is_default = executor, executor is None
+        self._own: list[Executor] = []  # the executors that were started here
+        self._waiting = deque([range(count)] if count else [])
+        self._left = count  # the number of runs in `_waiting`
+        self._singles: deque[range] = deque()  # runs of a batch whose worker died, to be submitted one by one
+        self._suspects: deque[range] = deque()  # runs that were lost together with others, to be submitted alone
+        self._alone: Future[Any] | None = None
+        self._in_flight: dict[Future[Any], tuple[range, Any, Any]] = {}  # the runs, the executor and the payload
+        self._ready: queue.SimpleQueue[Future[Any]] = queue.SimpleQueue()
+        self._size, self._workers, self._counted_at = 1, 1, 0.0
+        self._pace = ELASTIC if _executors.is_elastic(executor) else LOCAL
+        self._payloads = payloads(shared, is_prepared=_executors.is_prepared(executor))
+        is_local = isinstance(executor, ThreadPoolExecutor) or not count
+        self._sent = shared if is_local else next(self._payloads, shared)
+        if executor is None:
+            # The node classes of a cluster may exist only in this process.
+            is_portable = self._sent is not shared and not has_cluster(self._sent)
+            self._sent = self._sent if is_portable else shared
+            self._start((Workers if is_portable else ThreadPoolExecutor)(max(1, min(cores(), count))))
 
+    def __enter__(self) -> Self:
+        return self
 
-def rows_of(
-    experiment: Callable[..., Any], points: Sequence[dict[str, Any]], runs: list[tuple[int, int]], executor: Any
-) -> Iterator[Row]:
-    """Yield the rows of all runs in the order of their completion."""
-    if not runs:
-        return
-    if hasattr(executor, "get_executor"):  # a Dask client
-        executor = executor.get_executor()
-    if executor is not None and not callable(getattr(executor, "submit", None)):
-        raise ParameterTypeError("executor", executor, "an executor with a submit() method, as in concurrent.futures")
-    sent = None if isinstance(executor, ThreadPoolExecutor) else _pickled(experiment)
-    if executor is None and sent is not None and Picklable.__module__.encode() in sent:
-        sent = None  # use threads: it holds a cluster, whose node classes may exist only in this process
-    own = None
-    if executor is None:
-        cores = min(os.cpu_count() or 1, len(runs))
-        executor = own = ThreadPoolExecutor(cores) if sent is None else Workers(cores)
-    try:
-        yield from _run_batches(executor, experiment if sent is None else sent, points, runs)
-    except BaseException:
-        if own is not None:
-            own.shutdown(wait=False, cancel_futures=True)
-        raise
-    if own is not None:
-        own.shutdown()
-
-
-def _run_batches(
-    executor: Executor, sent: Any, points: Sequence[dict[str, Any]], runs: list[tuple[int, int]]
-) -> Iterator[Row]:
-    """Submit batches and yield their rows, keeping two batches per worker in flight and adapting their size."""
-    ready: queue.SimpleQueue[Future[Any]] = queue.SimpleQueue()
-    in_flight: dict[Future[Any], list[tuple[int, int]]] = {}
-    workers, next_run, size = _workers(executor), 0, 1
-    retries: deque[tuple[int, int]] = deque()  # runs of a batch whose worker died, to be retried one by one
-    try:
-        while next_run < len(runs) or retries or in_flight:
-            while (next_run < len(runs) or retries) and len(in_flight) < 2 * workers:
-                if retries:
-                    batch = [retries.popleft()]
-                else:
-                    share = max(1, (len(runs) - next_run) // (2 * workers))
-                    batch = runs[next_run : next_run + min(size, share)]
-                    next_run += len(batch)
-                future = executor.submit(run_batch, sent, {at: points[at] for at, _ in batch}, batch)
-                in_flight[future] = batch
-                future.add_done_callback(ready.put)
-            future = _next(ready)
-            batch = in_flight.pop(future)
-            try:
-                rows, seconds = future.result()
-            except WorkerDied as error:
-                if len(batch) > 1:
-                    retries.extend(batch)
-                else:
-                    yield Row(*batch[0], None, f"{type(error).__name__}: {error}")
-                continue
-            fitting = int(len(rows) * BATCH_SECONDS / max(seconds, 1e-6))
-            size = max(1, min(fitting, 4 * size, MAX_BATCH))
-            yield from rows
-    finally:
-        for future in in_flight:
+    def __exit__(self, kind: object, *_: object) -> None:
+        for future in self._in_flight:
             future.cancel()
+        for executor in self._own:
+            executor.shutdown(wait=kind is None and not self._in_flight, cancel_futures=True)
 
+    def __iter__(self) -> Iterator[list[Done]]:
+        while self._waiting or self._singles or self._suspects or self._in_flight:
+            self._fill()
+            try:
+                futures = [self._ready.get(timeout=POLL_SECONDS)]
+            except queue.Empty:
+                self._fail_forgotten()
+                continue
+            futures += [self._ready.get() for _ in range(self._ready.qsize())]
+            if done := [it for it in map(self._settle, futures) if it is not None]:
+                yield done
+            for future in futures:
+                del self._in_flight[future]  # only now, so that `unread` has them if the caller is interrupted
 
-def _next(ready: queue.SimpleQueue[Future[Any]]) -> Future[Any]:
-    """Wait for the next future, with short timeouts because on some systems Ctrl+C does not interrupt a long wait."""
-    while True:
+    def unread(self) -> list[Done]:
+        """Return the batches that have completed but may not have been processed, after an exception."""
+        return [
+            Done(runs[: future.result()[0]], future.result()[1])
+            for future, (runs, _, _) in self._in_flight.items()
+            if future.done() and not future.cancelled() and future.exception() is None
+        ]
+
+    def _fail_forgotten(self) -> None:
+        """End the tasks of a broken pool. Before Python 3.12, it forgets some if one is submitted while it breaks."""
+        for future, (_, executor, _) in self._in_flight.items():
+            if _executors.is_broken(executor):
+                with suppress(InvalidStateError):
+                    future.set_exception(BrokenExecutor("the pool is broken"))
+
+    def _start(self, executor: Executor) -> None:
+        self._own.append(executor)
+        self._executor = executor
+
+    def _fill(self) -> None:
+        """Submit batches until all workers are busy. A suspect waits until it is the only run in flight."""
+        if not self._in_flight or time.monotonic() - self._counted_at > POLL_SECONDS:
+            self._workers, self._counted_at = _executors.worker_count(self._executor), time.monotonic()
+        if self._suspects and not self._in_flight:
+            self._alone = self._submit(self._suspects.popleft())
+        if self._suspects or self._alone in self._in_flight:
+            return
+        while (self._singles or self._waiting) and len(self._in_flight) < self._capacity():
+            self._submit(self._singles.popleft() if self._singles else self._next_batch())
+
+    def _capacity(self) -> int:
+        return self._workers * (1 if isinstance(self._executor, _executors.SeparatePools) else self._pace.depth)
+
+    def _next_batch(self) -> range:
+        size = max(1, min(self._size, self._left // self._capacity()))  # the last batches are small, for an even end
+        runs = self._waiting.popleft()
+        if runs[size:]:
+            self._waiting.appendleft(runs[size:])
+        self._left -= len(runs[:size])
+        return runs[:size]
+
+    def _put_back(self, runs: range) -> None:
+        if runs:
+            self._waiting.appendleft(runs)
+            self._left += len(runs)
+
+    def _submit(self, runs: range) -> Future[Any]:
+        part = self._part(runs) if self._sent is self._shared else pickle.dumps(self._part(runs))
+        task = _Task(self._work, self._sent, part, OVERRUN * self._pace.seconds)
         try:
-            return ready.get(timeout=0.5)
-        except queue.Empty:
-            continue
+            future: Future[Any] = self._executor.submit(run_batch, task)
+        except Exception as error:
+            if not (isinstance(error, BrokenExecutor) or _executors.is_broken(self._executor)) or not self._replace():
+                raise
+            future = self._executor.submit(run_batch, task)
+        self._in_flight[future] = runs, self._executor, self._sent
+        future.add_done_callback(self._ready.put)
+        return future
 
+    def _replace(self) -> bool:
+        """Continue in new processes, since a dead worker breaks a pool for good. Return whether that is possible."""
+        pools = _executors.replacement(self._executor)
+        if pools is not None:
+            self._start(pools)
+            pools.submit(int).result()  # raises if no worker can start, as with an initializer that fails
+        return pools is not None
 
-def _workers(executor: Any) -> int:
-    """Return the number of workers of an executor, or an estimate."""
-    known = getattr(executor, "_max_workers", None) or getattr(executor, "num_workers", None)  # mpi4py has num_workers
-    if isinstance(known, int) and known > 0:
-        return known
-    client = getattr(executor, "_client", None)
-    if client is not None and hasattr(client, "ncores"):
-        return max(1, sum(client.ncores().values()))
-    return 4 * (os.cpu_count() or 1)
-
-
-def _pickled(experiment: Callable[..., Any]) -> bytes | None:
-    """Pickle the experiment by reference if other processes can import it, else by value. None if neither works."""
-    module = sys.modules.get(getattr(experiment, "__module__", None) or "")
-    name = "__main__" if module is None else module.__name__
-    is_importable = name != "__main__" and PathFinder.find_spec(name.partition(".")[0]) is not None
-    try:
-        cloudpickle: Any = importlib.import_module("cloudpickle")
-    except ImportError:
+    def _settle(self, future: Future[Any]) -> Done | None:
+        """Return the result of a completed batch, and queue those of its runs that must be submitted again."""
+        runs, executor, sent = self._in_flight[future]
         try:
-            pickled = pickle.dumps(experiment)
-        except Exception:
+            count, result, seconds = future.result()
+        except NotLoaded as error:
+            if sent is self._sent:
+                self._change_payload(error)
+            self._put_back(runs)
             return None
-        return pickled if is_importable and b"__main__" not in pickled else None
-    by_value = module if module is not None and not is_importable and name != "__main__" else None
-    try:
-        if by_value is not None:
-            cloudpickle.register_pickle_by_value(by_value)
-        return bytes(cloudpickle.dumps(experiment))
-    except Exception:  # it holds an object that cannot leave this process
-        return None
-    finally:
-        if by_value is not None:
-            cloudpickle.unregister_pickle_by_value(by_value)
+        except Exception as error:
+            if not _executors.is_death(error):
+                raise
+            if len(runs) == 1 and (executor in self._own or future is self._alone):
+                text = str(error) if isinstance(error, WorkerDied) else f"{type(error).__name__}: {error}"
+                return Done(runs, WorkerDied(text))
+            if executor is self._executor and isinstance(error, BrokenExecutor):
+                self._replace()
+            is_suspect = len(runs) == 1 and self._executor not in self._own
+            (self._suspects if is_suspect else self._singles).extend(range(it, it + 1) for it in runs)
+            return None
+        self._put_back(runs[count:])
+        fitting = int(count * self._pace.seconds / max(seconds, 1e-6))
+        self._size = max(1, min(fitting, 4 * self._size, MAX_BATCH))
+        return Done(runs[:count], result)
+
+    def _change_payload(self, error: NotLoaded) -> None:
+        """Send the user's code in its next form, since a worker could not load it."""
+        self._sent = next(self._payloads, self._shared)
+        if self._sent is not self._shared:
+            return
+        if not self._is_default:
+            allowed = "an executor whose workers can load your code"
+            problem = (
+                f"a worker could not load your code or data ({error}): install it there, or install cloudpickle on both"
+            )
+            raise ParameterError("executor", self._executor, allowed, problem) from None
+        self._start(ThreadPoolExecutor(self._workers))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 import numpy as np
 
@@ -14,6 +15,23 @@ __all__ = ["Evidence"]
 
 MIN_REQUESTS = 10
 """Minimum number of requests of a kind before it is suspicious that all fail. Fewer may all fail by chance."""
+
+
+class Expectations(NamedTuple):
+    """The properties of a cluster that determine what its runs must have done."""
+
+    has_hazards: bool
+    takes_requests: bool
+    has_property: bool
+    is_all_python: bool
+
+    @classmethod
+    def of(cls, cluster: Cluster) -> Expectations:
+        """Return the expectations of a cluster after its run."""
+        tolerance, is_all_python = cluster.tolerance, bool(cluster._is_all_python)
+        takes_requests = bool(cluster._callable_nodes() or tolerance.consistent) or tolerance.load is not None
+        has_property = bool(cluster._checked or tolerance.alike or tolerance.idle) or not is_all_python
+        return cls(bool(tolerance.hazards), takes_requests, has_property, is_all_python)
 
 
 @dataclass(frozen=True)
@@ -68,16 +86,17 @@ class Evidence(Savable):
         has_check : bool
             Whether the caller checks a property of its own.
         """
-        tolerance, reasons = cluster.tolerance, []
+        return self._gaps(Expectations.of(cluster), expects_faults=expects_faults, has_check=has_check)
+
+    def _gaps(self, expected: Expectations, *, expects_faults: bool, has_check: bool) -> str | None:
+        reasons = []
         if expects_faults and not self.faults:
             hint = (
                 "allow one with most_down="
-                if tolerance.hazards
+                if expected.has_hazards
                 else "set cluster.tolerance = dl.Tolerance(hazards=...)"
             )
             reasons.append(f"no fault was injected ({hint})")
-        takes_requests = bool(cluster._callable_nodes()) or tolerance.consistent or tolerance.load is not None
-        has_property = has_check or cluster._checked or tolerance.alike or tolerance.idle or not cluster._is_all_python
         if self.requests and not self.successes:
             reasons.append(f"none of {self.requests:,} requests succeeded")
         elif never := [
@@ -86,10 +105,10 @@ class Evidence(Savable):
             reasons.append(f"none of {self.requested[never[0]]:,} requests of the kind {never[0]!r} succeeded")
         elif self.succeeded.keys() == {"write"}:
             reasons.append("only writes succeeded, so no history could be inconsistent")
-        elif not self.requests and takes_requests:
+        elif not self.requests and expected.takes_requests:
             reasons.append("no request was sent (set Tolerance(load={...}), or start a workload)")
-        elif not self.requests and not has_property:
+        elif not self.requests and not has_check and not expected.has_property:
             reasons.append("no property was checked (declare an invariant, set Tolerance(alike=...), or pass check=)")
-        elif not self.requests and not self.events and cluster._is_all_python:
+        elif not self.requests and not self.events and expected.is_all_python:
             reasons.append("the nodes sent no message, had no timer and wrote nothing")
         return "; ".join(reasons) or None

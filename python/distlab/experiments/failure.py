@@ -52,7 +52,8 @@ class Failure(Savable):
     broken : str
         The violated property: the name of an invariant, a consistency model or an exception, or one of the recovery
         checks. These are ``"serves again"`` (liveness: requests complete after the last repair), ``"converges"`` (the
-        nodes end up in the same state), and ``"comes to rest"`` (quiescence: no work stays pending).
+        nodes end up in the same state), and ``"comes to rest"`` (quiescence: no work stays pending). It is
+        ``"WorkerDied"`` if the run ended its worker process; then ``time`` is 0 and ``plan`` is empty.
     detail : str
         A description of the violation.
     time : float
@@ -71,7 +72,7 @@ class Failure(Savable):
     plan: Plan
     replay: str
     run: Run = field(repr=False)
-    _stopped: Exception | None = field(default=None, repr=False, compare=False)  # set if a handler timed out
+    _stopped: Exception | None = field(default=None, repr=False, compare=False)  # set if it hung or ended its worker
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         return Savable.__reduce_ex__(replace(self, run=self.run.picklable()), protocol)
@@ -88,7 +89,7 @@ class Failure(Savable):
         (True, True)
         """
         if self._stopped is not None:
-            return self  # each attempt would take the handler's whole time limit
+            return self  # each attempt would take the handler's whole time limit, or end this process
         return self._shrink(Checkpoints(self.run, self.seed)) or self._shrink(None) or self
 
     def _shrink(self, checkpoints: Checkpoints | None) -> Failure | None:
@@ -195,8 +196,12 @@ class Run:
         try:
             pickle.dumps(self)
         except (pickle.PicklingError, AttributeError, TypeError, DistlabError):
-            return Run(_not_pickled, self.healed)
+            return self.without_functions()
         return self
+
+    def without_functions(self) -> Run:
+        """Return a stub that raises an error when it is repeated."""
+        return Run(_not_pickled, self.healed)
 
 
 def _not_pickled(seed: int) -> Cluster:

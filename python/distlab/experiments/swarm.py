@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import os
 import time
 import warnings
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import closing
@@ -17,12 +16,11 @@ from .. import units
 from .._aliases import aliases
 from .._core import nanoseconds
 from .._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
+from .._process import cores
 from .._saved import Savable
-from .._usercode.watchdog import was_stopped
 from ..checkers.records import table
 from ..cluster import Cluster
 from ..cluster.invariants import Invariants, selection
-from ..cluster.plan import Plan
 from ..errors import (
     BudgetExceeded,
     ParameterTypeError,
@@ -30,10 +28,12 @@ from ..errors import (
 )
 from ..errors.vacuous import warn_vacuous
 from ..units import Duration
+from ._executors import checked
 from ._progress import progress_bar
+from ._tally import Search, Tally, on_executor
 from .evidence import Evidence
 from .failure import Failure, Make, Outcome, Run
-from .fault_run import random_plan, validate_setup, wants_faults
+from .fault_run import wants_faults
 
 __all__ = ["Failure", "Swarm", "swarm"]
 
@@ -41,9 +41,8 @@ CANCEL_SECONDS = 1.0
 """Maximum time to wait for the runs in other threads to stop, after Ctrl+C or ``max_failures`` failures."""
 
 
-def _gave_up(error: Exception | None) -> bool:
-    """Return whether an exception says that a consistency checker reached its limit without a result."""
-    return isinstance(error, BudgetExceeded) and error.limit == "check"
+MAX_FINGERPRINTS = 10_000
+"""The number of runs, from the first on, with which every run is compared to detect identical ones."""
 
 
 @dataclass
@@ -130,6 +129,7 @@ def swarm(
     check: Callable[[Cluster], object] | None = None,
     invariants: Invariants = True,
     max_failures: int | None = None,
+    executor: Any = None,
     progress: bool = False,
 ) -> Swarm:
     """Run a cluster with many seeds, each with random faults from the protocol's fault model (swarm testing).
@@ -158,6 +158,10 @@ def swarm(
     max_failures : int, optional
         The number of failures after which to stop; by default all runs are made. A handler that never returns stops the
         swarm at once.
+    executor : concurrent.futures.Executor, optional
+        Makes the runs, as for :func:`distlab.sweep`: a process pool or a ``dask.distributed.Client``, say. The result
+        is the same as without it, and a run that ends its worker process is a failure. By default threads of this
+        process make the runs, and nodes written in Python use one core.
     progress : bool
         Whether to show a progress bar (needs ``tqdm``).
     enough
@@ -195,7 +199,7 @@ def swarm(
     limit = None if max_failures is None else units.count(max_failures, "max_failures")
     seeds = range(first, first + units.count(runs, "runs"))
     run = Run(make, nanoseconds(until, "until"), check, selection(invariants, "invariants"))
-    found = search(run, seeds, within, beyond, wanted, limit, progress)
+    found = search(run, seeds, within, beyond, wanted, limit, progress, checked(executor))
     if found.vacuous:
         warn_vacuous(f"the swarm is vacuous: {found.vacuous}")
     return found
@@ -209,55 +213,46 @@ def search(
     wanted: Mapping[str, Callable[[Cluster], object] | None] | None = None,
     max_failures: int | None = None,
     progress: bool = False,
+    executor: Any = None,
 ) -> Swarm:
     """Make the runs of :func:`swarm`, without warning if they are vacuous."""
-    found, seen, reached, wanted = Swarm(), Counter[str](), set[str](), wanted or {}
-    known: dict[tuple[int, int], int] = {}
-
-    def begin(seed: int) -> tuple[Cluster, Plan]:
-        cluster = run.make(seed)
-        if not isinstance(cluster, Cluster):
-            raise ParameterTypeError("make(seed)", cluster, "a cluster")
-        validate_setup(cluster, run.healed, run.invariants)
-        return cluster, random_plan(cluster, run.healed, within, beyond)
-
-    with closing(_on_all_cores(run, begin, seeds)) as outcomes, progress_bar(progress, len(seeds), "run") as done:
-        for outcome in outcomes:
-            done()
-            found.runs += 1
-            found.evidence += Evidence.of(outcome.cluster)
-            _warn_if_duplicate(outcome, known)
-            seen.update(outcome.seen)
-            seen.update(outcome.cluster.metrics["notes"])
-            reached.update(name for name, holds in wanted.items() if holds is not None and holds(outcome.cluster))
-            if outcome.error is not None:
-                (found.unknown if _gave_up(outcome.error) else found.failures).append(outcome.failure())
-                if len(found.failures) == max_failures or was_stopped(outcome.error):
+    found, total, wanted = Swarm(), Tally(), wanted or {}
+    known: set[tuple[int, int]] = set()
+    settings = Search(run, within, beyond, wanted)
+    tallies = _on_all_cores(settings, seeds) if executor is None else on_executor(settings, seeds, executor)
+    with closing(tallies), progress_bar(progress, len(seeds), "run") as done:
+        for tally in tallies:
+            done(tally.runs)
+            total.add(tally)
+            while total.fingerprints:
+                _warn_if_duplicate(total.fingerprints.pop(), known)
+            if tally.failure is not None:
+                (found.unknown if tally.is_unknown else found.failures).append(tally.failure)
+                if len(found.failures) == max_failures or tally.is_stopped:
                     break
-    found.coverage = dict(sorted(seen.items(), key=lambda it: (-it[1], it[0])))
-    found.missing = [name for name in wanted if name not in reached and name not in found.coverage]
-    if not found.failures:
+    found.runs, found.evidence = total.runs, total.evidence
+    found.coverage = dict(sorted(total.seen.items(), key=lambda it: (-it[1], it[0])))
+    found.missing = [name for name in wanted if name not in total.reached and name not in found.coverage]
+    if not found.failures and total.expectations is not None:
         expects_faults, has_check = wants_faults(within, beyond), run.check is not None or bool(wanted)
-        found.vacuous = found.evidence.gaps(outcome.cluster, expects_faults=expects_faults, has_check=has_check)
+        found.vacuous = found.evidence._gaps(total.expectations, expects_faults=expects_faults, has_check=has_check)
     return found
 
 
-def _on_all_cores(
-    run: Run, begin: Callable[[int], tuple[Cluster, Plan]], seeds: range
-) -> Generator[Outcome, None, None]:
-    """Yield outcomes in the order of their seeds. Clusters are created on this thread, and run in a thread pool."""
-    cores, cancelled = os.cpu_count() or 1, Event()
+def _on_all_cores(settings: Search, seeds: range) -> Generator[Tally, None, None]:
+    """Yield tallies in the order of their seeds. Clusters are created on this thread, and run in a thread pool."""
+    run, threads, cancelled = settings.run, cores(), Event()
     in_flight: deque[tuple[Cluster, Future[Outcome]]] = deque()
-    pool = ThreadPoolExecutor(cores)
+    pool = ThreadPoolExecutor(threads)
     try:
         for seed in seeds:
-            cluster, plan = begin(seed)
+            cluster, plan = settings.begin(seed)
             if not in_flight and cluster._world.python_nodes():  # Python nodes hold the GIL, so threads gain nothing
-                yield run(seed, cluster, plan)
+                yield settings.tally(run(seed, cluster, plan))
                 continue
             in_flight.append((cluster, pool.submit(run, seed, cluster, plan, None, cancelled)))
-            while in_flight and (len(in_flight) > 2 * cores or seed == seeds[-1]):
-                yield in_flight[0][1].result()
+            while in_flight and (len(in_flight) > 2 * threads or seed == seeds[-1]):
+                yield settings.tally(in_flight[0][1].result())
                 in_flight.popleft()
     finally:
         cancelled.set()
@@ -274,10 +269,12 @@ def _interrupt(runs: Sequence[tuple[Cluster, Future[Outcome]]]) -> None:
         wait([future for _, future in left], timeout=0.01)
 
 
-def _warn_if_duplicate(outcome: Outcome, known: dict[tuple[int, int], int]) -> None:
-    if known.setdefault((outcome.cluster.seed, outcome.cluster.fingerprint), outcome.seed) != outcome.seed:
+def _warn_if_duplicate(fingerprint: tuple[int, int], known: set[tuple[int, int]]) -> None:
+    if fingerprint in known:
         text = "runs of this swarm are identical: make(seed) must pass its seed on, as in dl.Raft(5, seed=seed)"
         warnings.warn(text, RuntimeWarning, stacklevel=5)
+    elif len(known) < MAX_FINGERPRINTS:
+        known.add(fingerprint)
 
 
 def _wanted(sometimes: Any) -> dict[str, Callable[[Cluster], object] | None]:

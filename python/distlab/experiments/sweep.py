@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+import copy
 import inspect
 import itertools
 import math
 import os
 import time
-from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
-from contextlib import closing
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -21,8 +21,9 @@ from ..checkers.records import table
 from ..errors import ParameterError, ParameterTypeError
 from ..frames import Columns, alike
 from ._checkpoint import Checkpoint
-from ._pool import Row, rows_of
+from ._executors import checked
 from ._progress import progress_bar
+from ._rows import Row, error_text, execute
 
 __all__ = ["Sweep", "sweep"]
 
@@ -43,7 +44,7 @@ class Sweep(Columns):
 
     Every column has one value per run. The columns are the parameters, ``seed``, the results, and ``error``, which
     holds the exception of a failed run and is empty otherwise. Missing numbers are nan, and a boolean column with
-    missing values has 1 and 0 for True and False.
+    missing values has 1 and 0 for True and False. A name that another column has gets an underscore: ``seed_``.
 
     Attributes
     ----------
@@ -60,20 +61,35 @@ class Sweep(Columns):
     (['nodes', 'seed', 'value', 'error'], 'float64', {3: 100, 5: 100})
     """
 
+    _tables = ()
+
     def __init__(
         self, grid: Mapping[str, Sequence[Any]], points: Sequence[Mapping[str, Any]], rows: Sequence[Row]
     ) -> None:
         self.grid = {name: list(values) for name, values in grid.items()}
         found = [row.result if isinstance(row.result, Mapping) else {"value": row.result} for row in rows]
         names = dict.fromkeys(name for row, it in zip(rows, found, strict=True) if not row.error for name in it)
-        super().__init__({name: _column([points[row.point][name] for row in rows]) for name in self.grid})
+        super().__init__()
+        for name in self.grid:
+            self[self._free_name(name, self.grid)] = _column([points[row.point][name] for row in rows])
         self["seed"] = np.array([row.seed for row in rows], np.uint64)
         self.results = []
         for name in list(names) or ["value"]:
-            own = name if name not in self and name != "error" else f"{name}_"
+            own = self._free_name(name, names)
             self[own] = _column(_with_gaps([it.get(name) for it in found]))
             self.results.append(own)
         self["error"] = np.array([row.error for row in rows], dtype=np.str_)
+
+    def _free_name(self, name: str, others: Container[str]) -> str:
+        """Return ``name`` or, if a column has it, append underscores until it is none of ``others`` either."""
+        own = name
+        while own in self or own == "error" or (own != name and own in others):
+            own += "_"
+        return own
+
+    def copy(self) -> Sweep:
+        """Return a shallow copy."""
+        return copy.copy(self)
 
     @classmethod
     def _of_batches(
@@ -153,7 +169,7 @@ def sweep(
         Runs the experiment: any object with ``submit``, such as ``loky.get_reusable_executor()``, a
         ``dask.distributed.Client`` or an ``mpi4py.futures.MPIPoolExecutor``. By default a pool of processes on all
         cores, or threads if the function cannot be sent to another process (such as one defined in a notebook, if
-        cloudpickle is not installed).
+        cloudpickle is not installed). A run that ends its worker process is a row with an ``error``.
     keep : path, optional
         A checkpoint file, to which every row is written as soon as it is ready. If the sweep is interrupted, call it
         again with the same file to resume: only new and failed runs are executed.
@@ -168,7 +184,8 @@ def sweep(
     Raises
     ------
     ParameterError
-        If ``keep`` is the file of another experiment, or the experiment's code or captured values have changed.
+        If ``keep`` is the file of another experiment, or the experiment's code or captured values have changed; or if
+        the executor's workers cannot load the experiment.
     ParameterTypeError
         If the experiment does not take the parameters.
 
@@ -190,7 +207,10 @@ def sweep(
         raise ParameterTypeError("experiment", experiment, "a callable")
     varied, chosen = _grid(grid or {}), _seeds(seeds)
     combinations = math.prod(len(values) for values in varied.values())
-    native = getattr(experiment, "of_seeds", None) if keep is None and executor is None else None
+    batch = getattr(experiment, "of_seeds", None)
+    if batch is not None and executor is not None:
+        raise ParameterError("executor", executor, "None for a built-in experiment, which runs on all cores by itself")
+    native, executor = batch if keep is None else None, checked(executor)
     total = combinations * len(chosen)
     fits(RUN_BYTES * combinations + (RUN_BYTES if native is None else 64) * total, "grid points * seeds", total)
     points = [dict(zip(varied, it, strict=True)) for it in itertools.product(*varied.values())]
@@ -201,18 +221,22 @@ def sweep(
             found = [_batches(native, point, chosen, first, tick) for point in points]
         return Sweep._of_batches(varied, chosen, points, found)
     runs = [(point, seed) for point in range(len(points)) for seed in chosen]
-    done = Checkpoint(keep, experiment, points)
-    rows = {run: Row(*run, done.results[run], "") for run in runs if run in done.results}
-    left = [run for run in runs if run not in rows]
-    with (
-        done,
-        progress_bar(progress, len(runs), "run", len(rows)) as tick,
-        closing(_rows(experiment, points, left, executor)) as fresh,
-    ):
-        for row in fresh:
-            rows[row.point, row.seed] = row
-            done.write(row)
-            tick()
+    with Checkpoint(keep, experiment, points) as done:
+        rows = {run: Row(*run, done.results[run], "") for run in runs if run in done.results}
+        left = [run for run in runs if run not in rows]
+        with progress_bar(progress, len(runs), "run", len(rows)) as tick:
+
+            def deliver(some: list[Row]) -> None:
+                fresh = [row for row in some if (row.point, row.seed) not in rows]
+                done.write(fresh)
+                rows.update(((row.point, row.seed), row) for row in fresh)
+                tick(len(fresh))
+
+            if batch is None:
+                execute(experiment, points, left, executor, deliver)
+            else:
+                for some in _built_in_rows(batch, points, left):
+                    deliver(some)
     return Sweep(varied, points, [rows[run] for run in runs])
 
 
@@ -226,7 +250,7 @@ def _batches(
         try:
             values.append(np.asarray(batch(some, **point)))
         except (ValueError, TypeError) as problem:
-            error = f"{type(problem).__name__}: {problem}"
+            error = error_text(problem)
             values.append(np.full(len(some), np.nan))
         errors.append(np.array([error]).repeat(len(some)))
         tick(len(some))
@@ -235,16 +259,10 @@ def _batches(
     return np.concatenate(values), np.concatenate(errors)
 
 
-def _rows(
-    experiment: Experiment, points: Sequence[dict[str, Any]], runs: list[tuple[int, int]], executor: Any
-) -> Generator[Row, None, None]:
-    """Yield the rows of the runs in the order of their completion."""
-    batch = getattr(experiment, "of_seeds", None)
-    if batch is None:
-        yield from rows_of(experiment, points, runs, executor)
-        return
-    if executor is not None:
-        raise ParameterError("executor", executor, "None for a built-in experiment, which runs on all cores by itself")
+def _built_in_rows(
+    batch: Callable[..., Any], points: Sequence[dict[str, Any]], runs: list[tuple[int, int]]
+) -> Iterator[list[Row]]:
+    """Yield the rows of a built-in experiment, batch by batch."""
     size = FIRST_BATCH
     for point, group in itertools.groupby(runs, key=lambda it: it[0]):
         seeds = [seed for _, seed in group]
@@ -253,10 +271,10 @@ def _rows(
             try:
                 values = batch(some, **points[point]).tolist()
             except (ValueError, TypeError) as error:
-                yield from (Row(point, seed, None, f"{type(error).__name__}: {error}") for seed in some)
+                yield [Row(point, seed, None, error_text(error)) for seed in some]
                 continue
             size = 2 * size if time.perf_counter() - began < BATCH_SECONDS else size
-            yield from (Row(point, seed, value, "") for seed, value in zip(some, values, strict=True))
+            yield [Row(point, seed, value, "") for seed, value in zip(some, values, strict=True)]
 
 
 def _check_signature(experiment: Experiment, point: Mapping[str, Any]) -> None:

@@ -313,3 +313,12 @@ def test_invalid_arguments_are_rejected_by_name():
         dl.sweep(sweeps.square, {"x": [1]}, executor=5)
     with pytest.raises(dl.ParameterError, match="executor"):
         dl.sweep(dl.election_times, executor=ThreadPoolExecutor(1))
+
+
+@pytest.mark.parametrize("library", ["pandas", "polars"])
+def test_a_data_frame_has_all_columns_whatever_they_are_called(library):
+    grid, result = {"kinds": ["crash", "loss"], "error": [0.5]}, {"names": 1, "labels": 2, "seed": 3, "seed_": 4}
+    found = dl.sweep(lambda kinds, error, seed: result, grid, executor=ThreadPoolExecutor(1))
+    for frame in (found.frame(library), pytest.importorskip(library).DataFrame(found.copy())):
+        assert list(frame.columns) == ["kinds", "error_", "seed", "names", "labels", "seed__", "seed_", "error"]
+    assert [found[it][0] for it in ("error_", "seed__", "seed_")] == [0.5, 3, 4]

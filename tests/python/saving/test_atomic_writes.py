@@ -146,7 +146,9 @@ WRITING = re.compile(
 DIRECT = {
     ("_saved.py", "draft.open"): "syncs the draft",
     ("experiments/_checkpoint.py", "self._path.open"): "appends the rows of a sweep",
-    ("experiments/_workers.py", "os.fdopen"): "a pipe",
+    ("experiments/_checkpoint.py", "file.truncate"): "removes an incomplete last row",
+    ("experiments/_checkpoint.py", "os.open"): "syncs the folder",
+    ("experiments/_workers.py", "os.open"): "the null device",
     ("checkers/verdict.py", "figure.savefig"): "to memory",
     ("widgets/_picture.py", "figure.savefig"): "to memory",
 }
