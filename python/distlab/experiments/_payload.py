@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import importlib
 import io
+import linecache
+import marshal
+import os
 import pickle
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import lru_cache, partial
-from types import FunctionType, ModuleType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 from .._saved import pickled_without_code
@@ -37,7 +40,7 @@ def payloads(value: Any, *, is_prepared: bool = False) -> Iterator[bytes]:
         writers = [pickle.dumps]
     else:
         writers = [partial(_with_own_main, cloudpickle)] if is_prepared else []
-        writers += [cloudpickle.dumps, partial(_with_modules_by_value, cloudpickle)]
+        writers += [partial(_dumps, cloudpickle), partial(_with_modules_by_value, cloudpickle)]
     # Functions of one module share their globals in a pickle, so this one gives the worker access to the copies.
     anchor = FunctionType(_anchor.__code__, vars(sys.modules["__main__"])) if is_prepared and writers[1:] else None
     for write in writers:
@@ -110,7 +113,7 @@ def _with_modules_by_value(cloudpickle: Any, value: Any) -> bytes:
 
     def register(thing: Any) -> bool:
         is_code = isinstance(thing, type | FunctionType)
-        module = sys.modules.get(thing.__module__) if is_code else thing
+        module: Any = sys.modules.get(thing.__module__) if is_code else thing
         if _is_portable(module) and module.__name__ not in cloudpickle.list_registry_pickle_by_value():
             cloudpickle.register_pickle_by_value(module)
             registered.append(module)
@@ -134,12 +137,33 @@ def _is_portable(module: Any) -> bool:
     return bool(file.endswith(".py")) and is_users(module.__name__)
 
 
-def _dumps(cloudpickle: Any, value: Any, is_by_name: Callable[[Any], bool]) -> bytes:
+def _dumps(cloudpickle: Any, value: Any, is_by_name: Callable[[Any], bool] = lambda _: False) -> bytes:
     """Pickle with cloudpickle. ``is_by_name`` sees each object first, and may leave it to the standard pickler."""
+    sources: dict[str, list[str]] = {}
 
     def reducer_override(self: Any, thing: Any) -> Any:
+        if isinstance(thing, CodeType) and thing.co_filename != "<string>":
+            sources[thing.co_filename] = linecache.getlines(thing.co_filename)
+            return marshal.loads, (marshal.dumps(thing),)  # cloudpickle may drop the name of the file
         return NotImplemented if is_by_name(thing) else cloudpickle.CloudPickler.reducer_override(self, thing)
 
     file = io.BytesIO()
     type("Pickler", (cloudpickle.CloudPickler,), {"reducer_override": reducer_override})(file).dump(value)
-    return file.getvalue()
+    return pickle.dumps(_WithSources(sources, file.getvalue()))
+
+
+class _WithSources:
+    """A pickle with the source text of its code, from which the names of a job's functions in a run are computed."""
+
+    def __init__(self, sources: dict[str, list[str]], pickled: bytes) -> None:
+        self._parts = sources, pickled
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _with_sources, self._parts
+
+
+def _with_sources(sources: dict[str, list[str]], pickled: bytes) -> Any:
+    for name, lines in sources.items():
+        if lines and not os.path.isfile(name):  # a notebook's cell, or a file of another machine
+            linecache.cache[name] = (sum(map(len, lines)), None, lines, name)
+    return pickle.loads(pickled)

@@ -58,7 +58,7 @@ def execute(
         }
 
     def report(batches: Iterable[Done]) -> None:
-        rows = []
+        rows: list[Row] = []
         for positions, result in batches:
             missing.difference_update(positions)
             is_lost = isinstance(result, WorkerDied)

@@ -210,6 +210,22 @@ def test_modules_that_workers_cannot_import_are_sent_by_value(pool, tmp_path):
     run_on(pool, tmp_path, script)
 
 
+@pytest.mark.slow
+def test_workers_have_the_source_of_a_notebook_cell(tmp_path):
+    script = """
+        import linecache, os
+        import distlab as dl
+        from distlab._usercode.digests import saved_name
+
+        cell = "def words(at, line):\\n    yield line, 1\\n"
+        linecache.cache["<cell 1>"] = (len(cell), None, cell.splitlines(True), "<cell 1>")
+        exec(compile(cell, "<cell 1>", "exec"))
+        found = dl.sweep(lambda seed: {"name": saved_name(words), "process": os.getpid()})
+        assert found["name"].tolist() == [saved_name(words)] and os.getpid() not in found["process"]
+    """
+    run_script(tmp_path, script)
+
+
 class Unloadable:
     def __reduce__(self):
         return int, ("no number",)

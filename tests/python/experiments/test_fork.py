@@ -41,7 +41,7 @@ TRIALS = """
     def use():
         references = dl.memory.generators.zipf(500, pages=50, seed=1)
         return [
-            dl.election_times(3, count=40).tolist(),
+            dl.election_times(nodes=3, count=40).tolist(),
             dl.unavailability_times(6, 2, count=4).tolist(),
             dl.memory.paging.compare(references, frames=[3, 4], policies=["fifo", "opt"]).faults.tolist(),
             dl.memory.compare_tlbs(references << 12, entries=[4, 8], frames=50).tlb_miss_ratio.tolist(),
