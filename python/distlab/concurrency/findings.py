@@ -89,7 +89,9 @@ class LockWait(Savable):
 
 @dataclass(frozen=True)
 class Deadlock(Savable):
-    """A cycle of goroutines that wait for each other's locks. In ``lock_order``, a potential deadlock.
+    """A cycle of goroutines that wait for each other's locks.
+
+    In a ``lock_order`` result, the deadlock is only potential: another interleaving could produce it.
 
     Attributes
     ----------

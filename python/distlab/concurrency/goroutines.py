@@ -257,7 +257,7 @@ class Goroutines:
 
     @property
     def races(self) -> list[Race]:
-        """The data races detected so far. In real Go, a racy program can have outcomes that no run here shows."""
+        """The data races detected so far. In real Go, a racy program can have outcomes that are never simulated."""
         return [findings.race(it) for it in self._run.races()]
 
     @property

@@ -165,7 +165,7 @@ class _Findings(Savable):
         raise NotImplementedError
 
     def _reported(self) -> Self:
-        """Return the result, after a warning if it is vacuous."""
+        """Warn if the search is vacuous, and return this result."""
         if reason := self.vacuous:
             warn_vacuous(f"the search for concurrency bugs is vacuous: {reason}")
         return self

@@ -100,7 +100,7 @@ class Threads(Savable):
     ('ABABA', {'A': 3.0, 'B': 3.0})
     """
 
-    # Schedules that were saved without these times have none.
+    # Empty defaults, for loading schedules that were saved without these attributes.
     turnaround: Mapping[str, float] = MappingProxyType({})
     waiting: Mapping[str, float] = MappingProxyType({})
     response: Mapping[str, float] = MappingProxyType({})

@@ -61,7 +61,7 @@ class Modulo(Placement):
     Parameters
     ----------
     nodes : int, iterable of str
-        The number of servers, or their names in the order of the remainders.
+        The number of servers, or their names. The server at index ``i`` gets the keys with remainder ``i``.
     hash : str
         As for :class:`HashRing`; ``"identity"`` for integers that are already hashes.
 

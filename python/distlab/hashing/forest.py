@@ -308,7 +308,7 @@ def _holders(ring: HashRing, ends: npt.NDArray[Any], copies: int) -> npt.NDArray
 
 
 def _check_value_types(values: tuple[str, Any, int], left_out: npt.NDArray[np.intp]) -> None:
-    """Check the types of the values in the rows ``left_out``, which no tree will see."""
+    """Check the types of the values in the rows ``left_out``, which no tree stores and hence none checks."""
     if values[0] != "list":
         return
     kinds = (int, float, str, bytes, bytearray, uuid.UUID, np.number)

@@ -41,7 +41,7 @@ class Message(NamedTuple):
     level : int or None
         The level of the nodes, counted from the root as 0; None if the message contains none.
     sender : str
-        ``"here"`` or ``"there"``.
+        Which side sent the message: ``"here"`` (the tree that was asked to compare) or ``"there"`` (the other tree).
     hashes : int
         How many hashes of nodes it contains.
     keys : int
@@ -387,12 +387,12 @@ class MerkleTree:
 
     @property
     def encoding(self) -> str:
-        """``"framed"`` or ``"concatenated"``."""
+        """How data is encoded before it is hashed: ``"framed"`` or ``"concatenated"``."""
         return self._native.settings()[1]
 
     @property
     def order(self) -> str:
-        """``"hash"`` or ``"key"``."""
+        """What determines the leaf of a pair: ``"hash"`` (the hash of its key) or ``"key"`` (the key itself)."""
         return self._native.settings()[3]
 
     @property
@@ -451,7 +451,7 @@ class MerkleTree:
         return self._native.pair_hash(key)
 
     def put(self, key: Key, value: Value) -> bool:
-        """Add or replace a pair. Hashes log2 L nodes.
+        """Add or replace a pair, and rehash the log2 L ancestors of its leaf, where L is the number of leaves.
 
         Returns
         -------
@@ -474,7 +474,7 @@ class MerkleTree:
             self._native.update(*columns)
 
     def delete(self, key: Key) -> None:
-        """Remove a pair. Hashes log2 L nodes.
+        """Remove a pair, and rehash the log2 L ancestors of its leaf, where L is the number of leaves.
 
         Raises
         ------

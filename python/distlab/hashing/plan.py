@@ -43,7 +43,7 @@ class MovementPlan(Savable):
     start, stop : numpy.ndarray of float64
         When each copy starts and ends, in seconds.
     lost_bytes : int
-        How many bytes are lost, since no server has a copy any more.
+        The number of bytes that are lost because no remaining server has a replica of them.
     send, receive : numpy.ndarray of float64
         The rate at which each server sends and receives, in bytes per second.
     """
@@ -76,7 +76,7 @@ class MovementPlan(Savable):
 
     @property
     def shortest(self) -> float:
-        """A lower bound on the duration in seconds: that of the server with the most to send or receive."""
+        """A lower bound on the duration in seconds: the longest time that any server needs to send or to receive."""
         sent, received = self._sums()
         return float(max((sent / self.send).max(), (received / self.receive).max()))
 

@@ -216,7 +216,7 @@ class HashRing(Placement):
         -----
         Integer keys are hashed as their decimal digits. Other libraries with a "ketama" ring differ:
 
-        - RJ's C library: :meth:`libketama`;
+        - for Richard Jones's original C library, see :meth:`libketama`;
         - spymemcached hashes ``host/address:port``, whatever the port, unless its ``KetamaNodeKeyFormatter`` is set to
           ``LIBMEMCACHED``;
         - twemproxy has the same positions, but hashes keys with FNV-1a unless its configuration says ``hash: md5``;
@@ -240,7 +240,7 @@ class HashRing(Placement):
 
     @classmethod
     def libketama(cls, nodes: Nodes, weights: Weights = None) -> HashRing:
-        """Create the ring of RJ's libketama, the original ketama library, bit for bit.
+        """Create the ring of Richard Jones's libketama, the original ketama library, bit for bit.
 
         It differs from :meth:`ketama` in two ways: names are always hashed with their port, and the number of positions
         is rounded differently. With 25 equal servers, each has 160 positions here and 156 with :meth:`ketama`. Weights
@@ -301,7 +301,7 @@ class HashRing(Placement):
 
     @property
     def placement(self) -> str:
-        """``"hashed"``, ``"even"``, ``"given"``, or the name of the library whose ring this is."""
+        """How virtual nodes are positioned: ``"hashed"``, ``"even"``, ``"given"``, or the name of a library."""
         return self._native.ring_settings()[3]
 
     @property

@@ -215,7 +215,7 @@ class DynamoFigure(Savable):
     Attributes
     ----------
     strategy : numpy.ndarray of int64
-        1, 2 or 3.
+        The strategy of each point: 1, 2 or 3.
     metadata : numpy.ndarray of int64
         The size of the metadata: the total number of tokens (S*T), or of partitions (Q).
     efficiency, deviation : numpy.ndarray of float64
@@ -297,7 +297,7 @@ def dynamo_figure(
     Raises
     ------
     ParameterError, ParameterTypeError
-        If a size is not an integer of tokens for each node, ``partitions`` is given without strategy 2, ...
+        If a size does not give each node a whole number of tokens, ``partitions`` is given without strategy 2, ...
 
     Examples
     --------

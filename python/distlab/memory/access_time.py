@@ -70,8 +70,8 @@ class Emat:
     t, m : array_like
         The time of a TLB lookup, and of a memory access.
     n : array_like
-        The levels of the page table: how many memory accesses a walk takes. A mean may be a fraction. A nested walk of
-        ``n`` over ``k`` levels takes ``(n + 1) * (k + 1) - 1``.
+        The levels of the page table: how many memory accesses a walk takes. It may be a fractional mean. A nested walk
+        with ``n`` guest levels and ``k`` host levels takes ``(n + 1) * (k + 1) - 1`` accesses.
     p : array_like, default 1
         The share of walks that find their page in memory; the others are page faults.
     S : array_like, default 0

@@ -188,14 +188,14 @@ class PagedMemory(_Memory):
     Parameters
     ----------
     size : int
-        The size of the memory: an integer of pages, at most 2**26 of them.
+        The size of the memory: a whole number of pages, at most 2**26 of them.
     page_size : int
         The size of a page, in the same unit.
 
     Raises
     ------
     ParameterError
-        If ``size`` is not an integer of pages, or a size is below 1.
+        If ``size`` is not a multiple of ``page_size``, or a size is below 1.
 
     Examples
     --------

@@ -163,7 +163,7 @@ def compare_tlbs(
     tlb_policy : {"lru", "fifo", "random", "tree-plru"}
         The replacement policy within a set.
     split : bool
-        Whether instructions have a second TLB of the same shape; otherwise they share one with data.
+        Whether instructions have a separate TLB of the same shape; otherwise they share one with data.
     **options
         Other parameters of :class:`Mmu`: ``frames``, ``policy``, ``t``, ``m``, ``S``, ... The number of processes
         follows from the column ``processes``.

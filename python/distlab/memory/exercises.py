@@ -54,7 +54,10 @@ class Exercise(Savable):
     data: dict[str, Any] = field(default_factory=dict, compare=False)
 
     def check(self, answer: Any) -> bool:
-        """Return whether an answer is right: integers exactly, others to three significant digits.
+        """Return whether an answer is right.
+
+        An integer solution must be matched exactly. Others have a relative tolerance of 0.5 %, or of 0.05 % if the
+        solution is at most 1.
 
         Parameters
         ----------

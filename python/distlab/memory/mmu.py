@@ -39,8 +39,8 @@ class Swap(Savable):
         be evicted and no slot is free.
     write_back_time : float, str, timedelta or Distribution
         The time to write back a dirty page before the page that replaces it is read: a number in nanoseconds, text with
-        a unit, or a distribution. With 0, the system writes dirty pages back in the background. (The ``write_back`` of
-        :func:`emat` is the same time as a multiple of ``S``.)
+        a unit, or a distribution. 0 models a system that writes dirty pages back in the background. (The
+        ``write_back`` of :func:`emat` is the same time as a multiple of ``S``.)
 
     Examples
     --------

@@ -149,7 +149,7 @@ class Simulation(_Equal):
         Raises
         ------
         ParameterError
-            If the outcomes were not recorded, or there are more than 100,000 entries.
+            If the outcomes were not recorded, or the result would have more than 100,000 entries.
         """
         if self.outcomes is None or self.victims is None:
             raise ParameterError("outcomes", False, "True when simulating")
@@ -285,11 +285,11 @@ def simulate(
     ----------
     refs : array_like of int, or a trace
         Page numbers of up to 64 bits; or addresses, with ``page_bits``. A :class:`distlab.memory.MemoryTrace` also
-        gives the kinds; of a :class:`distlab.memory.RequestTrace`, each object is a page.
+        gives the kinds; in a :class:`distlab.memory.RequestTrace`, each object is a page.
     frames : int, or sequence of int
         The number of frames. Several numbers are simulated in parallel.
     policy : str
-        The page replacement policy:
+        The page replacement policy, which chooses the page to evict:
 
         - ``"fifo"``: the page that was loaded first; ``"lru"``: the least recently used page; ``"mru"``: the most
           recently used page;

@@ -97,7 +97,7 @@ class Counters(Savable):
 
     @property
     def rewalks(self) -> int:
-        """Walks despite a TLB hit: first writes after a fork, which need a new page table entry."""
+        """The number of walks despite a TLB hit: copy-on-write faults, which need a new page table entry."""
         first, second = self.itlb_misses + self.dtlb_misses, self.second_tlb_misses
         if not first and not self.itlb_hits and not self.dtlb_hits:
             return 0  # there is no TLB

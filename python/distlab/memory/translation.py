@@ -151,7 +151,7 @@ class Translation(Savable):
     indices : tuple of int
         The index into the table of each level, the root's first, down to the level of the page's entry.
     frame : int or None
-        The frame of the page; of a huge page the first.
+        The frame of the page. For a huge page, its first frame.
     entry : PageTableEntry or None
         The page table entry of the page, after the access.
     tlbs : tuple of (str, bool)
@@ -230,7 +230,7 @@ class Translation(Savable):
 
     @property
     def fault(self) -> str | None:
-        """``"minor"``, ``"major"``, ``"protection"`` or ``"unmapped"``; None if there was no fault."""
+        """The kind of fault: ``"minor"``, ``"major"``, ``"protection"`` or ``"unmapped"``; None if there was none."""
         return self.outcome.removesuffix("-fault") if self.outcome.endswith("-fault") else None
 
     @property
