@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import threading
 
-from ._core import available_cores
+from . import _core
 
 __all__ = ["ProcessLock", "cores"]
 
@@ -13,7 +13,8 @@ __all__ = ["ProcessLock", "cores"]
 def cores() -> int:
     """Return the number of cores that this process may use, given its CPU affinity and its container's CPU quota."""
     configured = getattr(os, "process_cpu_count", os.cpu_count)()  # from Python 3.13 on, PYTHON_CPU_COUNT sets it
-    return min(available_cores(), configured or available_cores())
+    available = _core.available_cores()
+    return min(available, configured or available)
 
 
 class ProcessLock:
