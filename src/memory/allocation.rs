@@ -237,7 +237,7 @@ impl Paged {
             return Err(Invalid::new("page_size", page_size, "at least 1 unit"));
         }
         if size == 0 || !size.is_multiple_of(page_size) {
-            return Err(Invalid::new("size", size, "an integer of pages, at least 1"));
+            return Err(Invalid::new("size", size, "a whole number of pages, at least 1"));
         }
         let frames = size / page_size;
         if frames > Self::MAX_FRAMES {

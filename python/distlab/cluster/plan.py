@@ -81,7 +81,7 @@ class Plan(Savable, list[tuple[float, Any]]):
     ----------
     faults : iterable of (duration, fault)
         The faults, as data: ``("1.5s", {"crash": {"node": "n0"}}), (3, "heal")``. A duration inside a fault, such as
-        ``extra``, is text with a unit (``"10ms"``) or an integer of nanoseconds.
+        ``extra``, is text with a unit (``"10ms"``) or a whole number of nanoseconds.
 
     Examples
     --------

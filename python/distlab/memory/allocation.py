@@ -292,7 +292,7 @@ def _empty(units: int) -> list[str | None]:
 def _units(value: Any, name: str) -> int:
     if isinstance(value, str):
         return arguments.size(value, name)
-    return arguments.whole(value, name, "an integer of units, from 1 to 2^63 - 1", least=1, most=2**63 - 1)
+    return arguments.whole(value, name, "a whole number of units, from 1 to 2^63 - 1", least=1, most=2**63 - 1)
 
 
 def _name(value: Any, parameter: str) -> str:

@@ -687,7 +687,7 @@ def _uint32_column(values: ArrayLike | None, count: int, parameter: str, default
 
 
 def _signed(values: ArrayLike, count: int, parameter: str) -> NDArray[np.int64]:
-    allowed = "integers of requests below 2^63, or -1"
+    allowed = "request counts below 2^63, or -1"
     try:
         column: NDArray[Any] = np.asarray(values)
     except ValueError:

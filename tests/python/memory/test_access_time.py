@@ -211,15 +211,15 @@ def test_bad_requests_for_memory():
         memory.allocate("A", 1)
     with pytest.raises(dl.ParameterError, match="holds no memory"):
         memory.free("B")
-    with pytest.raises(dl.ParameterError, match="size: expected an integer of units"):
+    with pytest.raises(dl.ParameterError, match="size: expected a whole number of units"):
         memory.allocate("B", 0)
     with pytest.raises(dl.ParameterTypeError, match="size: expected an integer"):
         memory.allocate("B", 1.5)
     with pytest.raises(dl.ParameterError, match="fit: expected one of first, best, worst, next"):
         ContiguousMemory(4, fit="buddy")
-    with pytest.raises(dl.ParameterError, match="size: expected an integer of units, from 1"):
+    with pytest.raises(dl.ParameterError, match="size: expected a whole number of units, from 1"):
         ContiguousMemory(0)
-    with pytest.raises(dl.ParameterError, match="size: expected an integer of pages"):
+    with pytest.raises(dl.ParameterError, match="size: expected a whole number of pages"):
         PagedMemory(10, page_size=4)
     with pytest.raises(dl.ParameterError, match="at most 2\\^26 pages"):
         PagedMemory(2**40, page_size=1)

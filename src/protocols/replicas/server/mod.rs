@@ -176,7 +176,7 @@ impl Server {
                 self.send_to_service(cx, configuration::Msg::TestAndSet { value, op: Some(op) });
             }
             Call::TestAndSet { .. } => {
-                cx.reply_at_once(op, Reply::Refused { reason: "the configuration has no voters".into() })
+                cx.reply_at_once(op, Reply::Refused { reason: "there is no configuration service".into() })
             }
             _ => cx.reply_at_once(op, Reply::Refused { reason: "not a client".into() }),
         }
