@@ -27,7 +27,9 @@ class _DefaultTuple(tuple[Any, ...]): ...
 
 
 _MARKED: Mapping[type, type] = {int: _DefaultInt, str: _DefaultStr, tuple: _DefaultTuple}
-"""Marker subclasses for the defaults in published signatures. They distinguish a filled-in default from an equal value.
+"""Marker subclasses for the default values in published signatures, by the type that they mark.
+
+They tell a default that was filled in from the signature apart from an equal value that the caller passed.
 """
 
 

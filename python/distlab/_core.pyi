@@ -151,7 +151,7 @@ class History:
     def name(self, row: int) -> str | None:
         """Return the name by which verdicts refer to a transaction, or None if there is no such row."""
     def evidence(self) -> tuple[bool, bool]:
-        """Return whether any operation succeeded, and whether any observed an object."""
+        """Return whether any operation succeeded, and whether any response reveals the state of an object."""
     def select(self, rows: list[int]) -> History:
         """Return the operations in these rows as a new history."""
     def check(
@@ -468,7 +468,7 @@ class World:
     def snapshot(self, initiator: _Node, number: int) -> dict[str, Any]:
         """Return a snapshot: ``complete``, ``nodes`` (``state, disk, timers, channels``) and ``flaws``.
 
-        A flaw is an inconsistent channel: sender, receiver, and how many messages were sent, received and recorded.
+        ``flaws`` lists inconsistent channels: sender, receiver, and the counts of sent, received and recorded messages.
         """
 
     def restore(self, initiator: _Node, number: int) -> World:
@@ -633,7 +633,7 @@ class Context:
         """
 
     def note(self, label: str, number: int = 0) -> None:
-        """Record a notable event under a label, which appears in traces and is counted in the metrics."""
+        """Record a note: a labeled, protocol-defined event, which appears in traces and is counted in the metrics."""
 
     def __deepcopy__(self, _memo: Any) -> Context: ...
 
@@ -725,7 +725,7 @@ def volumes_throughput(
 _Parts: TypeAlias = tuple[list[int], list[int], list[int], list[int], bool]
 
 def membership_change(config: _Parts, how: str, changes: Sequence[tuple[str, int]]) -> _Parts:
-    """Return the configuration after ``changes`` (``"voter"``, ``"learner"``, ``"remove"``) by method ``how``."""
+    """Apply ``changes`` to a Raft membership. ``how`` picks a simple change, or entering or leaving joint consensus."""
 
 def find_races(
     logs: Sequence[tuple[NDArray[np.uint64], NDArray[np.uint32], NDArray[np.uint32], int, int]],
@@ -1088,7 +1088,7 @@ def hash_ring(
 def other_placement(
     kind: str, names: Sequence[str], weights: Sequence[float], *, hash: str, seed: int = 0, size: int = 0
 ) -> Placement:
-    """Create a placement without a ring. The meaning of ``size`` depends on ``kind``."""
+    """Create a placement without a ring. Depending on ``kind``, ``size`` counts table entries, probes or shards."""
 
 def alphabet(names: Sequence[str], weights: Sequence[float], by: str, kind: str, data: Any, width: int) -> Placement:
     """Create a placement by ranges of sorted keys, from boundaries or a sample of keys."""

@@ -88,7 +88,7 @@ _PREFIX = f"{__package__}."
 
 
 def keep_names(package: str) -> None:
-    """Let a package of ``SPLIT`` resolve the names that it once defined and does not export, such as constants."""
+    """Make a package in ``SPLIT`` forward lookups of unexported names, such as constants, to its submodules."""
     this = sys.modules[package]
     modules = [f"{package}.{it}" for it in SPLIT[package.removeprefix(_PREFIX)]]
 

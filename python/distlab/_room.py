@@ -21,7 +21,7 @@ _ALWAYS_FITS = 1 << 26
 """The size in bytes up to which the memory limit is not checked."""
 
 _INTEGER_BYTES = 48
-"""The bytes that a Python integer, its slot in a list and its copy in an array take together."""
+"""The memory per integer in bytes: the Python object, its slot in a list, and its copy in an array."""
 
 _T = TypeVar("_T")
 

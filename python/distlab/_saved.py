@@ -204,7 +204,7 @@ def _defaults(cls: type) -> dict[str, Any]:
 
 
 class _Nesting(local):
-    """Whether this thread is pickling the fields of a value. Nested values then share its header and checksum."""
+    """Per-thread flag: whether a value's fields are being pickled. Nested values then share its header and checksum."""
 
     is_nested = False
 

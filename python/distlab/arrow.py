@@ -34,7 +34,7 @@ TEXT = ("u", "U")
 
 @dataclass(frozen=True)
 class Coded:
-    """A dictionary-encoded column: indexes into a list of words. An index that is out of range means null."""
+    """A dictionary-encoded column: ``codes`` are indexes into the distinct ``words``. One out of range means null."""
 
     codes: NDArray[Any]
     words: Sequence[Any]

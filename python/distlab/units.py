@@ -287,7 +287,10 @@ def path(value: Any, parameter: str = "path") -> Path:
 
 @contextmanager
 def called(parameter: str, instead_of: str) -> Iterator[None]:
-    """Rename the parameter ``instead_of`` to ``parameter`` in errors. An empty ``parameter`` removes that prefix."""
+    """Report parameter errors raised in the block under the name ``parameter`` in place of ``instead_of``.
+
+    If ``parameter`` is empty, the prefix is removed: ``fault.node`` becomes ``node``.
+    """
     try:
         yield
     except (ParameterError, ParameterTypeError) as error:

@@ -6,9 +6,9 @@ Two formats are stored. Neither may change, or existing files would no longer ma
   not mix the rows of two experiments.
 - :func:`saved_name` is used in a saved cluster. It only distinguishes functions of the same name, such as lambdas.
 
-Both are computed from source code, so they are the same on every Python. Bytecode, which is not, is used only for a
-function without source code. Version 0.2.0 used it for more: :func:`bytecode_identity` and :func:`bytecode_name` return
-what it stored.
+Both are computed from source code, so they are the same on every Python version. Bytecode differs between versions, and
+is used only for a function without source code. Files of distlab 0.2.0 hold digests of bytecode:
+:func:`bytecode_identity` and :func:`bytecode_name` compute those.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ def saved_name(function: Any) -> str:
 
 def _attributes(owner: Any) -> dict[str, Any]:
     """Return an object's attributes and slots, without the special ones, which differ between Pythons."""
-    if isinstance(owner, ModuleType):  # that of a built-in function, whose contents differ between processes
+    if isinstance(owner, ModuleType):  # a built-in function's owner is its module, which varies by process
         return {}
     classes = [it for it in type(owner).__mro__ if "__slots__" in vars(it)]
     slots = [name for kind in classes for name, it in vars(kind).items() if isinstance(it, MemberDescriptorType)]
@@ -176,7 +176,7 @@ def _identity(experiment: Callable[..., Any], parts_of: Callable[[Any], list[Any
 
 
 def _portable_parts(value: Any) -> list[Any]:
-    """Return the parts of a value, without those that differ between Pythons."""
+    """Like :func:`_parts`, but without the components that differ between Python versions."""
     if isinstance(value, CodeType) and value.co_name == "<lambda>" and (syntax := syntax_of(value)) is not None:
         return [syntax]
     if isinstance(value, FunctionType) and _is_standard(value):  # it may wrap a function of the user
@@ -196,7 +196,7 @@ def _generated_methods(kind: type) -> list[FunctionType]:
 
 
 def _parts(value: Any) -> list[Any]:
-    """Return the parts of a value, in an order that is the same in every process."""
+    """Return the components of a value to hash recursively, in an order that is the same in every process."""
     if isinstance(value, ModuleType):
         return [value.__name__]
     if isinstance(value, type) or (isinstance(value, FunctionType) and str(value.__module__).startswith("distlab.")):

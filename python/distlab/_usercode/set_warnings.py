@@ -108,7 +108,7 @@ class _Method(ast.NodeVisitor):
         self.name = f"{owner.__name__}.{function.__name__}"
         self.places: list[Location] = []
         self.plain_sets: dict[str, None] = {}
-        """The names and attributes that hold plain sets at this point."""
+        """The variables and attributes that hold built-in (unsorted) sets at the current point of the scan."""
         self.uses: list[tuple[str, Location]] = []
         """The iterations over attributes whose contents are unknown in this method."""
         self.calls: dict[str, None] = {}
@@ -125,7 +125,7 @@ class _Method(ast.NodeVisitor):
         return method
 
     def is_plain_set(self, it: ast.AST) -> bool:
-        """Return whether an expression is a plain set that may contain strings."""
+        """Return whether an expression is a built-in (unsorted) set that may contain strings."""
         match it:
             case ast.Set(elts=elements):
                 return not all(isinstance(each, ast.Constant) and not isinstance(each.value, str) for each in elements)

@@ -48,8 +48,8 @@ def syntax_of(code: CodeType) -> str | None:
 
 @lru_cache(maxsize=1_024)
 def _syntax_of(code: CodeType, file: str) -> str | None:
-    """``file`` is part of the cache key, because equal code objects may come from different files."""
-    if file == "<string>":  # since Python 3.13, the lines of this name may be those of another string
+    """Cached :func:`syntax_of`. ``file`` is in the key because equal code objects may come from different files."""
+    if file == "<string>":  # since Python 3.13, source lookup for this name may find other code
         return None
     try:
         tree = _module("".join(inspect.findsource(code)[0]))

@@ -43,7 +43,7 @@ class _Call:
     """A call that the watchdog has seen running."""
 
     cpu_seconds: float  # the thread's CPU time when the call was first seen
-    polls: int = 0  # counted, because a clock would keep running while the process is suspended
+    polls: int = 0  # measures real time; a clock would also count while the process is suspended
 
 
 def time_limit(owner: object) -> float | None:

@@ -85,7 +85,7 @@ class Interval(Savable):
         return self.earliest <= time <= self.latest
 
     def relation(self, other: Interval) -> Relation:
-        """Return the order of this time relative to ``other``, or "concurrent" if the intervals overlap."""
+        """Return the order relative to ``other``: "concurrent" if they overlap, but "equal" for one exact instant."""
         _interval(other)
         if self.latest < other.earliest:
             return "before"

@@ -65,7 +65,7 @@ def _distribution(value: Any, parameter: str) -> Any:
 
 
 def _duration(value: Any, parameter: str, *, signed: bool = False) -> Any:
-    """Convert a duration to nanoseconds. An integer already counts nanoseconds, as in saved plans."""
+    """Convert a duration to nanoseconds. An integer is taken to be nanoseconds already, as in saved fault plans."""
     if isinstance(value, Integral) and not isinstance(value, np.timedelta64):
         return value
     if isinstance(value, float | np.floating) and value and float(value).is_integer():

@@ -99,13 +99,13 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     """
 
     _protocol: ClassVar[str] = ""  # name of the protocol, in the subclass of a built-in system
-    _verbs: ClassVar[Mapping[str, Verb]] = FAULT_VERBS  # the actions that the player offers for a node
+    _verbs: ClassVar[Mapping[str, Verb]] = FAULT_VERBS  # the actions that the interactive player offers for a node
     tolerance: Tolerance = Tolerance()
     """The protocol's fault model: the faults that it tolerates, and what it guarantees under them."""
     _mutant_scenarios: ClassVar[
         Mapping[str, MutantScenario]
     ] = {}  # the scenario that exposes each mutant, if it needs one
-    _breaking_point: ClassVar[Limit | None] = None  # the faults just beyond the fault model
+    _breaking_point: ClassVar[Limit | None] = None  # faults just beyond the fault model, which break a guarantee
     _loaded: int = 0  # number of workloads started
     _default_trace: ClassVar[TraceLevel] = "summary"  # a subclass that overrides it passes it to this constructor
     _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded")  # attributes to save, besides those of base classes
@@ -148,7 +148,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         self._world = World(settings)
         self._scheduled: list[tuple[int, int, Callable[[Any], object]]] = []
         self._planned = 0
-        self._lineage = object()  # identifies a cluster and its forks
+        self._lineage = object()  # token shared by a cluster and its forks, compared by identity
         self._steps: list[int] = []  # in a replay: the trace length before the first step, and after each step
         self._join(nodes)
 

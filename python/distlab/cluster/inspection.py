@@ -98,7 +98,7 @@ def has_status(node: object) -> bool:
 
 
 def status_of(node: object) -> dict[str, Any]:
-    """Return the node's ``status()``, adding the role from its portrait or ``role`` attribute if it has none."""
+    """Return the node's ``status()``. If it lacks a role, add that of ``portrait()`` or the ``role`` attribute."""
     status = dict(_reported(node) or {})
     if "role" not in status:
         with suppress(Exception):  # a node need not have a role in every state

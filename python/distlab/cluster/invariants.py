@@ -189,7 +189,7 @@ class Monitored(Journal):
         self._connect()
 
     def _connect(self) -> None:
-        """Make the world call this cluster after each step, by a weak reference: the GC cannot see into the world."""
+        """Have the world call ``_check_now`` after each step. The reference is weak: the GC cannot see into Rust."""
         check = weakref.WeakMethod(self._check_now)
         self._world.observe((lambda: (method := check()) and method()) if self._checked else None)
 
@@ -208,7 +208,7 @@ class Monitored(Journal):
                 raise InvariantViolation(*self._violated)
 
     def _problem(self, name: str, predicate: Predicate, view: StateView) -> str | None:
-        """Return the detail of the violation of a predicate, or None if it holds."""
+        """Evaluate a predicate. Return a description of the violation, or None if it holds."""
         try:
             with quietly():
                 result = predicate(view)

@@ -24,7 +24,7 @@ MAX_CALLS = 1_000
 """Maximum number of recorded calls. A longer replay would be too long to read."""
 
 MANUAL = -1
-"""The value of ``events`` for a call that was made in manual mode."""
+"""Sentinel in ``RecordedCall.events`` for a call that was made in manual mode."""
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
@@ -39,10 +39,11 @@ class RecordedCall(NamedTuple):
     now_ns : int
         The simulated time of the call, in nanoseconds.
     events : int or None
-        The number of events so far, if more events of the same instant were still pending; or :data:`MANUAL`.
+        The number of events so far, if more events of the same instant may have been pending; :data:`MANUAL` in manual
+        mode; otherwise None.
     name : str
-        The name of the cluster's method or, if ``again`` is given, of the package's function. Empty for a part of an
-        earlier call that is not covered by that call's ``again``.
+        The name of the cluster's method or, if ``again`` is given, of the top-level distlab function. Empty for a later
+        step of such a function, which its own ``again`` does not repeat.
     arguments, options
         The positional and keyword arguments.
     again : callable, optional

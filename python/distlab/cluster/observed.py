@@ -29,7 +29,7 @@ class Observed(Journal):
     _world: World
     _asked_before: int
     tolerance: Tolerance
-    # The kinds that message_counts() shows, or None for all. A tuple also sets their order.
+    # The message kinds that message_counts() shows, or None for all. A tuple also sets their order.
     _request_kinds: ClassVar[Collection[str] | None] = None
     _counts_from_trace: ClassVar[bool] = False  # whether clearing a full trace also resets message_counts()
 
@@ -107,7 +107,7 @@ class Observed(Journal):
         return self.portrait(node)
 
     def _sketch(self, node: str) -> Any:
-        """Return a cheap value that changes with the portrait, apart from disk changes; None if there is none."""
+        """Return a cheap value that changes whenever the portrait does, ignoring the disk; None if not supported."""
         return None
 
     def plot_ring(self, at: Duration | None = None, ax: Any = None, **options: Any) -> Any:
@@ -181,7 +181,8 @@ class Observed(Journal):
         - ``bytes``: bytes sent, if the network has a bandwidth or ``count_bytes=True``.
         - ``calls``, ``replies``: client operations invoked, and those that got a response.
         - ``writes``, ``syncs``: disk writes, and completed syncs.
-        - ``notes``, ``kinds``: the number of notes by label, and of messages by kind.
+        - ``notes``, ``kinds``: the number of notes (events recorded with ``cx.note``) by label, and of messages by
+          kind.
         """
         metrics = self._world.metrics()
         return metrics | {"kinds": dict(sorted(metrics["kinds"].items()))}  # sorted, as after loading a cluster
@@ -256,7 +257,10 @@ class Observed(Journal):
         return self._with_replay(History._of(self._world.history(self._asked_before), spec=self._spec))
 
     def _with_replay(self, history: History, code: str = "cluster.history") -> History:
-        """Attach the record of the run to a history, for the replay of a failed check. ``code`` returns the history."""
+        """Attach the run's record to a history, so that a failed check can print code that reproduces it.
+
+        ``code`` is the Python expression that gives this history in that code.
+        """
         history._run_record = self._run_record()._replace(history="" if self._is_recording else code)
         return history
 

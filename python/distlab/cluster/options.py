@@ -106,7 +106,7 @@ def list_forwarded_options(function: Any, target: Callable[..., Any]) -> list[st
 
 
 def documented(doc: str, known: Mapping[str, str], added: Iterable[str]) -> str:
-    """Return a docstring in which the known entries of the added parameters replace the entry ``**options``."""
+    """Return ``doc`` with its ``**options`` entry replaced by the entries in ``known`` of the ``added`` parameters."""
     own = entries(doc)
     texts = dict.fromkeys(known[it] for it in added if it in known and it not in own)
     return doc.replace(own["**options"], "\n".join(texts)) if "**options" in own else doc

@@ -1,4 +1,4 @@
-"""Finds members of classes and modules that were replaced at run time, which an import does not repeat."""
+"""Finds monkeypatched members of classes and modules, so that generated replay code can patch them again."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def _patches(members: Mapping[str, Any], body: Sequence[ast.stmt], *, constants:
 
 
 def _differs(expression: ast.expr, value: object) -> bool:
-    """Return whether an expression consists of literals, such as ``10**6``, and has another value."""
+    """Return whether an expression consists only of literals, such as ``10**6``, and differs from ``value``."""
     literal = ast.Constant | ast.BinOp | ast.UnaryOp | ast.operator | ast.unaryop
     if not all(isinstance(it, literal) for it in ast.walk(expression)):
         return False

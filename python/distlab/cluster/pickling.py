@@ -1,4 +1,4 @@
-"""Pickling of clusters, and with that of the loads, operations and clients that refer to one."""
+"""Pickling of clusters, which also makes the workloads, operations and clients that refer to one picklable."""
 
 from __future__ import annotations
 

@@ -100,7 +100,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         self._add(faults)
 
     _is_normal = False
-    """Whether the entries are known to be validated and ordered, so that adding to them need not visit them."""
+    """Whether the entries are known to be validated and sorted, so that adding more can skip both steps for them."""
 
     if not TYPE_CHECKING:
         append = _unchecked(list.append)
@@ -442,7 +442,10 @@ def named(fault: Fault) -> list[str]:
 
 
 def to_core(fault: Fault, known: Sequence[str], known_roles: Sequence[str]) -> Any:
-    """Return a fault in the simulator's form, in which a role means the node that has it at that time."""
+    """Return a fault in the simulator's form, in which a role is resolved to a node when the fault is injected.
+
+    The role is replaced by a placeholder: the name of a node that the fault does not otherwise mention.
+    """
     roles = [it for it in named(fault) if it in known_roles and it not in known]
     if not roles:
         return fault

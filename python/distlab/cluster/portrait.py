@@ -20,12 +20,12 @@ Tone = Literal["", "calm", "running", "leading"]
 
 @dataclass(frozen=True)
 class LogPortrait(Savable):
-    """A node's log, which views draw as a row of boxes.
+    """The summary of a node's replicated log, which views draw as a row of boxes.
 
     Parameters
     ----------
     entries : sequence of (int, object)
-        The group of each entry, such as its term, which sets its colour; and its content.
+        A pair for each entry: its group (such as its Raft term), which sets its colour, and its content.
     first : int
         The index of the first entry; earlier ones are in a snapshot.
     committed, applied : int

@@ -20,7 +20,7 @@ _given: dict[str, Callable[..., Any]] = {}
 """The functions that were passed to ``load``, by their qualified names without the module."""
 
 _preferred: ContextVar[Mapping[str, Callable[..., Any]]] = ContextVar("preferred")
-"""The running cluster's own functions, by the same names. Two clusters may have different functions of one name."""
+"""The running cluster's own functions by qualified name, since two clusters may use one name for different ones."""
 
 
 def remember(function: Callable[..., Any]) -> str:

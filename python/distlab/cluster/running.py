@@ -97,13 +97,13 @@ def progress_bar(shown: bool, start_ns: int, end_ns: int) -> Iterator[Callable[[
 
 
 LATER = "later"
-"""Key of the version that saved a cluster. Present only if that version is newer than this one."""
+"""Key in a loaded cluster's attributes: the distlab version that saved it, present only if newer than this one."""
 
 JOBS = "_saved_jobs"
-"""Key of the jobs of a MapReduce cluster."""
+"""Key in a saved cluster's attributes: the jobs of a MapReduce cluster."""
 
 PROGRAMS = "programs"
-"""Key of the functions that were passed to ``load``, by name. It is added when loading, and never saved."""
+"""Key in a loaded cluster's attributes: the functions that were passed to ``load``, by name. It is never saved."""
 
 
 def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tuple[World, dict[str, Any]]:

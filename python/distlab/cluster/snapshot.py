@@ -1,4 +1,4 @@
-"""Global snapshots of a running cluster (notes 2.1; Chandy and Lamport 1985; Lai and Yang 1987)."""
+"""Global snapshots of a running cluster (Chandy and Lamport 1985; Lai and Yang 1987; lecture notes 2.1)."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ SnapshotAlgorithm = Literal["chandy_lamport", "lai_yang", "naive"]
 ALGORITHMS = ("chandy_lamport", "lai_yang", "naive")
 
 _CHANNEL_BYTES = {"chandy_lamport": 1_200, "lai_yang": 400, "naive": 400}
-"""Bytes per channel, with a margin: its entry in the result and, for Chandy-Lamport, its marker."""
+"""Estimated memory per channel in bytes, with a margin: its entry in the result and, for Chandy-Lamport, its marker."""
 
 _UNSAFE_CHANNELS = {
     "disorder": (

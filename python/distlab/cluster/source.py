@@ -43,7 +43,7 @@ def refusal(problem: str) -> str:
 
 
 class Source(Definitions):
-    """Writes the arguments of calls on a cluster. In its code, ``dl`` is distlab and ``cluster`` the cluster."""
+    """Generates the code that replays calls on a cluster. There, ``dl`` is distlab and ``cluster`` the cluster."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -119,7 +119,7 @@ class Source(Definitions):
         return self.code(attributes_of(value))
 
     def _lacking(self, value: Any) -> str:
-        """Return a value of a library, such as an array or a random generator, as its pickle."""
+        """Return code that unpickles a value with no other source form, such as an array or a random generator."""
         with suppress(Exception):  # it cannot be pickled
             if not hasattr(value, "_cluster") and b"__main__" not in (data := pickle.dumps(value)):
                 return f"{self.use(pickle.loads, 'unpickle')}({data!r})"
@@ -161,7 +161,7 @@ def _constructor_arguments(value: Any) -> dict[str, Any] | None:
 
 
 def _is_pure(function: Any) -> bool:
-    """Return whether a function uses no outer variables other than built-in names without side effects."""
+    """Return whether a function uses no globals or closure variables, other than built-ins without side effects."""
     if not inspect.isfunction(function) or set(function.__code__.co_freevars) - {"__class__"}:
         return False
     return all(it.argval in _PURE for it in dis.get_instructions(function) if it.opname.endswith("_GLOBAL"))

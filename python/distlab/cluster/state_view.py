@@ -11,7 +11,7 @@ __all__ = ["StateView"]
 
 
 class StateView:
-    """Has the interface of :class:`distlab.View`, so that one predicate serves runs and explorations."""
+    """A live cluster behind the interface of :class:`distlab.View`, so a predicate works in runs and model checking."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -42,7 +42,7 @@ class StateView:
 
     @property
     def partition(self) -> tuple[list[str], list[str]] | None:
-        """The nodes that the first node with a cut link can reach, and the others."""
+        """The two sides of a partition, judged from the source of the first cut link; None if no link is cut."""
         if not (cuts := self._world.cuts()):
             return None
         apart = [dst for src, dst in cuts if src == cuts[0][0]]

@@ -24,7 +24,7 @@ CLOCKS = ("clock_jump", "clock_drift", "clock_freeze")
 """The hazards that disturb clocks, and with them timers."""
 
 ALL = 2**31
-"""The value of ``most_down`` that allows all nodes to be down at once."""
+"""Sentinel for ``most_down`` that allows all nodes to be down at once."""
 
 
 @dataclass(frozen=True)

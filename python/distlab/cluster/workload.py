@@ -313,7 +313,10 @@ class Workload(Setting):
 
 
 def think_time(options: Mapping[str, Any]) -> Any:
-    """Return the think time for requests that take no time: by default 1 ms, if nothing else lets the clock advance."""
+    """Return the think time for a system whose requests take no simulated time.
+
+    An unlimited closed loop gets 1 ms by default, because the clock would otherwise never advance.
+    """
     if options["think"] is not None:
         return options["think"]
     return "1ms" if options["rate"] is None and options["limit"] is None else 0.0

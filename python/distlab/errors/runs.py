@@ -192,7 +192,7 @@ _RECOVERY_CHECKS = {
     "converges": "convergence after repair",
     "comes to rest": "quiescence after repair",
 }
-"""The displayed titles of the recovery checks, by the names that programs compare with."""
+"""The displayed titles of the checks that run after all faults are repaired, by their ``invariant`` names."""
 
 
 def property_title(name: str) -> str:

@@ -169,7 +169,7 @@ class Definitions:
         return own if value.__name__ == name else f"{own}{name} = {value.__name__}\n"
 
     def _pin_defaults(self, arguments: ast.arguments, function: FunctionType) -> bool:
-        """Replace defaults such as ``n=n`` by their values, and return whether there are any that are not constants."""
+        """Replace defaults such as ``n=n`` by their current values. Return False if all were constants already."""
         if all(it is None or isinstance(it, ast.Constant) for it in (*arguments.defaults, *arguments.kw_defaults)):
             return False
 
@@ -192,7 +192,7 @@ def _copied_names(text: str) -> Iterator[tuple[str, str]]:
 
 
 def _set_later(kind: type, tree: ast.ClassDef) -> Iterator[tuple[str, Any]]:
-    """Yield the constants of a class that its source code does not have, or has with another literal value."""
+    """Yield the constants of a class that were added or changed at run time, compared with its source code."""
     written: dict[str, ast.expr | None] = {}
     for it in tree.body:
         if isinstance(it, ast.Assign | ast.AnnAssign):

@@ -77,7 +77,7 @@ def _replay_fails(found: Counterexample) -> bool:
         return violation.invariant == found.property
     except PropertyViolation as violation:
         return len(violation.counterexample) == len(found.before) + len(found)
-    except Exception:  # the predicate is given a cluster there, which lacks parts of a View
+    except Exception:  # in a replay the predicate gets a Cluster, which lacks parts of a View
         return False
     return False
 
@@ -140,7 +140,7 @@ def _spec_code(spec: Spec, needed: Definitions) -> list[str]:
 
 
 def _claim(found: Counterexample, needed: Definitions) -> str:
-    """Return the argument of ``explore()`` that asks for the property."""
+    """Return the keyword argument of ``explore()`` that checks the violated property, as code."""
     if found.claim == "deadlock":
         return "deadlock=True"
     return f"{found.claim}={{{found.property!r}: {_holds(found, needed)}}}"

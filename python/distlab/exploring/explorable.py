@@ -28,5 +28,5 @@ class Explorable(Protocol):
 
 
 def is_cluster(system: Any) -> TypeGuard[Explorable]:
-    """Return whether this is a cluster."""
+    """Return whether ``system`` is a cluster, as opposed to a specification."""
     return hasattr(system, "_world") and hasattr(system, "_annotating_violations")

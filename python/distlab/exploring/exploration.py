@@ -80,14 +80,18 @@ class Budget(Savable):
     def to_data(self) -> dict[str, int | None]:
         """Return the budget as data for the native module."""
         data = {it.name: getattr(self, it.name) for it in fields(self)}
-        if self.lies == 0:  # omitted, as in version 0.1.0, which had no lies
+        if self.lies == 0:  # omit it, so that the data is as in version 0.1.0
             del data["lies"]
         return data
 
 
 @savable
 class PropertyResult(NamedTuple):
-    """The result for a property: ``outcome`` is ``holds``, ``fails``, ``unknown`` or, for a ``sometimes``, ``seen``."""
+    """The model checker's result for one property.
+
+    ``claim`` is its kind: ``always``, ``sometimes`` or ``eventually``. ``outcome`` is ``holds``, ``fails``, ``unknown``
+    or, for a ``sometimes`` property that some state satisfies, ``seen``.
+    """
 
     name: str
     claim: str
@@ -581,7 +585,7 @@ def _explored(
 
 
 _WITHOUT_WORK = frozenset(("start", "crash", "recover", "cut", "heal"))
-"""Kinds of actions that a cluster has even if its nodes do nothing."""
+"""Kinds of actions that occur even if the nodes never handle a message, timer or call."""
 
 
 def _vacuity(

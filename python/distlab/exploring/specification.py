@@ -172,7 +172,7 @@ class Spec:
         return states
 
     def claims(self) -> list[tuple[str, str, Callable[[Any], object]]]:
-        """Return every property as (name, claim, predicate), in the order in which the class defines them."""
+        """Return every property as (name, kind, predicate), in definition order. A kind is, e.g., ``"always"``."""
         found: dict[str, tuple[str, str, Callable[[Any], object]]] = {}
         for owner in reversed(type(self).__mro__):
             for name, value in vars(owner).items():

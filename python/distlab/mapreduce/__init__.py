@@ -1,4 +1,4 @@
-"""MapReduce jobs (Dean and Ghemawat 2004; notes 2.10): definitions, local execution, sample data and hardware."""
+"""MapReduce jobs (Dean and Ghemawat 2004; lecture notes 2.10): definitions, local runs, sample data and hardware."""
 
 from .hardware import OSDI04, OSDI04_GREP, OSDI04_SORT, Hardware
 from .job import Job, LocalRun

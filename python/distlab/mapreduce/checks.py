@@ -30,7 +30,7 @@ _lock = ProcessLock()
 
 
 class Checks:
-    """The checks of one execution of a job: a context manager, inside which its tasks run."""
+    """Checks one execution of a job for determinism. It is a context manager, inside which the job's tasks run."""
 
     def __init__(self, program: Program, splits: Sequence[Split]) -> None:
         self._program, self._splits = program, splits

@@ -68,7 +68,7 @@ def fresh_function(function: Any) -> Any:
 
 
 def warn_of_unused_hooks(given: Any, role: str) -> None:
-    """Warn if a method or callable object is given whose hooks a reader would expect to be called."""
+    """Warn if a bound method or callable object is given whose setup or cleanup hooks would silently not run."""
     owner, name = _owner(given), getattr(given, "__name__", role)
     if owner is None or name not in METHODS[role]:
         return

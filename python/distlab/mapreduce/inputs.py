@@ -58,9 +58,9 @@ class Split:
     is_text : bool
         Whether the values are bytes that must be decoded as text.
     latin1 : int
-        The number of records that are not valid UTF-8.
+        The number of records that are not valid UTF-8, and so are read as Latin-1.
     trailing : int
-        The number of last records that are blank lines at the end of the file.
+        The number of records at the end of this split that are trailing blank lines of the file.
     """
 
     where: str

@@ -43,7 +43,11 @@ _same = unchanged
 
 
 class Model(NamedTuple):
-    """The sizes of a job without data: bytes per map input, per intermediate piece, and per reduce output."""
+    """The sizes of a job that is simulated without data.
+
+    ``map_input``, ``piece`` and ``result`` are the bytes that one map task reads, that it sends to one reduce task, and
+    that one reduce task writes. ``delays`` are extra running times of tasks, in nanoseconds.
+    """
 
     maps: int
     map_input: int

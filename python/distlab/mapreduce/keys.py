@@ -141,7 +141,7 @@ def copied(pairs: list[Pair]) -> list[Pair]:
 
 
 def default_partition(key: Any, reduces: int) -> int:
-    """Return the default partition of a key: the low 31 bits of the FNV-1a hash of its text or JSON, modulo R.
+    """Return the default partition of a key: the low 31 bits of its text's or JSON's FNV-1a hash, mod ``reduces``.
 
     Examples
     --------
@@ -168,7 +168,7 @@ def _hashable(key: Any) -> Any:
 def partitioner(partition: Any, reduces: int, skip: bool = False) -> Any:
     """Return a function that maps a key to its partition, and caches the results for strings.
 
-    With ``skip``, it returns ``reduces`` for a key on which the user's function raises an exception.
+    With ``skip``, it returns the out-of-range sentinel ``reduces`` for a key on which the user's function raises.
     """
     cached: dict[str, int] = {}
     table = partition if isinstance(partition, Mapping) else None

@@ -22,9 +22,9 @@ from ..errors import SerializationError
 __all__ = ["TaskCache", "clear_cache", "forget", "is_installed", "memoized", "names_in", "task_cache"]
 
 CAPACITY = 100
-"""The capacity of the cache. The least recently used result is evicted first."""
+"""The maximum number of cached results. The least recently used one is evicted first."""
 MAX_STATES = 8
-"""The number of later states that are remembered for functions that modify their own variables."""
+"""For functions that modify their own variables: how many post-run states a cache entry also matches."""
 EXTERNAL_NAMES = frozenset(
     (
         *(

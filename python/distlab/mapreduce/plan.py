@@ -150,7 +150,7 @@ class Plan:
         self._reduced = [self.job._reduced(it, self._pieces(it), self.seed) for it in range(self.job.reduces)]
 
     def _compute_once(self, executor: Any) -> None:
-        """Compute the results. The map function is called only for splits that no earlier job has cached."""
+        """Compute the results of a deterministic job. ``map`` is called only for splits that are not yet cached."""
         program, splits = self.job.program, self.splits
         functions = (program.map, program.combine, program.partition)
         with (
@@ -177,14 +177,14 @@ class Plan:
 
     @property
     def output(self) -> list[list[Pair]]:
-        """The pairs of each partition, provided that no piece is lost or duplicated."""
+        """The output pairs of each partition, provided that every map output is fetched exactly once."""
         return [it.pairs for it in self._reduced]
 
     def _pieces(self, partition: int) -> list[list[Pair]]:
         return [it.pieces[partition] for it in self._mapped]
 
     def pairs(self, summary: Mapping[str, Any]) -> list[list[Pair]]:
-        """Return a copy of a run's output, computed from the pieces that each reduce task actually fetched."""
+        """Return a copy of a run's output, computed from the map outputs that each reduce task actually fetched."""
         found = []
         for result in self._results(summary):
             plain = self._plain.get(id(result))
@@ -224,7 +224,7 @@ class Plan:
         yield from (first._replace(task=f"{task}, call {call}") for call in range(2, MAX_CALLS + 1))
 
     def _result(self, partition: int, number: int, fetched: Any) -> Reduced:
-        """Return the result of a reduce attempt. ``fetched`` lists its pieces, or is None for one per map task."""
+        """Return the result of a reduce attempt, given the map attempts it ``fetched`` (None: one per map task)."""
         if fetched is None:
             return self._reduced[partition]
         pieces = tuple((it["task"], it["attempt"]) for it in fetched)

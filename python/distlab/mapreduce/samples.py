@@ -66,7 +66,7 @@ def sample_text(words: int = 100_000, files: int = 10, vocabulary: int = 5_000, 
 
 
 def published_jobs(count: int, share: float = 1.0, seed: int = 0) -> list[Job]:
-    """Return jobs without data whose mean size is that of Google's jobs in August 2004 (table 1 of the paper).
+    """Return jobs without data, with the mean size of Google's jobs in August 2004 (MapReduce paper, table 1).
 
     The 29,423 jobs of that month had on average 3,351 map tasks and 55 reduce tasks, and produced 0.23 bytes of
     intermediate data per input byte. The paper gives only averages; here the sizes are exponentially distributed.

@@ -1,7 +1,7 @@
 """Makes ``hash(key)`` in a partition function the same in every process.
 
-The paper partitions by ``hash(key) mod R``. Python salts the hash of strings differently in each process, so map tasks
-in two processes would send one key to two reduce tasks, and the same seed would give different runs.
+The MapReduce paper partitions by ``hash(key) mod R``. Python salts the hash of strings differently in each process, so
+map tasks in two processes would send one key to two reduce tasks, and the same seed would give different runs.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ def stable_hash(value: Any, /) -> int:
 def with_stable_hash(function: Any, callers: tuple[Any, ...] = ()) -> Any:
     """Return a copy of a function in which, as in the user's functions that it calls, ``hash`` is :func:`stable_hash`.
 
-    A function that does not use ``hash`` is returned itself. ``callers`` ends the recursion.
+    A function that does not use ``hash`` is returned unchanged. ``callers`` is the call chain, to stop at cycles.
     """
     if function is hash:
         return stable_hash
@@ -46,7 +46,7 @@ def with_stable_hash(function: Any, callers: tuple[Any, ...] = ()) -> Any:
 
 
 def _rebound(function: FunctionType, callers: tuple[Any, ...]) -> FunctionType:
-    """Return a function with those of its globals and closure variables replaced that lead to ``hash``."""
+    """Return a copy of a function whose globals and closure variables use :func:`stable_hash` for ``hash``."""
 
     def replaced(variables: dict[str, Any]) -> dict[str, Any]:
         return {name: new for name, it in variables.items() if (new := with_stable_hash(it, callers)) is not it}

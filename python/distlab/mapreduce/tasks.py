@@ -150,7 +150,7 @@ class Emitted(NamedTuple):
 
 
 class Mapped(NamedTuple):
-    """The result of a map task: one sorted piece per partition, the counters, and the number of failed attempts."""
+    """A map task's result: its sorted pairs for each partition, its counters, and the number of failed attempts."""
 
     pieces: list[list[Pair]]
     counters: dict[str, int]
@@ -168,7 +168,7 @@ class Reduced(NamedTuple):
 
 @contextmanager
 def _running(seed: AttemptSeed | None, path: str | None = None) -> Iterator[_Task]:
-    """Start a task for the user's functions to refer to and, if a seed is given, seed their random numbers."""
+    """Set this thread's current task, for ``count`` and ``input_file``. With a seed, also seed ``random``."""
     before, task = getattr(_current, "task", None), _Task(Counter(), path)
     _current.task = task
     try:
@@ -279,7 +279,7 @@ def _partitioned(program: Program, split: Split, emitted: list[Pair], task: _Tas
 def reduce_task(
     program: Program, partition: int, pieces: Iterable[Sequence[Pair]], seed: AttemptSeed | None = None
 ) -> Reduced:
-    """Run the reduce function on each key of a partition, given the pieces of the map tasks in order."""
+    """Run the reduce function on each key of a partition. ``pieces`` has each map task's pairs for it, in order."""
     pairs = sort_by_key([pair for piece in pieces for pair in piece])
     if not pairs and not is_task_object(program.reduce, "reduce"):
         return Reduced([], {})
@@ -363,7 +363,7 @@ def _call(
 
 
 def _pairs(result: Any, name: str) -> list[Pair]:
-    """Return the pairs that a function yields or returns. Each is copied at once: a generator may modify it later."""
+    """Return the pairs that a function yields or returns, each copied at once: a generator may modify it later."""
     if isinstance(result, set | frozenset):
         result = sorted(result, key=repr)  # the same order in every process
     if not isinstance(result, Iterator) and not _has_members(result):

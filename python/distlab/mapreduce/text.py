@@ -89,7 +89,7 @@ def text_of(path: str, stored: bytes, encoding: str | None, limit: int) -> Text:
     if data.startswith(UTF32_MARKS):
         encoding = "utf-32"
     elif data.startswith((codecs.BOM_UTF8, *UTF16_MARKS)) and encoding not in ("utf-8", "utf-8-sig"):
-        encoding = None  # the mark names the encoding
+        encoding = None  # the byte-order mark determines the encoding
     text = _detected(path, data) if encoding is None else _converted(path, data, encoding)
     if text is None:
         return Text(data, data is stored, True)
@@ -160,7 +160,7 @@ def _detected(path: str, data: bytes) -> str | None:
         if not CONTROL.search(data) and b"\0" not in PADDING.sub(b"", data):
             return None
     else:
-        # UTF-16 and UTF-32 without a mark are often valid UTF-8 too, with zeros inside the lines.
+        # UTF-16 and UTF-32 without a byte-order mark are often valid UTF-8 too, with zeros inside the lines.
         unpadded = PADDING.sub(b"", text.encode()) if "\0" in text else b""
         if b"\0" not in unpadded or not (CONTROL.search(unpadded) or WIDE.search(unpadded)):
             return text

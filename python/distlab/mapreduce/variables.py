@@ -27,7 +27,7 @@ _UNSET = object()
 
 
 class Variable(NamedTuple):
-    """A mutable place, with its contents at one moment.
+    """A mutable location that tasks share, such as a global or a list, with a snapshot of its contents.
 
     Attributes
     ----------
@@ -82,7 +82,7 @@ class Variable(NamedTuple):
 
 
 def _contents(holder: Any, key: str | None) -> list[Any]:
-    """Return the objects that a place holds. The keys and values of a dict alternate."""
+    """Return the objects that a variable or container holds. The keys and values of a dict alternate."""
     if isinstance(holder, CellType):
         with suppress(ValueError):
             return [holder.cell_contents]
@@ -97,7 +97,7 @@ def _contents(holder: Any, key: str | None) -> list[Any]:
 
 
 def shared_variables(functions: Iterable[Any]) -> list[Variable]:
-    """Return the mutable places that functions can reach in the user's own code, with their current contents."""
+    """Return the mutable locations that functions can reach in the user's own code, with their current contents."""
     found: dict[tuple[int, str | None], Variable] = {}
     seen: dict[int, Any] = {}  # holds each object, so that its id is not reused
     todo: deque[tuple[str, Any, tuple[str, ...]]] = deque(("self", it, ()) for it in functions)
@@ -120,7 +120,7 @@ def shared_variables(functions: Iterable[Any]) -> list[Variable]:
 
 
 def _places(name: str, value: Any, used: tuple[str, ...]) -> Iterator[tuple[str, Any, str | None]]:
-    """Yield the name, holder and key of each mutable place of an object. Of a module, only the names in ``used``."""
+    """Yield the name, holder and key of an object's mutable locations; for a module, only the names in ``used``."""
     if isinstance(value, FunctionType | type | ModuleType) and is_installed(value):
         return
     if isinstance(value, FunctionType):
@@ -142,7 +142,7 @@ def _places(name: str, value: Any, used: tuple[str, ...]) -> Iterator[tuple[str,
 
 
 def _constants(name: str, value: Any) -> Iterator[tuple[str, Any]]:
-    """Yield the objects that an object refers to other than through a mutable place, with a name for each."""
+    """Yield the objects that ``value`` refers to immutably, such as tuple items and defaults, with a name for each."""
     if isinstance(value, FunctionType):
         if not is_installed(value):
             defaults = (*(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values())

@@ -25,7 +25,7 @@ KINDS = (
 
 @dataclass(frozen=True)
 class DrawnCut:
-    """A checked cut, with each node's last event inside it and first event outside it (-1 if there is none)."""
+    """A cut with its consistency verdict, and the rows of each node's last event inside and first outside (or -1)."""
 
     name: str
     judged: CheckedCut

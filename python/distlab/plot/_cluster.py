@@ -106,7 +106,7 @@ def _positions(cluster: Cluster) -> dict[str, tuple[float, float]]:
 
 
 def _role_colours(portraits: Mapping[str, Portrait]) -> dict[str, str]:
-    """Return a colour for each role that has no tone."""
+    """Return a colour for each role that has no ``Portrait.tone``, and so no fixed colour."""
     roles = dict.fromkeys(it.role for it in portraits.values() if it.role and not it.tone)
     return {role: ROLES[i % len(ROLES)] for i, role in enumerate(roles)}
 
@@ -166,7 +166,7 @@ def _draw_node(
 
 
 def _timer_text(cluster: Cluster, name: str, portrait: Portrait) -> str | None:
-    """Return the name and remaining time of the node's next timer, or ``None`` if it has none."""
+    """Return the name and remaining time of the timer that the portrait names, or else the next one; or ``None``."""
     armed = [row for row in cluster._world.pending(False) if row["kind"] == "timer" and row["dst"] == name]
     chosen = [row for row in armed if row["label"] == portrait.timer] if portrait.timer else armed
     if not chosen:

@@ -27,7 +27,7 @@ _ENDS = {
     "ended": (style.BLACK, "|", "returns"),
     "exited": (style.BLACK, "X", "program exits"),
 }
-"""The color, marker and legend label for each reason why a turn ends."""
+"""The color, marker and legend label for each reason why a goroutine stops running."""
 
 _MAX_LABELS = 60
 """The maximum number of rows, and of labels inside bars; more would be unreadable."""
@@ -56,7 +56,8 @@ def goroutines(found: Timeline, ax: Axes | None = None, *, by: str | None = None
     Returns
     -------
     matplotlib.axes.Axes
-        The axes that were drawn on. If no simulated time passed, the horizontal axis counts turns instead of seconds.
+        The axes that were drawn on. If no simulated time passed, the horizontal axis counts scheduling turns instead of
+        seconds.
 
     Examples
     --------

@@ -176,7 +176,7 @@ def ring_change(
 
 
 def _arcs(ring: HashRing) -> list[tuple[float, float, str]]:
-    """Return ``(start, stop, owner)`` for each non-empty range, in turns of the ring. The first may start below 0."""
+    """Return ``(start, stop, owner)`` for each non-empty range, as ring fractions. The first may start below 0."""
     size = 2**ring.bits
     positions = [int(it) for it in ring.positions]
     owners, nodes = ring.owners, ring.nodes
@@ -230,7 +230,7 @@ def _draw_previous_owners(ax: Axes, ring: HashRing, before: HashRing, colours: M
 
 
 def _owners(arcs: Sequence[tuple[float, float, str]], turns: Sequence[float]) -> list[str]:
-    """Return the owner at each of these angles, in turns. Angles past the last arc wrap around to the first."""
+    """Return the owner at each position, given as a fraction of the ring. Those past the last arc wrap around."""
     stops = [stop for _, stop, _ in arcs]
     return [arcs[bisect_left(stops, turn) % len(arcs)][2] for turn in turns]
 

@@ -27,9 +27,9 @@ PANELS = ("input", "shuffle", "output")
 def job_tasks(tasks: Any, ax: Axes | None = None, *, seed: int | None = None) -> Axes:
     """Plot a timeline of the tasks of a MapReduce job, with a row for each machine.
 
-    Winning and running attempts are solid. Attempts that were beaten by another one or lost are pale, and also hatched
-    if they had completed before their machine failed. Backup tasks have a black outline. With more than 40 machines,
-    the plot shows the number of running tasks instead.
+    Running attempts, and those whose output was used, are solid. Attempts that were lost, or that another attempt of
+    the task finished ahead of, are pale; they are also hatched if they had completed before their machine failed.
+    Backup tasks have a black outline. With more than 40 machines, the plot shows the number of running tasks instead.
 
     Parameters
     ----------

@@ -40,7 +40,7 @@ _POLICIES = {
     "aging": (style.BLUE, ":"),
 }
 
-#: Maximum resolution of a reference pattern, as (columns, rows).
+#: Maximum resolution of the plot of a memory access pattern, as (columns, rows).
 _CELLS = (400, 200)
 
 

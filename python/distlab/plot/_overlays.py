@@ -24,7 +24,7 @@ CHAIN, CUT = "#D81B60", "#7A3E9D"
 
 @dataclass(frozen=True)
 class Cone:
-    """The causal past and future of an event: a mask of rows for each, and their boundaries at each node."""
+    """The causal past and future of an event (its "light cone"): a mask of rows for each, and their edges per node."""
 
     event: int
     past: NDArray[np.bool_]
@@ -34,7 +34,7 @@ class Cone:
     since: NDArray[np.float64]
 
     def touches(self, rows: NDArray[np.int64], fates: NDArray[np.int64]) -> NDArray[np.bool_]:
-        """Return a mask of the messages in the cone, given the rows of their sends and of their fates."""
+        """Return a mask of the messages in the cone, given the rows of their sends and deliveries or drops (or -1)."""
         arrives = (fates >= 0) & (self.send[fates] >= 0)
         leaves = np.where(arrives, self.send[fates], rows)
         return (arrives & self.past[fates]) | self.future[leaves]
@@ -76,7 +76,7 @@ def draw_cone(ax: Axes, cone: Cone, rows: Trace, lanes: list[int]) -> None:
 
 
 def draw_chain(ax: Axes, chain: NDArray[np.int64], rows: Trace, order: Causality, lanes: list[int]) -> None:
-    """Draw a causal chain as a thick line along the lanes and the messages between them."""
+    """Draw a causal chain as a thick line along the nodes' timelines and the messages between them."""
     if not len(chain):
         return
     lane = {node: float(i) for i, node in enumerate(lanes)}
@@ -90,7 +90,7 @@ def draw_chain(ax: Axes, chain: NDArray[np.int64], rows: Trace, order: Causality
 
 
 def draw_cuts(ax: Axes, cuts: list[DrawnCut], rows: Trace, order: Causality, lanes: list[int]) -> None:
-    """Draw each cut as a line across the lanes. An inconsistent cut and the messages that violate it are red."""
+    """Draw each cut as a line across the nodes' timelines. An inconsistent cut and its offending messages are red."""
     left, right = ax.get_xlim()
     near = 0.012 * (right - left)
     contradicting: set[tuple[int, int]] = set()
@@ -109,7 +109,7 @@ def draw_cuts(ax: Axes, cuts: list[DrawnCut], rows: Trace, order: Causality, lan
 
 
 def _crossings(cut: DrawnCut, lanes: list[int], x: NDArray[np.float64], near: float) -> list[float]:
-    """Return where the cut crosses each lane: between the last event inside and the first one outside."""
+    """Return where the cut crosses each node's timeline: between the last event inside and the first outside."""
     after = np.asarray([x[it] if it >= 0 else -np.inf for it in cut.inside[lanes]])
     before = np.asarray([x[it] if it >= 0 else np.inf for it in cut.outside[lanes]])
     lowest, highest = float(after.max(initial=-np.inf)), float(before.min(initial=np.inf))

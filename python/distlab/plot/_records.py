@@ -1,4 +1,4 @@
-"""The input of plots: the columns of loads and traces, and the faults and role changes derived from traces."""
+"""The input of plots: the columns of workloads and traces, and the faults and role changes derived from traces."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from ..errors import ParameterError, ParameterTypeError
 Floats = NDArray[np.float64]
 
 OK, FAIL, INFO = 0, 1, 2
-"""The codes of a load's ``status``: succeeded, failed, and unknown outcome."""
+"""The codes in a workload's ``status`` column: succeeded, failed, and unknown outcome."""
 
 NO_NODE = 0xFFFF_FFFF
-"""The ``peer`` of a row that involves only one node."""
+"""Sentinel for "no node", as in the ``peer`` column of a trace row that involves only one node."""
 
 UP = ("start", "recover")
-"""The kinds of row after which a node is up."""
+"""The kinds of trace row after which a node is up."""
 
 
 @savable
@@ -70,7 +70,7 @@ def column(columns: Mapping[str, Any], name: str, default: Any = None) -> Any:
 
 @dataclass(frozen=True)
 class Load:
-    """The operations of a load."""
+    """The operations of a workload as columns of equal length. Times are in seconds."""
 
     invoked: Floats
     completed: Floats

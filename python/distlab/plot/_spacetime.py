@@ -349,5 +349,5 @@ def _write_notes(ax: Axes, rows: Trace, notes: NDArray[np.int64], lanes: list[in
 
 
 def network_faults(rows: Trace, end: float) -> list[FaultInterval]:
-    """Return the faults other than crashes and pauses, which the lanes already show."""
+    """Return the faults other than crashes and pauses, which the nodes' lines already show."""
     return [it for it in fault_intervals(rows, end) if not it.label.endswith((" crashed", " paused"))]

@@ -146,7 +146,7 @@ def shade_faults(ax: Axes, faults: Iterable[FaultInterval | tuple[float, float, 
 
 
 class LabelPosition(NamedTuple):
-    """The position of a label on a time axis: its line above the axes, and its horizontal alignment."""
+    """The position of a label on a time axis: its line of text (0 is the lowest), and its horizontal alignment."""
 
     level: int
     side: str

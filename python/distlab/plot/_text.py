@@ -146,7 +146,7 @@ def _make_literal(ax: Axes, earlier: Mapping[int, tuple[Any, str | None]], formu
 
 
 def _without_markup(text: Text, words: str) -> None:
-    # Only where needed: the axes keep their title and labels, and the caller may put a formula there later.
+    # Disable markup only where needed: these Text objects persist, and the caller may put a formula there later.
     if "$" in words:
         text.set_parse_math(False)
     if text.get_usetex() and _TEX_MARKUP.search(words):

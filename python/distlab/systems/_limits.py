@@ -18,7 +18,7 @@ MAX_NODES = 100_000
 """Maximum number of nodes of one kind. The simulator needs a few kilobytes for each."""
 
 MAX_RECOVERY = 10 * 365 * 86_400 * units.SECOND
-"""Upper limit of a derived ``heals``, so that deadlines stay within the range of simulated time."""
+"""Upper limit in nanoseconds of a computed ``tolerance.heals``, so that deadlines fit the range of simulated time."""
 
 
 def limited_names(value: int | Sequence[str], parameter: str, most: int = MAX_NODES, prefix: str = "n") -> list[str]:

@@ -154,7 +154,7 @@ class Bank(Cluster):
         return self.load(workload_of(self, names, options, think=think_time(options), keys=10 * len(self.nodes)))
 
     def _check_results(self) -> None:
-        """Check that all money that was sent has arrived or is in flight. No model applies to the history."""
+        """Check that all money that was sent has arrived or is in flight. This replaces a consistency check."""
         facts = [self.status(name) for name in self.nodes]
         _check_total(self, sum(it["balance"] + it["sent"] - it["received"] for it in facts))
 

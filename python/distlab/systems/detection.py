@@ -115,7 +115,7 @@ class Quality(Columns):
 class DetectingCluster(Cluster):
     """The base class of clusters whose nodes record their suspicions in the trace."""
 
-    _suspects: ClassVar[str] = "suspects"  # the label of the note that starts a suspicion
+    _suspects: ClassVar[str] = "suspects"  # the label of the trace note with which a suspicion starts
     _is_told = False  # whether the detector is perfect, and so reports a crash even after the restart
 
     def quality(self) -> Quality:

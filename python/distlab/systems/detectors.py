@@ -1,4 +1,4 @@
-"""Failure detectors, the values for ``detector=``: perfect, fixed timeout, and phi accrual (notes 2.2 and 2.4)."""
+"""Failure detectors, the values for ``detector=``: perfect, fixed timeout, and phi accrual (lecture notes 2.2, 2.4)."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ class Told(Setting):
     """A perfect failure detector: it reports every crash after a fixed delay, and has no false suspicions.
 
     Such a detector exists only in a simulator. It provides the fail-stop model, in which "failures are complete and
-    detectable" (notes 2.2). A server that restarts before its crash is reported is suspected until its next message
-    arrives. ``PerfectDetector`` and ``Told`` are two names of this class.
+    detectable" (lecture notes 2.2). A server that restarts before its crash is reported is suspected until its next
+    message arrives. ``PerfectDetector`` and ``Told`` are two names of this class.
 
     Parameters
     ----------
@@ -214,7 +214,7 @@ class Phi(_HeartbeatDetector):
 
     @property
     def first_intervals(self) -> tuple[float, float]:
-        """The two estimated intervals with which a running detector starts, in seconds: the heartbeat's, +-25 %.
+        """The two estimated intervals with which a running detector starts, in seconds: ``heartbeat`` +-25 %.
 
         :meth:`phi` and :meth:`timeout` use exactly the intervals that they are given, or these two if there are none.
         To get the values of a running detector, put these two first.

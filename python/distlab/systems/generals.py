@@ -1,4 +1,4 @@
-"""The Byzantine generals problem, with oral or signed messages (Lamport, Shostak and Pease 1982; notes 2.4)."""
+"""The Byzantine generals problem, with oral or signed messages (Lamport, Shostak and Pease 1982; lecture notes 2.4)."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ MAX_BEHAVIORS = 100_000
 Order = Literal["attack", "retreat"]
 
 Lies = Mapping[str, Mapping[Any, str | None] | Sequence[str]]
-"""The messages of each traitor: orders by receiver or by route, or in sequence."""
+"""The messages of each traitor: a mapping from receiver or route to order, or the list of all its orders."""
 
 ORDERS = ("attack", "retreat")
 
@@ -70,7 +70,7 @@ class Verdict(NamedTuple):
 
     @property
     def vacuous(self) -> str | None:
-        """The reason why ``ok`` could not have been False; None if it could."""
+        """The reason why the result is vacuous, so that ``ok`` cannot be False; None if it is not vacuous."""
         return None if len(self.decisions) + (self.obeyed is not None) > 1 else "fewer than two generals are loyal"
 
 
@@ -373,7 +373,7 @@ class Generals(Cluster):
 
 
 def _behavior(lie: Any, names: list[str], rounds: int) -> tuple[Any, dict[str, list[str]]]:
-    """Return the simulator's setting for ``lie``, and the orders of the traitors whose messages are in sequence."""
+    """Return the simulator's setting for ``lie``, and the orders of each traitor that was given a list of them."""
     if not isinstance(lie, Mapping):
         return units.choice(lie, "lie", ("any", "flip", "split")), {}
     routes: dict[tuple[str, ...], str | None] = {}
@@ -398,7 +398,7 @@ def _behavior(lie: Any, names: list[str], rounds: int) -> tuple[Any, dict[str, l
 
 
 def _route(key: Any, traitor: str, commander: str, names: set[str], rounds: int) -> tuple[str, ...]:
-    """Return the end of the routes that a key of ``lie[traitor]`` selects. A key that selects no message is refused."""
+    """Return the route suffix that a key of ``lie[traitor]`` selects. Raise an error if it selects no message."""
     parameter = f"lie[{traitor!r}]"
     if rounds == 0 and traitor != commander:
         raise ParameterError(parameter, key, "no entry: with rounds=0, only the commander sends messages")

@@ -1,4 +1,4 @@
-"""All-to-all heartbeats with a failure detector on every node (notes 2.4)."""
+"""All-to-all heartbeats with a failure detector on every node (lecture notes 2.4)."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ class Heartbeats(DetectingCluster):
             replace(detector, every=units.seconds(interval)) if isinstance(detector, Phi) else detector
         )
         allow_recovery(self, 20 * interval + 2 * silence)
-        # A node is suspected when all heartbeats within the timeout are lost.
+        # Estimate how many pairs falsely suspect each other at a time: all heartbeats within the timeout are lost.
         mistaken = len(names) ** 2 * loss_of(options.get("network")) ** max((silence - 1) // interval, 1)
         if not self._is_told and mistaken > 0.5:
             narrow(self, idle=())

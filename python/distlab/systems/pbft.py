@@ -1,4 +1,4 @@
-"""Practical Byzantine Fault Tolerance (Castro and Liskov 1999; notes 2.4)."""
+"""Practical Byzantine Fault Tolerance (Castro and Liskov 1999; lecture notes 2.4)."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ PHASES = ("request", "pre_prepare", "prepare", "commit", "reply", "read_only", "
 """The kinds of messages that a request needs in normal operation."""
 
 MAX_REPLICAS = 2_000
-"""With more replicas, the 2n^2 messages of a single request would not fit into memory."""
+"""The maximum number of replicas. With more, the 2n^2 messages of a single request would not fit into memory."""
 
 
 def lie_to_clients(cluster: Any) -> None:

@@ -22,7 +22,7 @@ __all__ = [
 ]
 
 MAX_ENTRIES = 10**8
-"""The maximum total number of entries in the configurations of all servers, or of all clients of a workload."""
+"""The maximum total number of entries, such as peer names, in the configurations of all servers or all clients."""
 
 MAX_PEERS = 10_000
 """The maximum number of nodes if each has a list of all the others."""
@@ -34,7 +34,7 @@ MAX_WIDTH = 10_000
 """The maximum number of keys in a transaction of a workload."""
 
 KEY_ENTRIES = 16
-"""The memory for a key or a service in a configuration, in multiples of an entry in a list of nodes."""
+"""The memory that a key or service takes in a configuration, counted in entries of the size of one peer name."""
 
 
 def limited_names(value: int | Sequence[str], parameter: str, prefix: str = "n", most: int = MAX_PEERS) -> list[str]:

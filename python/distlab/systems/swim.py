@@ -1,4 +1,4 @@
-"""SWIM: group membership and failure detection with a constant message load per member (notes 2.4)."""
+"""SWIM: group membership and failure detection with a constant message load per member (lecture notes 2.4)."""
 
 from __future__ import annotations
 

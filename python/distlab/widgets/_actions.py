@@ -29,7 +29,7 @@ def asked_action(request: Mapping[str, Any], recordings: Sequence[Recording]) ->
 
     Parameters
     ----------
-    asked : mapping
+    request : mapping
         The key ``verb``, and either ``node`` (with ``other`` or ``waiting`` for some verbs) or ``recording`` and
         ``message``.
     recordings : sequence of Recording

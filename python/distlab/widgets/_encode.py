@@ -31,7 +31,7 @@ _NANOS = 1_000_000_000
 
 
 def column(values: NDArray[Any]) -> dict[str, Any]:
-    """Encode integers or floats as a compressed column of the narrowest type that holds them."""
+    """Encode a compressed column: non-negative integers in the narrowest type that holds them, floats in 64 bits."""
     values = np.ascontiguousarray(values)
     if values.dtype.kind == "f":
         kind = "f8"
@@ -129,7 +129,7 @@ def _colours(rows: _records.Trace, labels: Sequence[str]) -> tuple[list[str], li
 
 
 def encode_cut(cut: DrawnCut) -> dict[str, Any]:
-    """Encode a cut: where it crosses each lane, and the deliveries that make it inconsistent."""
+    """Encode a cut: each node's last event inside and first outside, and the deliveries that make it inconsistent."""
     return {
         "name": cut.name,
         "consistent": cut.judged.consistent,

@@ -1,7 +1,7 @@
 """Recording of a cluster in manual mode, where the caller chooses each event.
 
-Manual mode has no simulated time, so the recording makes up a time axis with one ``BEAT`` per event. Position p is
-reached at p - 1/2 beats, and the messages that it sends finish their animation at p beats.
+Manual mode has no meaningful simulated time, so the recording makes up a time axis with one ``BEAT`` per event. Event
+number p (position p) happens at p - 1/2 beats, and the messages that it sends finish their animation at p beats.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from ..cluster import Cluster
 
 BEAT = units.SECOND
-"""The duration of one event on that axis, in nanoseconds."""
+"""The duration of one event on the artificial time axis of manual mode, in nanoseconds."""
 
 Action = Callable[[Any], object]
 Script = Action | Sequence[Action | tuple[str, Action]]

@@ -1,4 +1,4 @@
-"""A proxy for a world that reports every call that changes it."""
+"""A proxy for the native simulator (``World``) that reports every call that changes it."""
 
 from __future__ import annotations
 

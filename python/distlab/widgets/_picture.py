@@ -46,7 +46,7 @@ class Picture:
 
     _module: ClassVar[str]  # key in PARTS
     _kind: ClassVar[str]  # name of the view, for titles
-    _traits: ClassVar[Mapping[str, tuple[str, Any]]]  # other synchronized traits: traitlet class, default
+    _traits: ClassVar[Mapping[str, tuple[str, Any]]]  # other synchronized traits: (traitlets class name, default)
 
     payload: dict[str, Any]
     height: int
@@ -164,5 +164,5 @@ def _widget_class(picture: type[Picture]) -> Any:
 
 
 def height_of(value: Any) -> int:
-    """A height in CSS pixels."""
+    """Validate and return the height of a view in CSS pixels, which is at least 120."""
     return units.count(value, "height", least=120)

@@ -134,7 +134,7 @@ def player(
 
 @dataclass
 class Branch:
-    """One run in the player. It shares all positions up to ``at`` with its parent."""
+    """One run in the player. It shares its parent's events up to position ``at``; a position counts recorded events."""
 
     name: str
     parent: int  # index of the parent branch, or -1
@@ -357,7 +357,7 @@ class Player(Picture):
         return step
 
     def _last(self, index: int) -> int:
-        """Return the last position of a branch, counted from the start of the original run."""
+        """Return the last position (event number) of a branch, counted from the start of the original run."""
         return self._branches[index].at + self._branches[index].recording.position
 
     def _position(self, index: int, time_ns: int) -> int:

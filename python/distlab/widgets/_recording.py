@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from ..cluster import Cluster
 
 CHECKPOINT = 256
-"""A fork is kept every this many events. Other moments are restored by running the nearest earlier fork forward."""
+"""The number of events between checkpoints, which are forks. Other moments are restored by running one forward."""
 
 FOREVER = 2**62
 """A time later than every event, in nanoseconds."""
@@ -34,7 +34,7 @@ TEXT_LIMIT = 300
 DELIVERED, LOST, PENDING = 0, 1, 2
 
 STORAGE = ("write", "start", "crash", "pause", "resume", "fault")
-"""The row kinds that can change a node's disk contents, or whether it is running."""
+"""The kinds of trace row that can change a node's disk contents, or whether it is running."""
 
 
 @dataclass(slots=True)
@@ -162,8 +162,8 @@ class Recording(Runner):
         self._rows: list[tuple[int, int, int, int, int]] = []  # position, kind, node, label, number
         self._messages: list[Message] = []
         self._states: list[tuple[int, int, int]] = []  # position, node, state
-        self._timers: list[tuple[int, int, int, int]] = []  # position, node, label, time left + 1 or 0 if unset
-        self._logs: list[tuple[int, int, int, int, int]] = []  # position, node, first, first new, number of new
+        self._timers: list[tuple[int, int, int, int]] = []  # position, node, label, ns left + 1 (0: cleared)
+        self._logs: list[tuple[int, int, int, int, int]] = []  # position, node, first index, first new index, count
         self._entries: list[int] = []
         self._cuts: list[tuple[int, int]] = []
         self._in_flight: dict[int, Message] = {}
@@ -422,7 +422,7 @@ class Recording(Runner):
         }
 
     def _message_row(self, it: Message) -> list[int]:
-        """Return a message's columns: its age at ``begin``, its fate counted from 1 (0 for none), and its latency."""
+        """Return a message's columns: its age at ``begin``, ``fate + 1`` (0: in flight), its latency, and so on."""
         ago, took = self.time_ns(it.begin) - it.sent_ns, max(it.due_ns - it.sent_ns, 0)
         return [ago, it.begin, it.fate + 1, it.state, it.source, it.target, it.label, it.text, took]
 

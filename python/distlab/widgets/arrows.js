@@ -1,5 +1,5 @@
 /**
- * Draws messages as arrows between lanes, or as a density map if there are too many.
+ * Draws messages as arrows between lanes (the nodes' timelines), or as a density map if there are too many.
  *
  * The cost of a frame depends on the messages in view, not on the length of the trace: messages are sorted by send
  * time, and each block of them stores its latest arrival time.
@@ -34,7 +34,7 @@ class Arrows extends View {
     else this.drawArrows(count);
   }
 
-  /** Returns 1 if the message is in the causal cone of the selected event, or if none is selected, and 0 otherwise. */
+  /** Returns 1 if the message is in the selected event's causal past or future, or if none is selected; else 0. */
   inCone(message) {
     const { role, sent, data } = this;
     if (!role) return 1;

@@ -256,7 +256,7 @@ class Diagram extends Lanes {
     return [`${kind} ${data.labels[data.label[row]]}`, pairs];
   }
 
-  /** Returns the user's details for an event. A lasting detail falls back to the node's latest earlier text. */
+  /** Returns the user's details for an event. One marked `lasting` falls back to the node's latest earlier text. */
   detailsOf(row) {
     const { data, is } = this;
     return data.details.flatMap(({ name, rows, words, table, lasting }) => {

@@ -1,4 +1,6 @@
-/** Draws a lane for each node, with its downtime and local events, and shades network faults. */
+/**
+ * Draws a lane (a horizontal timeline) for each node, with its downtime and local events, and shades network faults.
+ */
 
 /** Above this number of event markers in view, they are merged into bars along the lanes. */
 export const MARK_LIMIT = 1500;

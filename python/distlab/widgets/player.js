@@ -6,7 +6,7 @@
  * stand-alone page calls it with a model of its own.
  */
 
-/** While no message is in flight, playback halves the simulated time to the next event every this many real seconds. */
+/** The half-life, in real seconds, of the simulated time to the next event while playback skips an idle period. */
 const IDLE_HALF_LIFE = 0.06;
 const PLAYER_CSS = `
 .dlpl{outline:none}
@@ -433,7 +433,7 @@ class Player {
     else if (!this.waiting) this.pause();
   }
 
-  /** In manual mode, advances playback towards the position `goal`, and pauses there. */
+  /** In manual mode, advances playback towards the event number `goal`, and pauses there. */
   approach(seconds) {
     const { head, goal } = this,
       end = head.course.restOf(goal);

@@ -10,9 +10,11 @@ const LOST_AT = 0.5;
 const DELIVERED = 0,
   LOST = 1,
   PENDING = 2;
-/** The row kinds that the keys n and p jump to. */
+/** The kinds of trace row that the keys n and p jump to. */
 const NOTABLE = ["note", "crash", "pause", "resume", "fault", "step", "edit"];
-/** In manual mode, a position is reached this fraction of a beat before its messages finish their animation. */
+/**
+ * In manual mode, each event takes one unit of time. It occurs this long before its messages finish their animation.
+ */
 const HALF = 0.5;
 
 /** Decodes a compressed string table. */
@@ -77,7 +79,7 @@ function rowAt(track, at) {
   return index < 0 ? -1 : track.rows[index];
 }
 
-/** Returns the positions along a link, from 0 to 1, of `count` waiting messages. The oldest is nearest the receiver. */
+/** Returns where `count` waiting messages are drawn along a link, from 0 to 1. The oldest is nearest the receiver. */
 function places(count) {
   const apart = Math.min(0.14, 0.6 / count);
   return Array.from({ length: count }, (_, i) => 0.5 + ((count - 1) / 2 - i) * apart);
@@ -206,7 +208,7 @@ export class Recording {
     return row < 0 ? [] : this.data.cuts[this.columns.cut_cuts[row]];
   }
 
-  /** In manual mode, returns the position along its link of each message that is in flight after `at` events. */
+  /** In manual mode, returns where each message in flight after `at` events is drawn along its link, from 0 to 1. */
   waitingAt(at) {
     const { columns: it, placed, found } = this,
       onWay = new Map(),

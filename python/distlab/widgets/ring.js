@@ -1,6 +1,6 @@
 /** Draws one moment of a run on a canvas: nodes in a ring, messages in flight between them, and their logs. */
 
-/** Messages have tails up to `TAIL_LIMIT` in flight, and labels up to `WORD_LIMIT`. */
+/** Messages are drawn with tails if at most `TAIL_LIMIT` are in flight, and with labels if at most `WORD_LIMIT` are. */
 const TAIL_LIMIT = 400;
 const WORD_LIMIT = 7;
 const TAU = 2 * Math.PI;
@@ -634,7 +634,7 @@ class Ring {
     this.write(this.fit(`≤ ${log.first - 1}`, w - 2, TINY), left + w / 2, middle + 0.5, look.ink, "center", TINY);
   }
 
-  /** Marks the index up to which a node knows that each other log matches its own. */
+  /** Marks a leader's match index on each other log: the index up to which that log is known to match its own. */
   drawReached({ left, top, pitch, from, columns, box }) {
     const { g, look, recording } = this;
     recording.ring.forEach((owner) => {

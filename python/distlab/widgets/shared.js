@@ -49,7 +49,9 @@ export function indexed(end) {
   return { latest, latestSoFar };
 }
 
-/** Writes the indices into `placed` of the shown messages that overlap a window to `found`. Returns their number. */
+/**
+ * Finds the shown messages that overlap a time window. Writes their indices in `placed` to `found`; returns the count.
+ */
 export function visible(placed, from, to, shown, found) {
   const { order, begin, end, latest, latestSoFar } = placed,
     last = bisect(begin, to, true);

@@ -330,8 +330,8 @@ class Page {
   }
 
   /**
-   * Zooms or pans if a modifier key is held or the diagram was clicked, as embedded maps do. Otherwise the page
-   * scrolls.
+   * Zooms or pans on a stand-alone page, if a modifier key is held, or after a click on the diagram, as embedded maps
+   * do. Otherwise the page scrolls.
    */
   wheel(event) {
     if (!(this.alone || this.clicked || event.ctrlKey || event.metaKey)) return this.showZoomHint();
@@ -447,7 +447,7 @@ class Page {
  * Renders a model into an element, and again when its payload changes.
  *
  * The model has `get(name)`, `set(name, value)`, `save_changes()`, `on(name, act)` and `off(name, act)`, and the values
- * `payload`, `height` and `selected`. Returns a cleanup function. `el.diagram` is set for tests.
+ * `payload`, `height`, `selected`, `live` and `again`. Returns a cleanup function. `el.diagram` is set for tests.
  */
 async function render({ model, el }) {
   let page = null,

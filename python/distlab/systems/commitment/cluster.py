@@ -35,7 +35,7 @@ FIELDS: Mapping[str, tuple[str, ...]] = {
     "add": ("key", "by", "least"),
     "refuse": (),
 }
-"""The arguments of each operation, by its name; ``least`` may be left out."""
+"""The argument names of each transaction operation. ``least``, the lower bound of an ``add``, is optional."""
 
 CLIENT_MESSAGES = ("work", "start", "result")
 """Messages to and from clients, which are not part of the commit protocol."""
@@ -45,7 +45,7 @@ DAY = 86_400.0
 
 
 class CommitOp(Op):
-    """A transaction. It may still be running.
+    """A transaction that a client has submitted for atomic commit, and its outcome. It may still be running.
 
     Attributes
     ----------
@@ -432,7 +432,7 @@ class AtomicCommit(Cluster):
         return {name: np.array(column, kind) for name, column, kind in zip(names, columns, kinds, strict=True)}
 
     def _in_doubt_on_disk(self) -> set[tuple[str, int]]:
-        """Return the participant and trace number of each transaction that is in doubt according to the disks."""
+        """Return (participant, transaction id as in the trace) for each transaction that is in doubt on disk."""
         positions = {name: position for position, name in enumerate(self._world.names)}
         return {
             (node, positions[client] << 48 | seq & (1 << 48) - 1)

@@ -1,4 +1,4 @@
-"""Extract from a trace the intervals in which participants were in doubt."""
+"""Extracts from a trace the intervals in which participants were in doubt: after a YES vote, before the decision."""
 
 from __future__ import annotations
 

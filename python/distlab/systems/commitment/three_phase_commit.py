@@ -1,4 +1,4 @@
-"""Three-phase commit: participants are not blocked when the coordinator is down (notes 2.6.3; Skeen 1981)."""
+"""Three-phase commit: participants are not blocked when the coordinator is down (lecture notes 2.6.3; Skeen 1981)."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ ONE_CRASH = Plan(
         (0.016, {"crash": {"node": "tc"}}),
     ]
 )
-"""The coordinator crashes, and only ``db2`` has received the pre-commit."""
+"""A fault plan in which the coordinator crashes after only ``db2`` has received the pre-commit."""
 
 THREE_CRASHES = ONE_CRASH + Plan(
     [
@@ -74,9 +74,9 @@ class ThreePhaseCommit(AtomicCommit):
     acks : bool
         Whether participants acknowledge decisions: six messages per participant instead of five.
     abort_on_missing_ack : bool
-        Whether the coordinator aborts if an acknowledgement of a pre-commit is missing. The lecture notes say so, but
-        nodes may then decide differently. If False it commits, as in Skeen's protocol. ``tolerance`` stays the same,
-        so that a swarm finds that flaw.
+        Whether the coordinator aborts if an acknowledgement of a pre-commit is missing. The lecture notes prescribe
+        this, but nodes may then decide differently. If False it commits, as in Skeen's protocol. ``tolerance`` stays
+        the same, so that :func:`distlab.swarm` finds the disagreement.
     vote_timeout : duration or (duration, duration)
         How long the coordinator waits for votes before it aborts.
     prepare_timeout : duration or (duration, duration)

@@ -1,4 +1,4 @@
-"""Two-phase commit: a transaction takes effect at all of its participants or at none (notes 2.6.2; Gray 1978)."""
+"""Two-phase commit: a transaction takes effect at all participants or at none (lecture notes 2.6.2; Gray 1978)."""
 
 from __future__ import annotations
 

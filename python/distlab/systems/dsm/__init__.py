@@ -1,4 +1,4 @@
-"""Distributed shared memory (notes 2.8; Li and Hudak 1989; Keleher et al. 1994)."""
+"""Distributed shared memory (lecture notes 2.8; Li and Hudak 1989; Keleher et al. 1994)."""
 
 from ... import _moved
 from .arrays import Array

@@ -56,7 +56,7 @@ WEAK = ("treadmarks", "eager")
 """The protocols that are lazy-release consistent; the others are linearizable."""
 
 _LOADED_MACHINES = 8
-"""The maximum number of machines that run the workload of a fault run."""
+"""The maximum number of machines that run the workload during a fault-injection run."""
 
 _COMMANDS = 10_000
 """The number of operations after which a workload repeats its commands."""
@@ -317,7 +317,7 @@ class Dsm(Cluster):
 
     @contextmanager
     def _annotating_violations(self) -> Iterator[None]:
-        """Wrap every run of the world, because a copied program looks up its function only when it next runs."""
+        """Also prefer this cluster's program functions: a forked program looks up its function when it next runs."""
         with preferring(self._programs), super()._annotating_violations():
             yield
 
@@ -351,7 +351,7 @@ class Dsm(Cluster):
 
     def _add_locks(self) -> list[str]:
         """Add locks for a workload, and return their names."""
-        # Without causality, diffs of one page that arrive with different locks can overwrite each other.
+        # With causal=False, diffs of one page that arrive with different locks can overwrite each other.
         names = self._free_names("load/L", 2 if self._config["causal"] else 1)
         self._call_all({"declare": {"variables": [], "locks": names}})
         self._locks = [*self._locks, *names]
@@ -373,7 +373,7 @@ class Dsm(Cluster):
     # -- inspection -----------------------------------------------------------------------------------------
 
     def vector(self, machine: str) -> list[int]:
-        """Return the vector timestamp of a machine: for each machine, the number of its intervals that it has seen.
+        """Return a machine's vector timestamp: how many intervals (synchronization epochs) of each machine it has seen.
 
         Only ``"treadmarks"`` has vector timestamps.
         """
@@ -601,8 +601,9 @@ class Dsm(Cluster):
         **sizes
             The problem size and CPU cost of a built-in program: ``rows, columns, rounds, alone`` (the running time on
             one machine) for ``"jacobi"``; ``size, alone`` for ``"matmul"``; ``cities, step`` for ``"tsp"``;
-            ``count, least, thousand`` for ``"quicksort"``; ``count, thousand`` for ``"sum"``. ``thousand`` is the time
-            for 1,000 comparisons or additions.
+            ``count, least, thousand`` for ``"quicksort"``; ``count, thousand`` for ``"sum"``. ``step`` is the time for
+            one search step, ``least`` the length up to which a range is sorted without partitioning, and ``thousand``
+            the time for 1,000 comparisons or additions.
 
         Returns
         -------
@@ -737,7 +738,7 @@ class Dsm(Cluster):
         """Describe the deadlock if no machine can ever continue; otherwise return None."""
         statuses = {name: self.status(name) for name in self.nodes if self.up(name)}
         held = {lock: name for name, it in statuses.items() for lock in it["holds"]}
-        # A machine that waits at the barrier but is not in this set has its arrival or departure in flight.
+        # Arrivals that the barrier manager holds. Other waiters have their arrival or departure in flight.
         gathered = {self.nodes[machine] for it in statuses.values() for machine in it["gathered"]}
         waits: dict[str, list[str]] = {}
         for name, it in statuses.items():

@@ -36,7 +36,7 @@ class ProgramOps(NamedTuple):
 
     @classmethod
     def of(cls, done: Mapping[int, Any]) -> ProgramOps:
-        """Decode the records of the machines."""
+        """Decode the operation logs of the machines, given by machine index."""
         parts = [np.zeros((0, 7), np.int64)]
         for node, (rows, instants, _, _) in done.items():
             table = np.frombuffer(rows, "<i8").reshape(-1, 2)
@@ -170,7 +170,7 @@ def _program_rows(
 
 
 def _sections(steps: Sequence[tuple[str, str, str, Any]], after: float, time: float) -> Iterator[dict[str, Any]]:
-    """Yield rows for consecutive steps, all placed between the event at position ``after`` and the next one."""
+    """Yield history rows for synthetic steps, placed in order between event position ``after`` and the next."""
     for place, (process, kind, key, value) in enumerate(steps):
         moments = [after + (2 * place + it) / (2 * len(steps) + 1) for it in (1, 2)]
         yield _row(process, kind, key, moments, time, argument=value)

@@ -16,7 +16,7 @@ from ...memory.traces import MemoryTrace
 __all__ = ["Race", "find_races", "trace_of"]
 
 EVENT = np.dtype([("at", "<u8"), ("size", "<u4"), ("kind", "<u4")])
-"""An event of a machine's log."""
+"""The layout of an event in a machine's access log: address, size in bytes, and kind (``READ``, ``WRITE``, ...)."""
 
 READ, WRITE, RELEASE, ACQUIRE, ARRIVE, DEPART = range(6)
 

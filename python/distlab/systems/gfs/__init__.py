@@ -1,4 +1,4 @@
-"""The Google File System (notes 2.11; Ghemawat, Gobioff and Leung 2003)."""
+"""The Google File System (lecture notes 2.11; Ghemawat, Gobioff and Leung 2003)."""
 
 from ... import _moved
 from .chunks import Chunk, Region

@@ -53,7 +53,7 @@ class Region(NamedTuple):
 
 @savable
 class Writer(NamedTuple):
-    """One write of a client, which may span several chunks."""
+    """One client write, which may span several chunks: its operation number, file offset, and length in bytes."""
 
     op: int
     at: int
@@ -86,7 +86,7 @@ def regions(chunks: Sequence[Sequence[Mapping[str, Any]]], chunk_size: int, bloc
 
 
 def _cuts(replicas: Iterable[Mapping[str, Any]], size: int, block_size: int) -> list[int]:
-    """Return the offsets between which all bytes of each replica have the same origin."""
+    """Return the sorted offsets that split a chunk into ranges in which each replica's bytes have a single origin."""
     cuts = {0, size}
     for replica in replicas:
         cuts.add(len(replica["data"]))
@@ -124,7 +124,7 @@ class _Marks:
 
 
 def _written(replicas: Iterable[_Marks], start: int) -> tuple[str, Writer | None]:
-    """Return the state of bytes on which the replicas agree, and their write; None for records and holes."""
+    """Return the state of a range on which the replicas agree, and its write (None for record appends and holes)."""
     marks = [mark for it in replicas if (mark := it.at(start)) is not None]
     writer = next((Writer(**it["by"]) for it in marks if it["by"] is not None), None)
     return ("defined" if marks else "unwritten"), writer

@@ -31,7 +31,7 @@ from .stale import stale_reads
 __all__ = ["Gfs"]
 
 ADMINISTRATION = ("install", "store", "replicate", "receive", "damage", "promote", "hand_over")
-"""Calls to nodes that are not operations on files."""
+"""Administrative calls to nodes. They are not operations on files, and are left out of the history."""
 
 REQUEST_KINDS = (
     *("lookup", "located", "ask", "told", "read", "data", "push", "pushed"),
@@ -48,10 +48,10 @@ MAX_CHUNKS, MAX_REPLICAS = 2_000_000, 5_000_000
 """The maximum numbers of chunks and replicas after files are installed. They take about 1 GB of memory."""
 
 MAX_RECOVERY_NS = 365 * 86_400 * units.SECOND
-"""The maximum time that a fault run waits for recovery, however long the timeouts are."""
+"""The maximum time that a fault-injection run waits for recovery, in nanoseconds, however long the timeouts are."""
 
 NO_RACK = 2**32 - 1
-"""The rack number of a node that is in no rack."""
+"""Sentinel rack number for a node that is in no rack."""
 
 
 class GfsOptions(ClusterOptions, total=False):
@@ -463,7 +463,7 @@ class Gfs(Cluster):
         return whole
 
     def regions(self, path: str) -> list[Region]:
-        """Return the consistency state of each region of a file across its replicas, as in table 1 of the paper.
+        """Return the consistency state of each region of a file across its replicas, as in table 1 of the GFS paper.
 
         Examples
         --------
@@ -551,7 +551,7 @@ class Gfs(Cluster):
         return self.up(node) and not self._world.is_paused(node)
 
     def _relay(self, node: str, call: Any) -> None:
-        """Execute a call now, and then the follow-up calls in its reply. All their writes are durable at once."""
+        """Execute a call now, and then the follow-up calls in its reply. Their writes are synced immediately."""
         calls = [(node, call)]
         while calls := [it for it in calls if self._is_running(it[0])]:
             numbers = call_now(self, [(name, self._setup_call(it)) for name, it in calls])
@@ -571,10 +571,10 @@ class Gfs(Cluster):
 
     @journaled
     def install(self, files: Mapping[str, Any]) -> Gfs:
-        """Put files on the chunkservers at once, in no simulated time. Returns the cluster.
+        """Preload files onto the chunkservers, in no simulated time. Returns the cluster.
 
-        The files do not pass through the network, and are durable at once. Chunkservers that are down or paused get no
-        replicas.
+        The files do not pass through the network, and are durable immediately. Chunkservers that are down or paused get
+        no replicas.
 
         Parameters
         ----------

@@ -1,4 +1,4 @@
-"""MapReduce on a simulated GFS cluster (Dean and Ghemawat 2004; notes 2.10)."""
+"""MapReduce on a simulated GFS cluster (Dean and Ghemawat 2004; lecture notes 2.10)."""
 
 from ... import _moved
 from .cluster import MapReduce

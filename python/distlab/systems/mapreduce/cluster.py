@@ -196,7 +196,7 @@ class MapReduce(Gfs):
 
     def _recovery_ns(self) -> int:
         costs = self._setup["costs"]
-        tasks = 60 * (costs["launch"] + 10 * costs["record"])  # all jobs of a fault run, on one machine
+        tasks = 60 * (costs["launch"] + 10 * costs["record"])  # time for all jobs of a fault run on one machine
         return int(super()._recovery_ns() + tasks + 2 * costs["startup"])
 
     def _start_fault_workload(self, start: float, until: float) -> None:
@@ -204,7 +204,7 @@ class MapReduce(Gfs):
         plan_jobs(self, start, until)
 
     def _submit_planned(self, saved: Mapping[str, Any], spec: Any) -> None:
-        """Submit a job of a fault run. The journal omits the call, because replaying the fault run repeats it."""
+        """Submit a job of a fault-injection run. The call is not recorded, because replaying that run repeats it."""
         if self.up("coordinator"):
             number = self._world.call("coordinator", {"map_reduce": {"submit": spec}})
             self._saved_jobs = {**self._saved_jobs, number: {**saved, "planned": True}}
@@ -238,7 +238,7 @@ class MapReduce(Gfs):
 
     @journaled
     def install(self, files: Mapping[str, Any]) -> MapReduce:
-        """Put files on the machines at once, in no simulated time: bytes, or text. Returns the cluster."""
+        """Preload files, given as bytes or text, onto the machines, in no simulated time. Returns the cluster."""
         if isinstance(files, Mapping):
             files = {
                 path: _bytes_of(it, f"files[{path!r}]") if isinstance(it, str) else it for path, it in files.items()
@@ -541,7 +541,7 @@ class MapReduce(Gfs):
         return found
 
     def _spec_of(self, plan: Plan, submitted: Submitted) -> dict[str, Any]:
-        """Return the locations and sizes of a job's splits and pieces, in the simulator's format."""
+        """Return the locations and sizes of a job's input splits and map outputs, in the simulator's format."""
         if isinstance(submitted.data, int):
             return {"input": {"splits": self._parts_of(submitted.data)}, "pieces": {"table": plan.sizes}}
         if plan.known is None:

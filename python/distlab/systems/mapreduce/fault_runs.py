@@ -27,7 +27,7 @@ MAX_JOBS = 6
 """The maximum number of jobs that are submitted while faults are active."""
 
 MIN_GAP_NS = 2 * units.SECOND
-"""The minimum time between two of those jobs."""
+"""The minimum time between two job submissions while faults are active, in nanoseconds."""
 
 
 def plan_jobs(mr: MapReduce, start: float, until: float) -> None:

@@ -41,7 +41,7 @@ class Rates(Columns):
     """The transfer rates of a job in bytes per second: a dict of the columns ``time, input, shuffle, output``."""
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
-        """Plot the rates over time, as figure 3 of the paper does: :func:`distlab.plot.job_rates`."""
+        """Plot the rates over time, as in figure 3 of the MapReduce paper: :func:`distlab.plot.job_rates`."""
         from ... import plot
 
         return plot.job_rates(self, ax, **options)

@@ -1,4 +1,4 @@
-"""Raft: consensus by an elected leader that replicates its log (notes 2.3; Ongaro and Ousterhout 2014)."""
+"""Raft: consensus by an elected leader that replicates its log (lecture notes 2.3; Ongaro and Ousterhout 2014)."""
 
 from ... import _moved
 from .client import Client

@@ -368,7 +368,8 @@ class Raft(StoreCluster):
 
     def _sketch(self, node: str) -> Any:
         facts = self._world.status(node)
-        is_follower = facts.get("role") == "follower"  # in other roles, votes and progress change without the status
+        # In other roles, votes and progress can change while the status stays the same.
+        is_follower = facts.get("role") == "follower"
         return (self._world.is_up(node), *facts.items()) if is_follower else None
 
     def config(self) -> dict[str, Any]:
@@ -481,7 +482,7 @@ class Raft(StoreCluster):
 
     @journaled
     def transfer(self, to: str, node: str | None = None) -> Op:
-        """Transfer leadership to another server (thesis, section 3.10).
+        """Transfer leadership to another server (Ongaro's thesis, section 3.10).
 
         Parameters
         ----------
@@ -539,7 +540,7 @@ class Raft(StoreCluster):
         auto_leave: bool = True,
         node: str | None = None,
     ) -> Op:
-        """Change the members of the cluster to any voters and learners (thesis, chapter 4).
+        """Change the members of the cluster to any voters and learners (Ongaro's thesis, chapter 4).
 
         New voters receive the log first, in up to ``catch_up_rounds`` rounds.
 
@@ -666,7 +667,10 @@ class Raft(StoreCluster):
         return self
 
     def _record_timers(self) -> None:
-        """Record when new timers are due on their server's tick clock. The world's time jumps to each fired timer."""
+        """Record the deadlines of new timers on each server's own clock, which only :meth:`tick` advances.
+
+        That clock is needed because the simulated time jumps to each timer that fires.
+        """
         waiting = self.pending(kind="timer")
         for node in self._servers:
             clock, due = self._ticks.setdefault(node, (0.0, {}))
@@ -803,7 +807,7 @@ def _command(command: Any) -> tuple[Any, dict[str, Any] | None]:
 
 
 def _no_ticks() -> dict[str, tuple[float, dict[int, float]]]:
-    """Return an empty table of each server's tick clock, and of the deadlines of its timers on that clock."""
+    """Return an empty table of each server's clock for ``tick``, and of its timers' deadlines on that clock."""
     return {}
 
 

@@ -1,4 +1,4 @@
-"""Log compaction: the policy, and the snapshots that replace a prefix of the log (notes 3.14 and 3.15)."""
+"""Log compaction: the policy, and the snapshots that replace a prefix of the log (lecture notes 3.14 and 3.15)."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ class Compaction(Setting):
 
     @classmethod
     def of(cls, value: Any) -> Compaction:
-        """Return the settings for a value: a ``Compaction`` itself, a number of entries, or None for never."""
+        """Return the policy for a ``Compaction``, a number of entries, or None, which means no automatic snapshots."""
         if isinstance(value, cls):
             return value
         if value is None:

@@ -1,4 +1,4 @@
-"""Cluster membership, and how it can change (notes 2.3; Ongaro's thesis, chapter 4)."""
+"""Cluster membership, and how it can change (lecture notes 2.3; Ongaro's thesis, chapter 4)."""
 
 from __future__ import annotations
 

@@ -25,11 +25,11 @@ _SERVER = {"role": {"leader": {"peers": {"id": True, "match_index": True, "next_
 )
 _DISK = {"term": True, "voted_for": True, "log": {"first": True}, "snapshot": {"last_included_index": True}}
 PARTS: Mapping[str, Any] = {"state": {"raft": {"server": _SERVER}}, "disk": {"raft": _DISK}}
-"""The parts of a server's state that a portrait needs besides the log entries. Their size is independent of the log."""
+"""The parts of a server's state that its ``Portrait`` needs besides log entries. They do not grow with the log."""
 
 
 def portrait(raft: Raft, node: str, known: LogPortrait | None = None) -> Portrait:
-    """Return the portrait of a server with its term, votes and log, or of a client; ``known`` entries are left out."""
+    """Return the displayed summary of a server (term, votes, log) or client, without log entries in ``known``."""
     if node not in raft.nodes:
         return plain_portrait(raft, node)
     live, disk = raft._world.state(node, PARTS)
@@ -137,4 +137,4 @@ VERBS: Mapping[str, Verb] = MappingProxyType(
         "tick": Verb("manual", lambda raft, node: raft.tick(node)),
     }
 )
-"""The actions on a server: those on any node, and those of Raft."""
+"""The actions that the player offers on a server: the faults for any node, and those specific to Raft."""

@@ -31,7 +31,8 @@ class Entry(_Fields):
     Attributes
     ----------
     session : dict or None
-        The client's session and serial number: ``client, lane, seq``. It is not part of the tuple.
+        The command's ID for duplicate detection: ``client``, ``lane`` (the number of that client's session) and ``seq``
+        (the serial number). It is not part of the tuple.
     """
 
     session: dict[str, Any] | None = None

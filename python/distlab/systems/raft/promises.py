@@ -23,12 +23,15 @@ TOLERANCE = Tolerance(
 )
 
 WITHOUT_JUMPS = under_leases(TOLERANCE)
-"""The fault model with leases, which excludes clock jumps."""
+"""The fault model with leases, which excludes clock jumps and freezes."""
 
 SMALL_BATCH = 16
 CLOSED_LOOP = {"clients": 3, "think": 0.075}
-"""The workload without sessions and with ``max_entries`` below ``SMALL_BATCH``. An open loop builds up a backlog during
-an outage, whose retries are then appended faster than the leader can replicate them."""
+"""The workload for clusters without sessions whose ``max_entries`` is below ``SMALL_BATCH``.
+
+An open loop would build up a backlog during an outage, whose retries are then appended faster than the leader can
+replicate them.
+"""
 
 CONSISTENCY: Mapping[str, str] = {
     "log": "linearizable",
@@ -107,7 +110,7 @@ def change_apart(raft: Any) -> None:
     """
     raft.tolerance = CHANGING
     raft.add_server("x0")
-    cast: dict[str, str] = {}  # the server in each role of this scenario
+    cast: dict[str, str] = {}  # the server that plays each part in this scenario
 
     def add_alone(raft: Any) -> None:
         first = raft.leader or "n0"
@@ -171,4 +174,4 @@ PROVOKED: Mapping[str, MutantScenario] = {
         MutantScenario(_MEMBERS, begin=change_members),
     ),
 }
-"""Scenarios for the mutants that default fault runs do not expose."""
+"""Scenarios for the mutants that the default random faults do not expose."""

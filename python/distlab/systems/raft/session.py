@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 __all__ = ["Session", "retried"]
 
 SERIAL_BITS = 32
-"""Servers identify a command by one number: the lower bits are its serial number, the upper ones its session."""
+"""The width of the serial number in a command's ``seq``. The bits above it identify the session."""
 
 MARK = "#"
 """Separates a client's name from the number of its session, in the name of the session's node."""

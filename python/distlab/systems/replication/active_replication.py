@@ -1,4 +1,4 @@
-"""Active replication: clients send requests to all servers, and wait for all responses (notes 2.2)."""
+"""Active replication: clients send requests to all servers, and wait for all responses (lecture notes 2.2)."""
 
 from __future__ import annotations
 

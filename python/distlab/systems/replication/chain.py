@@ -1,4 +1,4 @@
-"""Chain replication: writes pass from the head through all servers to the tail, which responds (notes 2.2)."""
+"""Chain replication: writes pass from the head through all servers to the tail, which responds (lecture notes 2.2)."""
 
 from __future__ import annotations
 

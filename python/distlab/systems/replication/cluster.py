@@ -189,7 +189,7 @@ class ReplicatedCluster(StoreCluster):
         return None if state is None else state[self._protocol]["server"]["office"]
 
     def _end(self, first: bool) -> str | None:
-        """Return the server that is up and considers itself first (or last) in the latest epoch, if any."""
+        """Of the servers that are up and see themselves as first (or last), return the one with the latest epoch."""
         found = [
             (it["told"]["config"]["epoch"], name)
             for name in self._servers

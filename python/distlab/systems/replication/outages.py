@@ -32,7 +32,7 @@ class Row(NamedTuple):
 
 
 def outages(trace: Trace, servers: Collection[str], clients: Collection[str], notice_ns: int) -> dict[str, Any]:
-    """Return the columns of ``outages()``. ``notice_ns`` is the delay of a perfect detector's crash notices."""
+    """Return the columns of ``ReplicatedCluster.outages``. ``notice_ns`` is the delay of the perfect detector."""
     rows = _rows(trace)
     crashes = [it for it in rows if it.event_kind == "crash" and it.node in servers]
     detected = [_detection(rows, it, notice_ns) for it in crashes]
@@ -71,7 +71,7 @@ def _first(rows: Iterable[Row], kinds: Collection[str], node: str | None = None)
 
 
 def _detection(rows: Sequence[Row], crash: Row, notice_ns: int) -> Row | None:
-    """Return the event in which the service learned of this crash, as opposed to another of the same server."""
+    """Return the event in which the configuration service detected this crash, and not another of the same server."""
     later = rows[crash.position + 1 :]
     again = _first(later, ("crash",), crash.node)
     before_again = later if again is None else rows[crash.position + 1 : again.position]

@@ -1,4 +1,4 @@
-"""Primary-backup replication: a primary orders requests, and a backup takes over if it fails (notes 2.2)."""
+"""Primary-backup replication: a primary orders requests, and a backup takes over if it fails (lecture notes 2.2)."""
 
 from __future__ import annotations
 

@@ -20,7 +20,7 @@ TOLERANCE = Tolerance(
 )
 
 WITHOUT_JUMPS = under_leases(TOLERANCE)
-"""The fault model with leases, which excludes clock jumps."""
+"""The fault model with leases, which excludes clock jumps and freezes."""
 
 LIMIT = Limit(("partition",), weaker={"arbiter": None, "detector": Timeout("0.2s", heartbeat="50ms")})
 """A scenario beyond the fault model: without an arbiter, a backup mistakes a partition for a crash of the primary."""
@@ -88,7 +88,7 @@ PROVOKED: Mapping[str, MutantScenario] = {
     ),
     "no_fencing": MutantScenario(begin=depose, within=()),
 }
-"""Scenarios for the mutants that default fault runs do not expose."""
+"""Scenarios for the mutants that the default random faults do not expose."""
 
 AUTHORITY: Mapping[str, MutantScenario] = {
     **PROVOKED,
@@ -96,4 +96,4 @@ AUTHORITY: Mapping[str, MutantScenario] = {
     "forget_promise": MutantScenario({"nodes": 2, "reads": "confirm"}, begin=depose_and_forget, within=()),
     "lease_ignored": MutantScenario({"nodes": 2, "reads": "lease"}, begin=depose, within=()),
 }
-"""The scenarios for primary-backup and chain replication, in which one server serves a read alone."""
+"""The mutant scenarios for primary-backup and chain replication, where one server serves reads by itself."""

@@ -291,7 +291,7 @@ class Berkeley(ClockCluster):
     """
 
     _protocol = "berkeley"
-    _breaking_point = Limit()  # it guarantees no error bound, and the next round corrects any fault
+    _breaking_point = Limit()  # none: it guarantees no error bound, and the next round corrects any fault
 
     @aliases(members="nodes", patience="timeout")
     def __init__(
