@@ -1,4 +1,5 @@
-//! Checkers for one run and for all runs. No checker depends on a protocol.
+//! Checkers that analyze one simulation run, or search all possible runs. No checker depends on a specific
+//! protocol.
 //!
 //! - [`consistency`] checks a history against a consistency model.
 //! - [`causality`] computes the happened-before relation of a trace.

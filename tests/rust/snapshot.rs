@@ -182,8 +182,8 @@ fn every_snapshot_of_raft_is_a_consistent_cut() {
         let order = Causality::new(&columns, 4, 1 << 30).unwrap();
         let cut = order.cut_of(&inside(&rows, label)).unwrap();
         assert_eq!(cut.gaps, []);
-        // The messages in flight across the cut must be those recorded, apart from the snapshot protocol's
-        // own.
+        // Apart from the snapshot protocol's own messages, those in flight across the cut must be exactly the
+        // recorded ones.
         let own = ["marker", "take", "report", "late", "begin"];
         let of_raft =
             |(send, _): &&(usize, usize)| !own.contains(&&*trace.labels()[rows[*send].label as usize]);
@@ -202,7 +202,7 @@ fn every_snapshot_of_raft_is_a_consistent_cut() {
     assert!(in_flight.get() > 100, "{in_flight:?}");
 }
 
-/// A message that is held back for a sync counts as sent, so no marker may overtake it.
+/// A message that is held back until a disk sync completes counts as sent, so no marker may overtake it.
 #[test]
 fn slow_disks_do_not_tear_a_snapshot() {
     each_seed(200, |seed| {
@@ -241,7 +241,8 @@ fn a_run_resumes_from_a_snapshot() {
     });
 }
 
-/// After a lost message, a Lai-Yang snapshot never completes, and a Chandy-Lamport snapshot lacks the money.
+/// After a message is lost, a Lai-Yang snapshot never completes, and a Chandy-Lamport snapshot misses the
+/// money that the message carried.
 #[test]
 fn message_loss_breaks_both_algorithms() {
     let mut found = (0, 0);

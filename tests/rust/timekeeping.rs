@@ -62,7 +62,7 @@ fn stratum(world: &World<ntp::Node>, node: NodeId) -> u8 {
 fn the_error_is_half_the_asymmetry_and_reaches_half_the_delay() {
     each_seed(200, |seed| {
         let mut rng = Rng::stream(seed, Purpose::Nemesis, 0, 0);
-        // The server is the first node, so the client's request takes `back`.
+        // The server is the first node, so the client's request has the delay `back`.
         let (there, back) =
             (rng.below(100 * MS), if seed.is_multiple_of(4) { 0 } else { rng.below(100 * MS) });
         let mut world = world::<ntp::Node>(asymmetric_network(there, back), seed);
@@ -354,7 +354,7 @@ fn clocks_stay_synchronized_if_they_are_set_every_delta_by_two_rho() {
             .max()
             .unwrap()
     };
-    // The polling periods are measured on clocks that are themselves off by rho.
+    // The polling periods are measured on clocks that themselves drift by up to rho.
     assert!(furthest(period) <= DELTA + DELTA / 5_000, "{}", furthest(period));
     assert!(furthest(period * 11 / 10) > DELTA);
 }

@@ -61,7 +61,7 @@ fn the_bound_is_a_sawtooth_from_1_to_7_ms() {
     // Corbett et al. (2012), section 3: with polls every 30 s, a drift of 200 us/s and 1 ms to the masters,
     // the bound ranges from 1 to 7 ms and averages 4 ms.
     assert_eq!(sawtooth(0, MS), (MS, 7 * MS, 4 * MS));
-    // Possible drift during the round trip adds half of 0.4 us.
+    // Possible drift during the 2 ms round trip is 0.4 us, half of which adds to the bound.
     assert_eq!(sawtooth(MS, 0), (MS + 200, 7 * MS + 200, 4 * MS + 200));
 }
 

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 const MS: Time = 1_000_000;
 
-/// A test node that records its messages and timer ticks. Calls make it write, send, flood or spin. A message
-/// above 1,000 is sent back, decremented.
+/// A test node that records its messages and timer ticks. Client calls make it write, send, flood the network
+/// or loop forever. It returns any message whose value is above 1,000 to the sender, decremented by one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Probe {
     received: Vec<u32>,

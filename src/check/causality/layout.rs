@@ -40,7 +40,8 @@ pub struct Layout {
     node: Vec<u32>,
     /// The index of each event among the events of its node, from 1.
     local_index: Vec<u32>,
-    /// For each row, the index of the latest delivery at its node, up to and including that row.
+    /// For each row, the index in `deliveries` of the latest delivery at its node, up to and including that
+    /// row, or `NONE` if there is none.
     delivery: Vec<u32>,
     deliveries: Vec<Delivery>,
     /// The number of deliveries whose send is not in the trace.
@@ -202,8 +203,8 @@ impl Sends {
         found
     }
 
-    /// Returns the send of the message that `row` duplicates. That is the message in its `cause` column if
-    /// the same node sent it, and otherwise the preceding row.
+    /// Returns the send row of the message that `row` duplicates: the send of the ID in its `cause` column,
+    /// or else the preceding row. Either must be a send by the same node.
     fn original(&self, columns: &Columns, row: usize) -> Option<u32> {
         let own = |send: &u32| columns.node[*send as usize] == columns.node[row];
         let before = row.checked_sub(1).filter(|before| columns.kind[*before] == RowKind::Send as u8);

@@ -80,6 +80,7 @@ pub struct Causality {
 
 impl Causality {
     /// Computes the order of an execution with `nodes` nodes, in O(rows + deliveries x nodes) time.
+    /// `budget_bytes` bounds the cache of vector timestamps, which always holds at least one window.
     pub fn new(columns: &Columns, nodes: usize, budget_bytes: usize) -> Result<Self, Error> {
         let layout = Layout::new(columns, nodes)?;
         let vectors = Vectors::new(&layout, budget_bytes);

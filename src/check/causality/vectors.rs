@@ -1,4 +1,5 @@
-//! The vector timestamps of deliveries, computed on demand in windows and cached.
+//! The vector timestamps of deliveries, computed on demand and cached in windows (blocks of consecutive
+//! deliveries).
 use std::collections::VecDeque;
 
 use super::layout::{Delivery, Layout, NONE};

@@ -9,7 +9,7 @@
 use super::model::Model;
 use super::report::Failed;
 
-/// Minimum number of log entries between two index marks.
+/// Minimum number of log entries between two marks, the entries of the log's sparse index.
 const MARK_EVERY: u64 = 1_024;
 
 /// One step of a path: the index of an action, or of an initial state for the first step.
@@ -130,8 +130,8 @@ impl Ancestry {
     }
 }
 
-/// Replaces `actions` with the actions enabled in `state`, or with an ample subset of them if `reduced` is
-/// set. Returns `true` if the model reduced the list.
+/// Replaces `actions` with the actions enabled in `state`, or with an ample subset of them (partial-order
+/// reduction) if `reduced` is set. Returns `true` if the model reduced the list.
 pub(super) fn list_actions<M: Model>(
     model: &M,
     state: &M::State,

@@ -80,7 +80,7 @@ struct Breadth<'a, M: Model, K> {
     threads: usize,
     batch: Batch,
     visited: Visited<K>,
-    /// The states of the next depth. Tracked only with partial-order reduction.
+    /// The keys of the states found so far for the next depth. Tracked only with partial-order reduction.
     next_level_keys: Option<Visited<K>>,
     ancestry: Ancestry,
     current: Frontier<M::State>,
@@ -175,8 +175,8 @@ impl<'a, M: Model, K: Key> Breadth<'a, M, K> {
             chunks[0].evaluate(self.config, &self.verdict.open);
             return self.merge(&mut chunks[0]);
         }
-        // The successors in a batch are not counted against the memory limit, so keep them below a 16th of
-        // it, assuming eight candidate successors per state.
+        // The successors in a batch are not counted against the memory limit, so size the batch to use under
+        // 1/16 of that limit, assuming eight candidate successors per state.
         let room = self.config.options.limits.memory_bytes / 16 / 8 / self.memory.average_bytes();
         let max = self.threads * self.batch.chunks_per_thread;
         let waiting = self.current.0.len().min((room as usize / self.batch.block_len).max(self.threads));
@@ -237,8 +237,8 @@ impl<'a, M: Model, K: Key> Breadth<'a, M, K> {
         Ok(())
     }
 
-    /// Processes the chunk's findings, deadlock, failure and limits in order. Returns the point at which the
-    /// search stops, if it lies in this chunk.
+    /// Processes the chunk's decided properties, deadlock, model error and limits in search order. Returns
+    /// the point at which the search stops, if it lies in this chunk.
     fn find_stop(&mut self, chunk: &mut Chunk<M, K>) -> Result<Option<Cut>, Failed<M>> {
         let limit = self.memory.limit(self.config, chunk);
         for (position, event) in events(chunk, self.verdict.deadlock) {

@@ -87,7 +87,8 @@ struct Frame<M: Model> {
     has_successor: bool,
     /// `true` if this is the first expansion of the state.
     first: bool,
-    /// The state's number in the stored graph; `None` if the state is being expanded again.
+    /// The state's index in the stored graph; `None` if its transitions are not to be stored, as when it is
+    /// expanded a second time.
     number: Option<u32>,
     bytes: u64,
 }
@@ -339,8 +340,8 @@ impl<'a, M: Model, K: Key> Depth<'a, M, K> {
         Ok(())
     }
 
-    /// Replaces `actions` with the actions to try in `state`, reduced if the rule in the module header allows
-    /// it.
+    /// Replaces `actions` with the actions to try in `state`. Partial-order reduction applies only if one of
+    /// the remaining actions leads to an unvisited state (see the module documentation).
     fn actions_to_try(&self, state: &M::State, actions: &mut Vec<M::Action>) -> Result<(), M::Error> {
         let (model, options) = (self.config.model, &self.config.options);
         if !list_actions(model, state, options.reduction, actions)? {

@@ -17,15 +17,15 @@ const WINDOW: usize = 256;
 /// Number of slots in the cache of recent keys.
 const RECENT: usize = 4_096;
 
-/// A position in the expansion of a chunk: the index of a parent, and a step of its expansion. The step is 0
-/// before the first action, `ordinal + 1` at an action, and [`END`] after the last action.
+/// A position in the expansion of a chunk: the index of a parent state, and a step of its expansion. The step
+/// is 0 before the first action, `i + 1` at the action with index `i`, and [`END`] after the last action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Position {
     pub(super) parent: u32,
     pub(super) step: u32,
 }
 
-/// The step after a parent's last action.
+/// The sentinel `step` of a position after a parent's last action.
 pub(super) const END: u32 = u32::MAX;
 
 /// The parent and the action that generated a state.
@@ -65,7 +65,8 @@ pub(super) struct Known<'a, K> {
     pub(super) next_level_keys: Option<&'a Visited<K>>,
 }
 
-/// A run of consecutive frontier states, and those of their successors that may be new.
+/// A unit of work of the search: consecutive frontier states (the parents), and those of their successors
+/// that may be new.
 pub(super) struct Chunk<M: Model, K> {
     pub(super) parents: Vec<M::State>,
     /// For each parent: `true` if it had to be expanded fully although the model offered a reduction. Empty
@@ -75,7 +76,7 @@ pub(super) struct Chunk<M: Model, K> {
     pub(super) tally: Tally,
     /// Number of leading parents whose expansion is complete.
     pub(super) complete: usize,
-    /// The first parent without successors.
+    /// The index of the first parent without successors, if any.
     pub(super) terminal: Option<u32>,
     pub(super) failure: Option<(Position, M::Error)>,
     pub(super) links: Vec<Link<K>>,
@@ -231,15 +232,16 @@ impl<M: Model, K: Key> Chunk<M, K> {
         Ok(())
     }
 
-    /// Returns `true` if some state in the window will be expanded after all states of the current depth.
+    /// Returns `true` if some successor buffered in `window` belongs to the next depth, and so is expanded
+    /// after all states of the current depth.
     fn has_deeper_successor(&self, known: &Known<K>) -> bool {
         let next_level_keys =
             |key: K| known.next_level_keys.is_some_and(|next_level_keys| next_level_keys.contains(key));
         self.window.keys.iter().any(|key| next_level_keys(*key) || !known.visited.contains(*key))
     }
 
-    /// Adds the successors of a parent to the window. `all` bypasses the cache of recent keys, which is
-    /// necessary if the successors may have to be discarded again.
+    /// Appends the successors of a parent to the `window` buffer. `all` bypasses the cache of recent keys,
+    /// which is necessary if the successors may have to be discarded again.
     #[inline]
     fn generate(&mut self, parent: usize, config: &Config<M>, all: bool) -> Result<(), (u32, M::Error)> {
         let Self { parents, actions, tally, window, links, recent, .. } = self;
@@ -265,7 +267,7 @@ impl<M: Model, K: Key> Chunk<M, K> {
         Ok(())
     }
 
-    /// Empties the window, keeping the states that are not in the visited set.
+    /// Drains the `window` buffer, and keeps the successors that are not in the visited set.
     #[inline]
     fn look_up(&mut self, known: &Known<K>) {
         let Window { states, keys, origins } = &mut self.window;

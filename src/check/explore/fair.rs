@@ -20,8 +20,8 @@ pub(super) struct Edge {
     pub(super) class: Option<u64>,
 }
 
-/// The `ordinal` of a pseudo-edge for a fairness class that is only deferred (see `Model::put_off`), and so
-/// counts as enabled. Such an edge is a self-loop.
+/// The sentinel `ordinal` of a self-loop that stands for a deferred fairness class: one that has no enabled
+/// action but counts as enabled (see `Model::put_off`).
 pub(super) const DEFERRED: u32 = u32::MAX;
 
 /// The transitions between numbered states, as adjacency lists.

@@ -52,8 +52,8 @@ impl SearchResult {
     }
 }
 
-/// Returns the approximate probability that two of `states` hashes of `bits` bits collide: n^2 / 2^(bits +
-/// 1).
+/// Returns the approximate probability that two of `states` hashes of `bits` bits collide, by the birthday
+/// bound: `states^2 / 2^(bits+1)`.
 fn collision(states: u64, bits: u32) -> f64 {
     let pairs = states as f64 * states.saturating_sub(1) as f64 / 2.0;
     (pairs * 0.5f64.powi(bits as i32)).min(1.0)

@@ -10,7 +10,8 @@ use super::report::Stopped;
 use super::stored;
 use super::visited::{Key, TableSize};
 
-/// Upper bound on the bytes still logged for a state after the limit is found to be reached.
+/// Safety margin below the memory limit: an upper bound on the bytes that the predecessor log still grows by
+/// after the limit is detected.
 const SLACK_BYTES: u64 = 32;
 
 /// The point in a chunk at which the search stops. Results after `position`, and new states after the first

@@ -1,11 +1,11 @@
-//! An explicit-state model checker, which tries every order of events (notes 2.14).
+//! An explicit-state model checker, which tries every order of events (lecture notes, 2.14).
 //!
 //! The search works on a [`Model`]: a set of initial states, the actions enabled in each state, and the
-//! successor of each action. There are two kinds of models: an untimed world of any protocol ([`world`]), and
-//! a specification that implements the trait directly ([`specs`]). [`explore`] visits every reachable state,
-//! checks the [properties](Property) in each, and returns a [`Report`] with the coverage and a counterexample
-//! for each violation that it found. With breadth-first search, the counterexample of a safety property is a
-//! shortest one.
+//! successor of each action. There are two kinds of models: a simulated cluster of any protocol with time
+//! abstracted away ([`world`]), and a specification that implements the trait directly ([`specs`]).
+//! [`explore`] visits every reachable state, checks the [properties](Property) in each, and returns a
+//! [`Report`] with the coverage and a counterexample for each violation that it found. With breadth-first
+//! search, the counterexample of a safety property is a shortest one.
 
 mod ancestry;
 mod breadth;

@@ -34,8 +34,8 @@ pub trait Model: Sync {
     /// Fails if the model cannot compute the successor.
     fn next(&self, state: &Self::State, action: &Self::Action) -> Result<Option<Self::State>, Self::Error>;
 
-    /// Returns a hash of `state` that is the same on every machine. Each `lane` selects an independent hash
-    /// function.
+    /// Returns a hash of `state` that is the same on every machine. `lane` is a seed: each value selects an
+    /// independent hash function.
     fn fingerprint(&self, state: &Self::State, lane: u64) -> u64;
 
     /// Returns the fingerprint used for symmetry reduction. It is equal for states that differ only by a
@@ -99,7 +99,7 @@ pub trait Model: Sync {
 pub struct Property {
     /// The name shown in reports.
     pub name: String,
-    /// The states in which the property must hold.
+    /// The kind of the property: safety, reachability or liveness.
     pub claim: Claim,
 }
 

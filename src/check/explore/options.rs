@@ -18,7 +18,7 @@ pub struct Options {
     pub reduction: bool,
     /// Identifies states by a 128-bit hash instead of a 64-bit hash.
     pub wide: bool,
-    /// Reports a state without successors as a counterexample.
+    /// Reports a deadlock (a state without successors) as a counterexample.
     pub deadlock: bool,
     /// Continues after the first counterexample, until every property is decided.
     pub all_counterexamples: bool,

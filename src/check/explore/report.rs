@@ -80,10 +80,10 @@ pub struct Report<M: Model> {
 /// The outcome of checking a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The property holds, and every state was visited.
+    /// The search visited every state and found no violation of the property.
     Holds,
-    /// The property is violated. Contains the index of its counterexample, or `None` for a `sometimes`
-    /// property that no state satisfies.
+    /// The property is violated. Contains an index into `Report::counterexamples`, or `None` for a
+    /// `sometimes` property that no state satisfies.
     Fails(Option<usize>),
     /// A state satisfies the `sometimes` property.
     Seen,

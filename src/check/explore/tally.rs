@@ -54,8 +54,8 @@ impl Tally {
         self.kinds.fill((0, 0));
     }
 
-    /// Returns the counts of the action kinds that were taken, sorted by name. Their numbers are unsuitable
-    /// for sorting: a model may assign them on first use, in an order that depends on thread scheduling.
+    /// Returns the counts of the action kinds that were taken, sorted by name. Sorting by kind ID would not
+    /// be deterministic: a model may assign IDs on first use, in an order that depends on thread scheduling.
     pub(super) fn coverage<M: Model>(&self, model: &M) -> Vec<(String, u64, u64)> {
         let taken = self.kinds.iter().enumerate().filter(|(_, (taken, _))| *taken > 0);
         let mut coverage: Vec<_> =

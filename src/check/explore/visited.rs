@@ -15,17 +15,17 @@ use super::threads;
 const SHARD_BITS: u32 = 6;
 const SHARDS: usize = 1 << SHARD_BITS;
 const LINE: usize = 8;
-/// Mean number of keys per line at which a shard grows.
+/// The load at which a shard grows, as the mean number of keys per bucket (`Line`).
 const MAX_LOAD: usize = 7;
 
 /// The fingerprint that identifies a state: a non-zero hash of 64 or 128 bits.
 pub(super) trait Key: Copy + Eq + Debug + Send + Sync + 'static {
-    /// The marker of an empty slot.
+    /// The sentinel that marks an empty slot.
     const NONE: Self;
 
     fn of<M: Model>(model: &M, state: &M::State, symmetry: bool) -> Result<Self, M::Error>;
 
-    /// Returns the 64 bits that select the key's shard and line.
+    /// Returns the 64 bits that select the key's shard and bucket.
     fn spread(self) -> u64;
 }
 
@@ -80,7 +80,8 @@ impl<K: Key> Shard<K> {
         (share >> 64) as usize
     }
 
-    /// Prefetches the line of `key`. The result only keeps the load from being optimized away.
+    /// Prefetches the bucket of `key` into the CPU cache. The result only keeps the load from being optimized
+    /// away.
     #[inline]
     fn prefetch(&self, key: K) -> u64 {
         self.lines[self.home(key)].0[0].spread()
@@ -149,7 +150,7 @@ impl<K: Key> Shard<K> {
     }
 }
 
-/// Returns the number of lines that a full shard grows to.
+/// Returns the number of buckets that a full shard of `lines` buckets grows to.
 fn larger(lines: usize) -> usize {
     lines + lines / 3 + 1
 }
@@ -180,7 +181,7 @@ impl<K: Key> Visited<K> {
         self.shards[Self::shard(key)].insert(key)
     }
 
-    /// Prefetches the lines of `keys`, so that their cache misses overlap.
+    /// Prefetches the buckets of `keys`, so that their cache misses overlap.
     #[inline]
     pub(super) fn prefetch(&self, keys: &[K]) {
         black_box(keys.iter().fold(0, |all, key| all ^ self.shards[Self::shard(*key)].prefetch(*key)));
@@ -239,8 +240,8 @@ impl<'a, K: Key> ShardRange<'a, K> {
     }
 }
 
-/// The accounted size of a table. It depends only on the number of keys, so that a search which reaches its
-/// memory limit always stops at the same state.
+/// An estimate of the visited set's size, for the memory limit. It depends only on the number of keys, so
+/// that a search which reaches the limit always stops at the same state.
 #[derive(Clone)]
 pub(super) struct TableSize {
     lines: usize,

@@ -1,5 +1,6 @@
 //! Model checking of Go programs: tries every interleaving of the goroutines, and reports each possible
-//! output and termination, data race, deadlock and goroutine leak, with a shortest schedule for it.
+//! outcome (output and way of terminating), data race, deadlock and goroutine leak, with a shortest schedule
+//! for it.
 //!
 //! [`explore()`] visits all states with [`crate::explore`]. [`sample()`] tries random schedules if there are
 //! too many states. [`simplify()`] removes the preemptions that do not affect the outcome of a schedule.

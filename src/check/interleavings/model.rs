@@ -50,7 +50,7 @@ pub struct Explored {
 /// A runtime error that aborted the search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// The error.
+    /// The error that the Go runtime returned.
     pub error: Error,
     /// The schedule that leads to the error.
     pub steps: Vec<Step>,

@@ -10,7 +10,8 @@ use distlab_sim::SortedMap;
 use super::findings::Outcome;
 use super::model::outcome_of;
 
-/// Maps a goroutine and its number of steps so far to the step that is taken next instead of the default one.
+/// The deviations from the default schedule. The key is the goroutine that ran last and its number of steps
+/// so far; the value is the step to take at that point.
 type Deviations = SortedMap<(u32, u32), Step>;
 
 /// Maximum number of schedules that are tried in one simplification.

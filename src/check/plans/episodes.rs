@@ -56,10 +56,11 @@ fn repair_keys(fault: &Fault) -> Vec<String> {
     repairs.iter().map(repair_key).collect()
 }
 
-/// Returns the faults of a plan, each with the first repair after it that no other fault has taken.
+/// Pairs each fault of a plan with the first later repair that is not yet paired with another fault.
 ///
-/// If none is left, a fault shares the next repair that ends it: one `Heal` ends all cuts, and one `Recover` ends two
-/// crashes of a node. Clock jumps add up and a role may move to another node, so their repairs are not shared.
+/// If none is left, a fault shares the next repair that ends it: one `Heal` ends all cuts, and one `Recover`
+/// ends two crashes of a node. Two kinds of repairs are never shared: those of clock jumps, which add up, and
+/// those of faults aimed at a role, such as the leader, which may move to another node.
 pub fn episodes(plan: &[(Time, Fault)]) -> Vec<Episode> {
     let keys: Vec<String> = plan.iter().map(|(_, fault)| repair_key(fault)).collect();
     let mut all: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();

@@ -28,12 +28,12 @@ pub struct RecoveryCriteria {
     /// The status fields that must end up zero on all nodes that report them, such as a count of pending
     /// transactions.
     pub idle: Vec<String>,
-    /// The situations to count for coverage when a fault hits a node.
+    /// Extra coverage counters: each counts the faults that hit a node in that situation.
     pub amid: Vec<Situation>,
 }
 
-/// A situation in which a fault can hit a node, defined by one field of its status being greater than
-/// another.
+/// A condition on a node that a fault hits, for fault coverage: one field of its status is greater than
+/// another, or than zero.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[serde(rename = "Amid")]
@@ -192,7 +192,8 @@ impl FaultRun {
         self.broken.as_ref()
     }
 
-    /// Returns the coverage so far: the number of faults that hit each situation.
+    /// Returns the fault coverage so far: the number of faults for each description, such as "leader
+    /// crashed".
     pub fn seen(&self) -> &SortedMap<String, u64> {
         &self.seen
     }
@@ -245,7 +246,7 @@ impl FaultRun {
         let Some(state) = node.state() else { return count(format!("node {verb} that was down")) };
         let facts = state.status(node.disk());
         let fact = |name: &str| facts.iter().find(|it| it.0 == name).map(|it| &it.1);
-        // A node written in Python names its class, because `label` would fail if its attributes are not data.
+        // For a Python node, use its class name: `label` would fail on attributes that cannot be serialized.
         let role = match (fact("role"), fact("__class__")) {
             (Some(Value::Text(role)), _) | (_, Some(Value::Text(role))) => role.replace('_', " "),
             _ => label(state).replace('_', " "),

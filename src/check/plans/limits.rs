@@ -9,7 +9,7 @@ use distlab_sim::{Fault, LieKind, NodeId, Time};
 
 use crate::plans::episodes::{episodes, repair_key};
 
-/// The limits that every candidate of a shrink must respect.
+/// The limits, taken from the original plan, that every candidate plan must respect during shrinking.
 pub(crate) struct Limits {
     /// Time of the first entry.
     pub earliest: Time,
@@ -19,7 +19,8 @@ pub(crate) struct Limits {
     peaks: Peaks,
 }
 
-/// The kinds of faults that weakening can turn into each other. A protocol may tolerate one and not another.
+/// The kinds of faults that shrinking can turn into each other by weakening them. A protocol may tolerate one
+/// kind and not another, so a candidate may use only those of the original plan.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
     Crash {
@@ -33,16 +34,18 @@ enum Kind {
     Cut,
 }
 
-/// A quantity whose highest value at any instant is limited.
+/// A count of simultaneous faults. Its peak in a candidate plan must not exceed its peak in the original.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Gauge {
     /// Nodes that are crashed, wiped or paused.
     DownNodes,
-    /// Unrepaired crashes, wipes and pauses. Two of these on one role may hit two nodes.
+    /// Unrepaired crashes, wipes and pauses. Unlike `DownNodes`, this counts two faults aimed at the same
+    /// role (such as the leader) twice, because they may hit two nodes.
     Outages,
     /// Nodes that send false messages.
     ByzantineNodes,
-    /// Unrepaired faults that have the same repair, by its key: two partitions, or two jumps of one clock.
+    /// Unrepaired faults whose repair has this `repair_key`, such as two partitions or two jumps of one
+    /// clock.
     Overlapping(String),
 }
 
@@ -83,7 +86,7 @@ fn kind(fault: &Fault) -> Option<Kind> {
     }
 }
 
-/// Returns the role that a fault is aimed at, if any, and the fault itself.
+/// Returns the role that a fault is aimed at (such as the leader), if any, and the underlying fault.
 fn aimed(fault: &Fault) -> (Option<&str>, &Fault) {
     match fault {
         Fault::Whoever { role, fault, .. } => (Some(role), fault),

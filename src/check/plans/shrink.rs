@@ -80,17 +80,18 @@ pub fn shrink<E>(
     Ok(Some(Shrunk { plan: plan(&kept), runs: search.runs }))
 }
 
-/// Number of random halves that are tried before faults are removed one at a time.
+/// Number of random half-sized subsets that are tried in each round of halving.
 const HALVES: usize = 10;
 
-/// Number of random shifts of the other episodes that are tried before an episode counts as necessary.
+/// Number of times that the other episodes are randomly shifted in time before an episode counts as
+/// necessary.
 const SHIFTS: usize = 20;
 
-/// Number of attempts to shift episodes within the limits, each with a quarter of the range of the previous
-/// one.
+/// Number of attempts to find random time shifts that stay within the plan's limits. Each attempt uses a
+/// quarter of the previous range.
 const DRAWS: u32 = 6;
 
-/// The round durations that faults are shortened to, in nanoseconds.
+/// The durations (1 ms, 2 ms, 5 ms, ... 10 s) to which faults can be shortened, in nanoseconds.
 const ROUND: [Time; 13] = {
     let ms = 1_000_000;
     [

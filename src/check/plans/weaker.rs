@@ -3,8 +3,8 @@ use distlab_sim::{Fault, NodeId, Probability, Time, Weather};
 
 use crate::plans::episodes::Episode;
 
-/// Returns slightly weaker variants of `episode`, weakest first. The list is empty if any weaker fault would
-/// have no effect.
+/// Returns slightly weaker variants of `episode`, in the order in which to try them. The list is empty if the
+/// fault cannot be weakened further.
 pub fn weaker(episode: &Episode) -> Vec<Episode> {
     let faults = weaker_faults(&episode.fault);
     let with = |fault: Fault| {
@@ -12,7 +12,8 @@ pub fn weaker(episode: &Episode) -> Vec<Episode> {
             (Fault::ClockJump { node, by }, Fault::ClockJump { .. }) => {
                 (at, Fault::ClockJump { node: *node, by: -by })
             }
-            // The repair of a role's fault is recognized only if its rate is the fault's.
+            // For a Byzantine fault aimed at a role, the repair matches only if it has the same rate, so
+            // rebuild it.
             (Fault::Lie { .. }, repair) => (at, fault.repair().unwrap_or(repair)),
             (_, repair) => (at, repair),
         });

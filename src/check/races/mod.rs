@@ -1,9 +1,9 @@
 //! Finds data races in the access logs of machines that share memory (Perkovic and Keleher 1996).
 //!
-//! The log of a machine is divided into epochs. An epoch ends when the machine releases a lock or arrives at a barrier.
-//! The vector clock of a machine counts the epochs of each machine that happened before its next event. Memory is
-//! divided into segments that are never accessed in part. Each segment records the last epoch in which each machine
-//! read it and wrote it.
+//! The log of a machine is divided into epochs. An epoch ends when the machine releases a lock or arrives at
+//! a barrier. The vector clock of a machine counts the epochs of each machine that happened before its next
+//! event. Memory is split into segments at the boundaries of all accesses and variables, so an access always
+//! covers whole segments. Each segment records the last epoch in which each machine read it and wrote it.
 //!
 //! The race detector of the Go runtime keeps only the last write of each word. That is enough to find a race, but not
 //! every pair of machines that has one.
@@ -21,9 +21,9 @@ mod tests;
 /// The kind of a memory access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Access {
-    /// A load.
+    /// A read of shared memory.
     Read,
-    /// A store.
+    /// A write to shared memory.
     Write,
 }
 
@@ -32,11 +32,11 @@ pub enum Access {
 pub enum Event {
     /// The machine read or wrote a range of memory.
     Access {
-        /// Read or write.
+        /// Whether the range was read or written.
         kind: Access,
         /// The address of the first byte.
         address: u64,
-        /// The length of the range.
+        /// The length of the range in bytes.
         bytes: u32,
     },
     /// The machine released a lock, which ends its epoch.
@@ -45,7 +45,8 @@ pub enum Event {
     Acquire {
         /// The index of the machine that released the lock last.
         machine: usize,
-        /// The epoch that this release ended, from 0, including [`Log::earlier_epochs`].
+        /// The number of the epoch that this release ended on that machine, counted from 0 and including
+        /// [`Log::earlier_epochs`].
         epoch: u64,
     },
     /// The machine arrived at a barrier of all machines, which ends its epoch.
@@ -68,7 +69,7 @@ pub struct Log {
 /// Two accesses to one variable, at least one of them a write, that no lock or barrier orders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Race {
-    /// The index of the variable.
+    /// The index of the variable in the `variables` argument of `find`.
     pub variable: usize,
     /// The index of each machine and the kind of its access, with the lower index first.
     pub accesses: [(usize, Access); 2],
@@ -80,12 +81,12 @@ pub enum Error {
     /// An [`Event::Acquire`] names a machine that has no log.
     #[error("a lock is acquired from machine {machine}, but there are {machines} machines")]
     UnknownMachine {
-        /// The index in the event.
+        /// The machine index that the event names.
         machine: usize,
         /// The number of logs.
         machines: usize,
     },
-    /// A race lies below the first variable.
+    /// A race was found at an address below that of the first variable.
     #[error("address {address} has a race, but belongs to no variable")]
     UnknownAddress {
         /// The first address of the segment.
@@ -108,7 +109,9 @@ impl From<Exhausted> for Error {
 /// Returns every pair of machines that races for a variable, in ascending order.
 ///
 /// `variables` has the first address of each variable in ascending order; a variable ends where the next one begins.
-/// Events after an acquire or a departure whose cause is in no log are not checked.
+/// `variables` has the first address of each variable in ascending order; a variable ends where the next one
+/// begins. If an acquire or a barrier departure has no matching release or arrivals in the logs, that
+/// machine's later events are not checked.
 ///
 /// An access costs O(log n) plus one step for each of its segments and each machine that has used the segment. A lock
 /// or barrier event costs O(machines).
@@ -131,7 +134,7 @@ pub fn find(logs: &[Log], variables: &[u64], budget: &Budget<'_>) -> Result<Vec<
     Ok(detector.races.into_iter().collect())
 }
 
-/// For each machine, the number of its epochs that happened before.
+/// A vector clock: for each machine, the number of its epochs that happened before the current event.
 type Clock = Vec<u64>;
 
 fn join(clock: &mut Clock, other: &Clock) {
@@ -142,7 +145,7 @@ struct Machine {
     clock: Clock,
     /// The current epoch, from 0.
     epoch: u64,
-    /// The number of barriers at which it has arrived.
+    /// The number of barriers at which the machine has arrived.
     barriers: u64,
 }
 
@@ -306,7 +309,8 @@ impl<'a> Detector<'a> {
     }
 }
 
-/// Counts the machines that had not arrived at the barrier of this number, from 1, when their logs began.
+/// Returns the number of machines that had not yet arrived at barrier number `barrier` (counted from 1) when
+/// their logs began.
 fn missing_at(logs: &[Log], barrier: u64) -> usize {
     logs.iter().filter(|log| u64::from(log.earlier_barriers) < barrier).count()
 }

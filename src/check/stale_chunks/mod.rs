@@ -18,7 +18,7 @@ use crate::consistency::transactions::{Exhausted, Meter};
 #[cfg(test)]
 mod tests;
 
-/// A chunk got a new version number.
+/// A record that a chunk's version number changed.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Version {
     /// The handle of the chunk.
@@ -29,7 +29,7 @@ pub struct Version {
     pub time: f64,
 }
 
-/// A copy replaced a shared chunk in a file.
+/// A copy-on-write event: a file's reference to a shared chunk was replaced by a private copy.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Replacement {
     /// The handle of the copy.
@@ -47,33 +47,35 @@ pub struct Move {
     pub path: String,
     /// The new path; `None` for a deletion.
     pub to: Option<String>,
-    /// The time of the response.
+    /// The time at which the operation's response arrived, in seconds.
     pub completed: f64,
 }
 
-/// A successful read.
+/// A read of a file that completed successfully.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Read {
     /// The path of the file.
     pub path: String,
-    /// The time of the request.
+    /// The time at which the read was invoked, in seconds.
     pub invoked: f64,
-    /// The handle and the version number of each chunk that it got.
+    /// The handle and the version number of each chunk from which the read returned data.
     pub chunks: Vec<(u64, u64)>,
 }
 
-/// A file at the end of the run, which may be in the trash.
+/// The final state of a file at the end of the run. It may be a deleted file that is not yet
+/// garbage-collected.
 #[derive(Clone, Debug, PartialEq)]
 pub struct File {
     /// The last path of the file.
     pub path: String,
-    /// The time of its deletion; infinite if it exists.
+    /// The time of the file's deletion, in seconds; infinity if it was not deleted.
     pub deleted: f64,
     /// The handles of its chunks.
     pub chunks: Vec<u64>,
 }
 
-/// The relevant events of a run.
+/// The input of the check: the version changes, chunk copies, renames, deletions and reads of a simulation
+/// run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Run {
     /// All changes of version numbers.
@@ -86,13 +88,14 @@ pub struct Run {
     pub reads: Vec<Read>,
 }
 
-/// A check that waits for the chunk lists of files.
+/// A check for stale reads between its two phases. `finish` completes it with the chunk lists of the files.
 #[derive(Debug)]
 pub struct Check<'a> {
     run: &'a Run,
     /// The indices of the reads that got an old version.
     stale: Vec<usize>,
-    /// The other reads, by the last path of their file: the index, and whether the file had been moved before the read.
+    /// The reads that are still undecided, grouped by the final path of their file. Each is its index, and
+    /// whether its path had been renamed or deleted before it was invoked.
     pending: BTreeMap<String, Vec<(usize, bool)>>,
 }
 
@@ -124,8 +127,8 @@ impl<'a> Check<'a> {
 
     /// Returns the indices of all stale reads, in ascending order.
     ///
-    /// A read does not count as stale if its file existed when it was invoked, but is not among `files`: the trash has
-    /// been emptied, and the chunks of the file are unknown.
+    /// A read does not count as stale if its file existed when it was invoked, but is not among `files`: the
+    /// file was garbage-collected since, and its chunks are unknown.
     pub fn finish(mut self, files: &[File], budget: &Budget<'_>) -> Result<Vec<usize>, Exhausted> {
         let mut meter = Meter::new(budget);
         let replacements: FxHashMap<_, _> = self.run.replacements.iter().map(|it| (it.copy, it)).collect();
@@ -152,7 +155,8 @@ impl<'a> Check<'a> {
     }
 }
 
-/// Returns, for each chunk that was ever part of these files, the time at which it last ceased to be.
+/// Returns, for each chunk that was ever part of these files, the latest time at which it was; infinity if it
+/// still is.
 fn used_until(
     files: &[&File],
     replacements: &FxHashMap<u64, &Replacement>,
@@ -218,7 +222,8 @@ impl<'a> Moves<'a> {
         lists.map(|indices| &indices[indices.partition_point(|index| *index < first)..]).collect()
     }
 
-    /// Returns the last path of the file of a read, and whether a move of it had completed when the read was invoked.
+    /// Returns the final path of the file that `read` accessed, and whether its path had already been renamed
+    /// or deleted when the read was invoked.
     fn follow(&self, read: &Read, meter: &mut Meter<'_>) -> Result<(String, bool), Exhausted> {
         let (mut path, mut was_moved) = (read.path.clone(), false);
         let mut lists = self.affecting(&path, 0);

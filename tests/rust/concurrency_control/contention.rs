@@ -20,8 +20,8 @@ fn load(control: Control, mix: Mix, keys: Keys, limit: u64, seed: u64) -> (Clust
     (cluster, committed, aborted)
 }
 
-/// Each seed uses a different control. `fault_injection.rs` tests that each is strictly serializable under
-/// faults.
+/// Each seed uses a different concurrency control scheme. `fault_injection.rs` tests that each is strictly
+/// serializable under faults.
 #[test]
 fn transfers_preserve_the_total_balance() {
     let mix = Mix { transfer: 0.8, read: 0.2, ..Mix::default() };

@@ -130,7 +130,7 @@ fn random_fault(cluster: &Cluster, rng: &mut Rng) -> Fault {
     }
 }
 
-/// Checks that a control keeps its guarantees under network faults and crashes.
+/// Checks that a concurrency control scheme keeps its guarantees under network faults and crashes.
 fn check(control: Control, seeds: u64) {
     each_seed(seeds, |seed| {
         let scenario =

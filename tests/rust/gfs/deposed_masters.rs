@@ -1,4 +1,4 @@
-//! Masters that have been replaced, possibly without noticing it.
+//! Tests of masters that have been replaced in a failover, possibly without noticing it.
 use super::*;
 
 /// Returns a configuration for each kind of failover: promotion and Raft.
@@ -40,8 +40,8 @@ fn a_new_master_does_not_count_replicas_that_the_old_one_deleted() {
     }
 }
 
-/// Partitions the master away with a primary and a client, and promotes a shadow. Returns `true` if that
-/// leads to two primaries.
+/// Isolates the master, a chunk's primary and a client from the other nodes, and promotes a shadow master.
+/// Returns `true` if the chunk then has two primaries.
 fn has_two_primaries(mutant: Option<Mutant>) -> bool {
     (0..8).any(|wait| {
         let mut cluster = Cluster::new(calm(0), Config { mutant, ..config(1) }, 5, 2);

@@ -47,7 +47,7 @@ pub fn calm(seed: u64) -> sim::Config {
     sim::Config { seed, network, ..sim::Config::default() }
 }
 
-/// A master with its shadows, chunkservers, and clients.
+/// A test cluster: a master with its shadow masters, chunkservers, and clients.
 #[derive(Clone)]
 pub struct Cluster {
     pub world: World<Node>,

@@ -194,7 +194,7 @@ pub fn start_job(
     (cluster, op)
 }
 
-/// Counts the attempts of a kind that have one of these outcomes.
+/// Counts the attempts of map or reduce tasks (`kind`) that ended with one of the statuses in `how`.
 pub fn ended(summary: &Summary, kind: Kind, how: &[AttemptStatus]) -> usize {
     summary.attempts.iter().filter(|it| it.kind == kind && how.contains(&it.how)).count()
 }

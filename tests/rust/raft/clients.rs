@@ -131,8 +131,8 @@ fn a_restarted_client_reuses_no_sequence_number() {
     assert_eq!(final_list(&cluster), [1.into(), 2.into()]);
 }
 
-/// The same holds if the client's disk is wiped. Otherwise it would get the cached results of its earlier
-/// incarnation.
+/// A client whose disk was wiped does not reuse a sequence number either. Otherwise it would get the cached
+/// results of its earlier incarnation.
 #[test]
 fn a_wiped_client_reuses_no_sequence_number() {
     for register in [false, true] {
@@ -176,7 +176,8 @@ fn a_command_retried_before_its_commit_is_appended_once() {
     });
 }
 
-/// Operations that exceed the client's lanes are queued, and all of them are executed.
+/// Operations beyond the client's limit of concurrent requests (its lanes) are queued, and all of them are
+/// executed.
 #[test]
 fn a_client_queues_operations_beyond_its_lanes() {
     let mut cluster = Cluster::new(3, 13);
@@ -301,8 +302,8 @@ fn forged_messages_are_harmless() {
     cluster.converges();
 }
 
-/// A client has many commands in flight. Each is executed once, and they complete in any order.
-/// Servers cache only the last result of each lane.
+/// A client has many commands in flight. Each is executed once, and they complete in any order. Servers cache
+/// only the last result of each lane (one of the client's slots for concurrent requests).
 #[test]
 fn concurrent_commands_are_each_executed_once() {
     each_seed(20, |seed| {
@@ -326,7 +327,7 @@ fn concurrent_commands_are_each_executed_once() {
     });
 }
 
-/// 6.5840 OnePartition: requests in the minority wait while the majority makes progress, and
+/// MIT 6.5840 lab test `OnePartition`: requests in the minority wait while the majority makes progress, and
 /// complete when the partition heals.
 #[test]
 fn operations_in_a_minority_wait_until_the_network_heals() {

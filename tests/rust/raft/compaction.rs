@@ -32,7 +32,7 @@ fn snapshot(cluster: &Cluster, id: NodeId) -> &Snapshot {
     cluster.disk(id).snapshot.as_deref().expect("the server has a snapshot")
 }
 
-/// The notes' figure 2.15: five of six entries are committed.
+/// Figure 2.15 of the lecture notes: a snapshot is taken when five of six entries are committed.
 #[test]
 fn a_snapshot_is_the_state_at_its_last_entry() {
     let mut world = World::new(sim::Config { manual: true, ..sim::Config::default() });
@@ -274,8 +274,8 @@ fn a_log_that_is_compacted_stays_small() {
     }
 }
 
-/// Thesis, section 5.1.2: if the log may grow to four times the last snapshot, snapshots are a
-/// fifth of all bytes written.
+/// Ongaro's thesis, section 5.1.2: if the log may grow to four times the last snapshot, snapshots are a fifth
+/// of all bytes written.
 #[test]
 fn with_a_factor_of_four_a_fifth_of_all_writing_is_snapshots() {
     let mut it = cluster(1, 1, Compaction { factor_percent: Some(400), ..Compaction::default() });
@@ -335,9 +335,9 @@ fn a_fault_free_transfer_sends_every_byte_once() {
     assert!((2 * chunks..2 * chunks + 40).contains(&sent), "{sent} messages for {chunks} chunks");
 }
 
-/// Thesis, section 5.1.2: with a factor of 4, snapshots are a fifth of all bytes written. The
-/// disk holds at most six times the size of a snapshot: the old one, a log of four times that size, and the
-/// new one.
+/// Ongaro's thesis, section 5.1.2: with an expansion factor of 4, snapshots are a fifth of all bytes written.
+/// The disk holds at most six times the size of a snapshot: the old one, a log of four times that size, and
+/// the new one.
 #[test]
 fn a_factor_bounds_the_cost_of_snapshots() {
     let factor = Compaction { factor_percent: Some(400), ..Compaction::default() };

@@ -84,8 +84,8 @@ fn a_majority_always_finds_a_leader() {
     });
 }
 
-/// The "150-150" case of the paper's figure 16: with equal timeouts and equal delays, votes
-/// always split. Any randomization elects a leader.
+/// The "150-150 ms" case of figure 16 in the Raft paper: with equal timeouts and equal delays, votes always
+/// split. Any randomization elects a leader.
 #[test]
 fn equal_timeouts_never_elect_and_any_spread_does() {
     for (spread, elects) in [(0, false), (5, true)] {

@@ -172,8 +172,8 @@ fn all(world: &mut World<Node>, node: u32, what: &str, lost: bool) {
     }
 }
 
-/// Sets up the first half of the paper's figure 8 with three servers. The leaders of terms 1 and 2 have each
-/// appended an entry and have not replicated it.
+/// Sets up the first half of figure 8 of the Raft paper with three servers. The leaders of terms 1 and 2 have
+/// each appended an entry and have not replicated it.
 fn figure_8(mutant: Option<Mutant>) -> World<Node> {
     let mut world = servers(3, DiskModel::default(), |it| {
         (it.noop, it.mutant) = (false, mutant);

@@ -17,7 +17,8 @@ pub struct FaultRun {
     pub fsync: bool,
     pub noop: bool,
     pub max_entries: u32,
-    /// Whether the servers enable random extensions, and leadership transfers are requested.
+    /// Whether the servers enable a random subset of the Raft extensions, such as pre-vote and check-quorum,
+    /// and the run requests leadership transfers.
     pub extras: bool,
     /// Whether logs are compacted frequently, with a different policy on each server and small chunks.
     pub compaction: bool,
@@ -149,7 +150,7 @@ impl FaultRun {
     }
 }
 
-/// Returns `true` if the server's log is not missing a corrupted entry.
+/// Returns `true` if the server has not lost its last log entry to disk corruption.
 fn is_intact(cluster: &Cluster, id: NodeId) -> bool {
     let disk = cluster.disk(id);
     disk.last() == (disk.log.last_term(), disk.log.last_index())

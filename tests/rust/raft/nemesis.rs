@@ -1,4 +1,4 @@
-//! Raft under a workload and a nemesis that stays within Raft's fault model.
+//! Raft under a workload and a nemesis (random fault injector) that stays within Raft's fault model.
 use distlab::protocols::raft::ReadMode;
 use distlab::sim::workload::{Arrivals, Keys, Workload, Ycsb};
 use distlab::sim::{
@@ -13,7 +13,7 @@ fn p(p: f64) -> Probability {
     p.try_into().unwrap()
 }
 
-/// Returns all hazards that preserve durable state. Each occurs about every two seconds.
+/// Returns the nemesis's fault types that do not destroy durable state. Each occurs about every two seconds.
 fn hazards() -> Vec<Hazard> {
     let hazard = |strike, scope| Hazard {
         strike,

@@ -27,7 +27,8 @@ fn a_commit_waits_for_the_fastest_majority() {
     assert_eq!(final_list(&cluster), [1.into()]);
 }
 
-/// 6.5840 Persist1 to 3: the list stays in order through any sequence of crashes.
+/// MIT 6.5840 lab tests `Persist1` to `Persist3`: the replicated list stays in order through any sequence of
+/// crashes.
 #[test]
 fn agreement_goes_on_through_restarts() {
     each_seed(20, |seed| {
@@ -47,7 +48,7 @@ fn agreement_goes_on_through_restarts() {
     });
 }
 
-/// Counterexample: the same fault runs break servers that skip fsync.
+/// A negative control: the fault runs find violations if servers skip fsync.
 #[test]
 fn fault_runs_break_servers_that_skip_fsync() {
     let fault_run = FaultRun { fsync: false, servers: 3, ..FaultRun::default() };
@@ -86,7 +87,8 @@ fn a_corrupted_entry_still_counts_in_elections() {
     });
 }
 
-/// The same, step by step: n0 and n1 have x, n1 loses it, and n0 is down. n2 lacks x and is not elected.
+/// A corrupted last entry, step by step: n0 and n1 have the committed entry x, n1 loses it, and n0 is down.
+/// n2 lacks x and is not elected.
 #[test]
 fn one_corrupted_disk_does_not_lose_a_committed_entry() {
     let mut it = Cluster::new(3, 1);

@@ -9,7 +9,7 @@ fn count(cluster: &Cluster, kind: RowKind, label: &str) -> usize {
     trace.rows().filter(|row: &&Row| row.kind == kind && trace.labels()[row.label as usize] == label).count()
 }
 
-/// 6.5840 Backup3B: the long divergent logs of partitioned leaders are repaired after few
+/// MIT 6.5840 lab test `Backup3B`: the long divergent logs of partitioned leaders are repaired after few
 /// rejections.
 #[test]
 fn long_divergent_logs_are_repaired_in_a_few_steps() {
@@ -103,7 +103,7 @@ fn every_command_is_sent_once_per_follower() {
     assert!((100_000..=3 * 50_000 + 50_000).contains(&bytes), "{bytes}");
 }
 
-/// Counts the messages for ten entries, and for one idle second.
+/// Counts the messages needed to commit ten entries, and those sent during one idle second.
 #[test]
 fn message_counts_are_low() {
     let world = sim::Config { seed: 8, trace: TraceLevel::Full, ..sim::Config::default() };

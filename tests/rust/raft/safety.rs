@@ -4,9 +4,8 @@ use super::*;
 use distlab::protocols::raft::{Mutant, ReadMode};
 use distlab::sim::{Distribution, Network, Weather};
 
-/// Crashes, torn writes, pauses, partitions, message loss, duplication and delay,
-/// clocks at half to double speed, and slow disks. All invariants are checked after every event, and the
-/// cluster must recover.
+/// Runs with crashes, torn writes, pauses, partitions, message loss, duplication and delay, clocks at half to
+/// double speed, and slow disks. All invariants are checked after every event, and the cluster must recover.
 #[test]
 fn fault_runs_are_safe_and_recover() {
     each_seed(100, |seed| {
@@ -16,7 +15,7 @@ fn fault_runs_are_safe_and_recover() {
     });
 }
 
-/// The same with every combination of pre-vote, check-quorum and leader stickiness, and with calls of
+/// Fault runs with every combination of pre-vote, check-quorum and leader stickiness, and with calls of
 /// `Transfer` and `ForgetLeader`.
 #[test]
 fn fault_runs_with_all_extensions_are_safe_and_recover() {
@@ -28,8 +27,8 @@ fn fault_runs_with_all_extensions_are_safe_and_recover() {
     });
 }
 
-/// Modelled on the figure 8 tests of MIT 6.5840. Commands are proposed at all servers. Leaders
-/// crash or are isolated soon afterwards, and return when too few servers are left.
+/// A scenario modeled on the MIT 6.5840 lab tests for figure 8 of the Raft paper. Commands are proposed at
+/// all servers. Leaders crash or are isolated soon afterwards, and return when too few servers are left.
 #[derive(Clone, Copy)]
 pub struct Figure8 {
     pub rounds: u32,
@@ -190,8 +189,8 @@ fn the_state_survives_a_crash_of_all_servers() {
     });
 }
 
-/// Theorem 3.3: availability falls as the broadcast time approaches the election timeout, but a
-/// term never has two leaders.
+/// Theorem 3.3 of the lecture notes: availability falls as the broadcast time approaches the election
+/// timeout, but a term never has two leaders.
 #[test]
 fn availability_falls_as_broadcast_time_nears_election_timeout() {
     let availability = |round_trip: Time| {

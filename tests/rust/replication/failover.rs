@@ -2,8 +2,8 @@
 //! delays later.
 use super::*;
 
-/// The crashed server and crash time, the response time and responding server, and the serving members
-/// afterwards.
+/// A test case: the server that crashes, the crash time, the expected response time (both in ms), the server
+/// that responds, and the servers that serve afterwards.
 type Row = (u32, f64, f64, u32, &'static [u32]);
 
 fn check(scheme: Scheme, rows: &[Row]) {
@@ -67,7 +67,8 @@ fn a_write_survives_the_loss_of_an_active_replica() {
     }
 }
 
-/// Rule 4 of the notes' failover, from the removed server's side: it asks to join, and catches up.
+/// Rule 4 of the failover procedure in the lecture notes: a removed server asks to rejoin after its recovery,
+/// and catches up.
 #[test]
 fn a_recovered_server_rejoins_and_catches_up() {
     for scheme in [Scheme::PrimaryBackup, Scheme::Chain, Scheme::Active] {

@@ -16,9 +16,10 @@ pub struct FaultRun {
     pub readers: Readers,
     pub replicate: Replicate,
     pub acks: Acks,
-    /// Whether the failure detector is perfect (`Told`) or based on timeouts.
+    /// `true` for a perfect failure detector (`Told`), `false` for one based on timeouts.
     pub told: bool,
-    /// Whether live servers are suspected. Reads then need a lease or a confirmation.
+    /// Whether the run injects false suspicions of live servers. Reads are then safe only with a lease or a
+    /// confirmation that the server is still current.
     pub suspicions: bool,
     pub mutant: Option<Mutant>,
     pub service_mutant: Option<configuration::Mutant>,

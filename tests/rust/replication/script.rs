@@ -26,7 +26,7 @@ fn golden_scripts_match_their_expected_output() {
     golden::check("replication", Runner::default, |stage, line| stage.run(&Words::of(line)));
 }
 
-/// The simulated time at which a script's clock starts. All nodes have started by then.
+/// The simulated time that a script calls time 0. All nodes have started by then.
 const BEGIN: Time = 10 * MS;
 
 /// The state of a running script.
@@ -261,7 +261,7 @@ impl Runner {
     }
 }
 
-/// Converts a simulated time to a script's milliseconds.
+/// Converts a simulated time to milliseconds since the script's time 0.
 fn ms(at: Time) -> f64 {
     (at - BEGIN) as f64 / MS as f64
 }

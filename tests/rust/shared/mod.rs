@@ -12,8 +12,8 @@ pub fn each_seed(default: u64, test: impl Fn(u64)) {
     some_seeds(default..=u64::MAX, test);
 }
 
-/// Like [`each_seed`], for slow tests. The start of `count` is the default number of seeds, and its end caps
-/// `DISTLAB_SEEDS`.
+/// Like [`each_seed`], for slow tests: runs `count.start()` seeds by default, and at most `count.end()`
+/// whatever `DISTLAB_SEEDS` says.
 pub fn some_seeds(count: std::ops::RangeInclusive<u64>, test: impl Fn(u64)) {
     struct Running(u64);
     impl Drop for Running {
@@ -35,7 +35,7 @@ pub fn some_seeds(count: std::ops::RangeInclusive<u64>, test: impl Fn(u64)) {
     }
 }
 
-/// Returns the random stream for a test's own decisions.
+/// Returns a random number generator for the test's own decisions, independent of the simulation's.
 pub fn test_rng(seed: u64) -> Rng {
     Rng::stream(seed, Purpose::Nemesis, u32::MAX, 0)
 }

@@ -15,7 +15,7 @@ use distlab::sim::{Error, Fault, NodeId, PendingKind, Protocol, RowKind, World, 
 
 use super::golden::Words;
 
-/// Formats a protocol's messages and notes for the output of scripts.
+/// Formats a protocol's messages and trace annotations (notes) for the output of scripts.
 pub trait ScriptFormat: Protocol {
     fn message(msg: &Self::Msg) -> String;
     fn note(label: &str, number: u64) -> String {
@@ -23,7 +23,8 @@ pub trait ScriptFormat: Protocol {
     }
 }
 
-/// The world of a script, once it has been created, and the output of the current command.
+/// The state of a golden script: its simulation, once a command has created it, and the output of the current
+/// command.
 pub struct ScriptRunner<P: ScriptFormat> {
     world: Option<World<P>>,
     pub output: String,
@@ -161,7 +162,7 @@ impl<P: ScriptFormat> ScriptRunner<P> {
         panic!("the cluster did not stabilize within 1,000 messages");
     }
 
-    /// Appends the notes that nodes have recorded since the last call to the output.
+    /// Appends to the output the trace annotations (notes) that nodes have recorded since the last call.
     pub fn show_notes(&mut self) {
         let Some(world) = &mut self.world else { return };
         let labels = world.trace().labels();

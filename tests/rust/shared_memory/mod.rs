@@ -38,7 +38,7 @@ pub fn calm(seed: u64) -> sim::Config {
     sim::Config { seed, network, ..sim::Config::default() }
 }
 
-/// Machines that share a memory.
+/// A test cluster of machines with a distributed shared memory.
 #[derive(Clone)]
 pub struct Dsm {
     pub world: World<Node>,

@@ -38,8 +38,8 @@ impl RandomRun {
         Self { dsm, machine_states, variables, locks, values: BTreeMap::new(), done: 0, meeting: false }
     }
 
-    /// Chooses a machine's next operation. Locks are acquired in ascending order, and only protected
-    /// variables are accessed.
+    /// Chooses a machine's next operation. Locks are acquired in ascending order, and a variable is accessed
+    /// only while its lock is held.
     fn next(&mut self, rng: &mut Rng, machine: usize) -> Call {
         let holds = &self.machine_states[machine].holds;
         if holds.is_empty() && self.meeting {

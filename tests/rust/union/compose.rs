@@ -82,7 +82,7 @@ fn inputs_of_another_protocol_are_noted_or_rejected() {
     assert_eq!(world.op(op).unwrap().outcome(), Outcome::Fail);
 }
 
-/// Wrapping nodes in the union does not change the run.
+/// Wrapping nodes in `AnyNode`, the enum of all protocols, does not change the run.
 #[test]
 fn the_union_does_not_change_a_run() {
     let run = |any: bool| {

@@ -39,8 +39,8 @@ pub enum Flaw {
     AcknowledgesAhead,
 }
 
-/// A FIFO channel, oldest item first. A message holds the sequence bit in its lowest bit and the value above
-/// it.
+/// A FIFO channel, oldest item first. A data message is encoded as `value << 1 | sequence bit`, and an
+/// acknowledgement as its bit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Channel {
     length: u8,

@@ -49,7 +49,7 @@ pub enum Action {
     InitiateProbe,
     /// The node that holds the token passes it to the node with the next lower number.
     PassToken(u8),
-    /// An active node activates another node.
+    /// An active node sends a message, which makes the receiver active.
     SendMsg {
         /// The sender.
         from: u8,

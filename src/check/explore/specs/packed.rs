@@ -5,7 +5,8 @@ use distlab_sim::Fingerprint;
 
 const STEP: u64 = 0x9E37_79B9_7F4A_7C15;
 
-/// Hashes one word. The function is a bijection for each `lane`, so states that fit in a word never collide.
+/// Hashes one word with the seed `lane`. The function is a bijection for each seed, so states that fit in a
+/// word never collide.
 pub fn mix(word: u64, lane: u64) -> u64 {
     let mut it = word.wrapping_add(lane.wrapping_add(1).wrapping_mul(STEP));
     it = (it ^ (it >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -13,7 +14,7 @@ pub fn mix(word: u64, lane: u64) -> u64 {
     it ^ (it >> 31)
 }
 
-/// Hashes a sequence of words.
+/// Hashes a sequence of words with the seed `lane`.
 pub fn fold(words: impl IntoIterator<Item = u64>, lane: u64) -> u64 {
     let mut hash = Fingerprint::new(mix(lane, 0));
     for word in words {
@@ -39,7 +40,7 @@ pub const fn has(set: u8, index: u8) -> bool {
     set & (1 << index) != 0
 }
 
-/// Returns `set` with bit `index` set to `one`.
+/// Returns `set` with bit `index` set if `one` is `true`, and cleared otherwise.
 pub const fn with_bit(set: u8, index: u8, one: bool) -> u8 {
     if one { set | (1 << index) } else { set & !(1 << index) }
 }

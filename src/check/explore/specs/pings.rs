@@ -15,7 +15,7 @@ use crate::explore::{Model, Property};
 
 const KINDS: [&str; 3] = ["Ping", "Pong", "Lose"];
 const MAX_CLIENTS: usize = 8;
-/// The status of a client's current ping.
+/// The status of a client's current ping: the ping is in flight, its response is in flight, or one was lost.
 const PING: u8 = 0;
 const PONG: u8 = 1;
 const LOST: u8 = 2;
@@ -29,7 +29,7 @@ pub struct Pings {
     properties: Vec<Property>,
 }
 
-/// For each client: three times the number of responses received, plus the status of the current ping.
+/// One byte per client, encoded as `3 * responses received + status of the current ping`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State([u8; MAX_CLIENTS]);
 

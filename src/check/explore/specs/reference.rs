@@ -9,10 +9,10 @@ use crate::explore::{Claim, Model};
 pub struct Explored {
     pub distinct: u64,
     pub generated: u64,
-    /// Number of actions without a successor.
+    /// Number of actions that were listed as enabled but had no successor.
     pub refused: u64,
     pub depth: u32,
-    /// Number of states whose fingerprint (lane 0) collides with that of an earlier state.
+    /// Number of states whose fingerprint (with hash seed 0) collides with that of an earlier state.
     pub collisions: u64,
     pub found: Found,
 }

@@ -26,11 +26,11 @@ const WORKING: u64 = 0;
 const PREPARED: u64 = 1;
 const COMMITTED: u64 = 2;
 const ABORTED: u64 = 3;
-/// Mask of the two bits that hold a resource manager's state.
+/// Mask of the two bits that hold a resource manager's state, within its four bits.
 const MANAGER: u64 = 0b11;
-/// Set once the resource manager has sent `Prepared`.
+/// The flag, within a resource manager's four bits, that is set once it has sent `Prepared`.
 const SENT_PREPARED: u64 = 1 << 2;
-/// Set once the transaction manager has received that `Prepared` message.
+/// The flag that is set once the transaction manager has received this resource manager's `Prepared`.
 const RECEIVED_PREPARED: u64 = 1 << 3;
 /// Bit offset of the transaction manager's state: `WORKING` (undecided), `COMMITTED` or `ABORTED`.
 const DECISION: u32 = 60;
@@ -88,7 +88,7 @@ impl TwoPhase {
         Ok(Self { managers, flaw, properties })
     }
 
-    /// Returns a mask with `bit` set in the four bits of every resource manager.
+    /// Returns `bit` replicated into the four-bit field of every resource manager.
     fn all(&self, bit: u64) -> u64 {
         (0x1111_1111_1111_1111 * bit) & ((1 << (4 * self.managers)) - 1)
     }

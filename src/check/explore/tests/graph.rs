@@ -140,7 +140,7 @@ pub struct Trace<S, A> {
     pub closing: Option<A>,
 }
 
-/// A graph: its states, the number of initial states, and its edges.
+/// A state graph in comparable form: its states, the number of initial states, and its edges.
 type Shown<S, A> = (Vec<S>, usize, Vec<(u32, u32, A)>);
 
 /// The contents of a report in comparable form.

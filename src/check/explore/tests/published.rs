@@ -11,7 +11,8 @@ fn two_phase(managers: u32, options: Options) -> Report<TwoPhase> {
 
 #[test]
 fn two_phase_commit_has_the_published_state_counts() {
-    // Resource managers, distinct states, depth, and the generated states reported by Stateright 0.31.
+    // Columns: resource managers, distinct states, depth, and generated states as reported by Stateright
+    // 0.31.
     let table = [
         (3, 288, 11, Some(1_146)),
         (4, 1_568, 14, None),

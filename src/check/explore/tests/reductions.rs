@@ -7,11 +7,11 @@ use distlab_sim::Fingerprint;
 use super::graph::{Rng, explored, explored_in_batches};
 use crate::explore::*;
 
-/// A transition of a part: its next local state and, if it accesses the shared number, the required and the
-/// new value.
+/// A transition of one state machine: its next local state and, if it accesses the shared variable, the value
+/// that it requires and the value that it writes.
 type Move = (u8, Option<(u8, u8)>);
 
-/// Several copies of one small state machine, which share one number.
+/// A model of several copies ("parts") of one small state machine, which share one integer variable.
 #[derive(Debug)]
 struct Parts {
     /// The initial local state of each part.
@@ -19,7 +19,7 @@ struct Parts {
     /// The transitions from each local state.
     steps: Vec<Vec<Move>>,
     properties: Vec<Property>,
-    /// For each property and each value of the shared number: whether the property holds.
+    /// For each property and each value of the shared variable: whether the property holds.
     holds: Vec<[bool; 3]>,
 }
 
@@ -48,7 +48,8 @@ impl Parts {
         }
     }
 
-    /// Returns `true` if the local state `part` has transitions and none of them accesses the shared number.
+    /// Returns `true` if the local state `part` has transitions and none of them accesses the shared
+    /// variable.
     fn is_local(&self, part: u8) -> bool {
         let steps = &self.steps[part as usize];
         !steps.is_empty() && steps.iter().all(|(_, shared)| shared.is_none())

@@ -9,7 +9,8 @@ use super::state::{ANSWERED, CUT, NOT_INVOKED, OPEN, Spent, ends, left};
 use super::tables::{NodeEvent, hash_at};
 use super::{Failure, Messages, Starts, Timing, WorldModel};
 
-/// Maximum number of a node's in-flight messages for which a crash tries every subset.
+/// Maximum number of in-flight messages of a crashing node. The model tries losing every subset of them, so
+/// the search fails above this limit.
 const MAX_LOSABLE: usize = 16;
 
 /// A transition of the model. [`WorldModel::describe`] converts it to a readable [`Step`](super::Step).
@@ -17,13 +18,14 @@ const MAX_LOSABLE: usize = 16;
 pub struct Action {
     pub(super) event: Event,
     pub(super) kind: u32,
-    /// The id of the list of handler outcomes, or `NO_OUTCOMES` if no node takes a step.
+    /// The id of the list of possible handler results in `Tables::outcomes`, or `NO_OUTCOMES` if no node
+    /// takes a step.
     pub(super) outcomes: u32,
     /// Index of the chosen outcome in that list.
     pub(super) branch: u32,
 }
 
-/// The event of an action. `at` is the index of a message in the state.
+/// The event that an action stands for. `at` is an index into the state's list of in-flight messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Event {
     Deliver {
@@ -66,13 +68,14 @@ pub(super) enum Event {
         of: NodeId,
         incarnation: u32,
     },
-    /// The work that this timer represents has completed.
+    /// Asynchronous work, such as disk I/O, has completed. `timer` is the index of the timer that signals
+    /// this.
     Done {
         node: NodeId,
         timer: u32,
     },
-    /// `node` crashes. `lost` is the bit set of its in-flight messages that are lost, in the order of the
-    /// state.
+    /// `node` crashes. Bit `i` of `lost` is set if the crash loses its `i`-th in-flight message to another
+    /// node.
     Crash {
         node: NodeId,
         lost: u32,
@@ -86,7 +89,7 @@ pub(super) enum Event {
     Heal,
 }
 
-/// The `outcomes` of an action in which no node takes a step.
+/// The sentinel value of `Action::outcomes` if no node takes a step.
 const NO_OUTCOMES: u32 = u32::MAX;
 
 type Actions<'a> = &'a mut Vec<Action>;
@@ -128,8 +131,8 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         self.messages == Messages::Fifo || link >> 16 == link & 0xffff
     }
 
-    /// Returns `(index, link, message)` for the messages that can be acted on: the first of each FIFO link,
-    /// and one of each group of equal messages on other links.
+    /// Returns `(index, link, message id)` for the messages that can be delivered or dropped next: the first
+    /// of each FIFO link, and one of each group of equal messages on other links.
     fn deliverable<'a>(&'a self, words: &'a [u32]) -> impl Iterator<Item = (u32, u32, u32)> + 'a {
         let messages = self.layout.messages(words);
         messages.iter().enumerate().filter_map(move |(at, [link, msg])| {
@@ -162,7 +165,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         Ok(())
     }
 
-    /// Adds node starts, disk syncs, completed work and crash notices.
+    /// Appends the actions for node starts, disk syncs, completed work and crash notices.
     fn add_own_steps(&self, words: &[u32], actions: Actions<'_>) -> Result<(), Failure<J::Error>> {
         for (node, &local) in (0..).map(NodeId).zip(self.layout.locals(words)) {
             let it = &self.tables.node(local).local;
@@ -275,7 +278,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         Ok(())
     }
 
-    /// Adds crashes and recoveries.
+    /// Appends the crash and recovery actions that the remaining budget allows.
     fn add_crashes(&self, words: &[u32], actions: Actions<'_>) -> Result<(), Failure<J::Error>> {
         let (crashes, recoveries) = (left(words, Spent::Crash) > 0, left(words, Spent::Recovery) > 0);
         for (node, &local) in (0..).map(NodeId).zip(self.layout.locals(words)) {
@@ -387,7 +390,8 @@ pub(super) fn sent_by(link: u32, node: NodeId) -> bool {
     from == node && to != node
 }
 
-/// Computes a fairness class from the kind of action, the node and a hash of the subject.
+/// Computes a fairness class from the kind of action, the node, and `of`, which identifies the message, timer
+/// or operation.
 fn class(kind: Kind, node: NodeId, of: u64) -> u64 {
     hash_at(&[of, 0], 0, u64::from(node.0) << 8 | kind as u64)
 }

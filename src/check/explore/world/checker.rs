@@ -22,8 +22,9 @@ pub trait Checker<P: Protocol>: Sync {
     /// Fails if the property cannot be evaluated.
     fn holds(&self, property: usize, view: &View<'_, P>) -> Result<bool, Self::Error>;
 
-    /// Returns the nodes whose states and disks are all that the property reads, or `None` if it may read
-    /// anything. Partial-order reduction can then try only one order of the steps of other nodes.
+    /// Returns the nodes that the property depends on, if it reads nothing but their states and disks, or
+    /// `None` if it may read anything. With a list, partial-order reduction can skip interleavings of the
+    /// other nodes' steps.
     fn looks_at(&self, property: usize) -> Option<&[NodeId]> {
         let _ = property;
         None

@@ -4,7 +4,7 @@ use thiserror::Error;
 /// An error that aborts the search of a world.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Failure<E> {
-    /// A handler read its clock, with [`Clocks::Refused`](super::Clocks::Refused).
+    /// A handler read its clock, which [`Clocks::Refused`](super::Clocks::Refused) forbids.
     #[error(
         "node {node} reads its clock in {handler}, but model checking does not model time: use a frozen clock \
          (clock: frozen), or do not read the clock"
@@ -25,7 +25,7 @@ pub enum Failure<E> {
         /// Maximum number of combinations.
         limit: usize,
     },
-    /// A handler exceeded the world's limit on effects.
+    /// One handler call exceeded the world's limit on effects (sends, writes, timers and so on).
     #[error("node {node}: effects of {handler} exceed the limit of {limit}")]
     Effects {
         /// The name of the node.

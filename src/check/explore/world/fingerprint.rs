@@ -20,7 +20,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     pub(super) fn hash(&self, words: &[u32], lane: u64) -> u64 {
         match lane {
             0 | 1 => self.lane(words, lane as usize),
-            // Further lanes are derived from the 128 bits of the first two.
+            // Hashes for higher seeds are derived from the two stored 64-bit hashes.
             _ => spread(self.lane(words, 0) ^ spread(self.lane(words, 1) ^ spread(lane))),
         }
     }
@@ -64,7 +64,8 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         })
     }
 
-    /// Computes [`lane`](Self::lane) with the permutation `which` applied to every part.
+    /// Computes the same hash as [`lane`](Self::lane), with the permutation `which` applied to every part of
+    /// the state.
     fn lane_renamed(&self, words: &[u32], lane: usize, which: usize) -> Result<u64, Failure<J::Error>> {
         let (tables, renaming) = (&self.tables, &self.symmetry.renamings[which]);
         let cut = match words[CUT] >> 1 {

@@ -1,4 +1,5 @@
-//! Runs a handler for the model checker: records its effects, and answers its random choices from a script.
+//! Runs a handler for the model checker: records its effects, and resolves its random choices from a given
+//! list of options (the script).
 //!
 //! Effects are ordered as in the simulator (`sim/world/port.rs`, `sim/disk.rs`): a message or response that
 //! follows a write is held back until that write is durable.

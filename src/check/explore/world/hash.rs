@@ -1,4 +1,5 @@
-//! Platform-independent content hashes, computed in two independent lanes at once.
+//! Platform-independent content hashes. Each value gets two independent 64-bit hashes ("lanes"), computed in
+//! one pass.
 use std::hash::{Hash, Hasher};
 
 use distlab_sim::Fingerprint;
@@ -6,7 +7,7 @@ use distlab_sim::Fingerprint;
 /// Number of independent 64-bit hashes in a digest.
 pub(super) const LANES: usize = 2;
 
-/// The hashes of a value, one per lane.
+/// The two independent 64-bit hashes of a value.
 pub(super) type Digest = [u64; LANES];
 
 struct Lanes([Fingerprint; LANES]);
@@ -50,7 +51,7 @@ impl Hasher for Lanes {
     }
 }
 
-/// Hashes `value` in all lanes with a single traversal, which matters if hashing calls into Python.
+/// Computes both hashes of `value` in a single traversal, which matters if hashing calls into Python.
 pub(super) fn digest<T: Hash + ?Sized>(value: &T) -> Digest {
     let mut lanes = Lanes([1, 2].map(Fingerprint::new));
     value.hash(&mut lanes);

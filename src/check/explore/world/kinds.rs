@@ -43,7 +43,8 @@ const NAMES: [&str; 14] = [
 ];
 
 impl Kind {
-    /// Combines this type with the id of a label into an action kind. Label 0 is the empty label.
+    /// Packs this event type and the id of a label (the name of a message, timer or request type) into an
+    /// action kind. Id 0 is the empty label.
     pub fn of(self, label: u32) -> u32 {
         label << 4 | self as u32
     }

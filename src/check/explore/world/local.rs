@@ -45,12 +45,13 @@ pub(super) enum Phase {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Armed<T> {
     pub name: T,
-    /// The timer's maximum delay, measured from when it was armed. It orders timers that are armed later.
+    /// The timer's maximum delay, measured from when it was armed. A timer that is armed later with at least
+    /// this delay must fire after this one.
     pub latest: Time,
     /// Bit set of the indices of the timers that must fire before this one.
     pub after: u64,
-    /// `true` if the timer signals the completion of work. It can then fire at any time, and does not count
-    /// as a timeout.
+    /// `true` if the timer signals the completion of asynchronous work, such as disk I/O. It can then fire at
+    /// any time, and does not count against the budget of timeouts.
     pub work: bool,
 }
 
@@ -153,7 +154,7 @@ impl<P: Protocol> Local<P> {
 }
 
 /// Arms a timer, replacing an earlier one of the same name. `now` holds the timers that the current handler
-/// has armed, with their spans.
+/// has armed, with their ranges of delays.
 pub(super) fn arm<T: Ord + Clone>(timers: &mut Vec<Armed<T>>, now: &mut Vec<(T, Span)>, name: T, span: Span) {
     disarm(timers, now, &name);
     let at = timers.binary_search_by(|it| it.name.cmp(&name)).unwrap_or_else(|at| at);

@@ -1,5 +1,6 @@
-//! A simulated world of any protocol as a [`Model`]. It covers every order of deliveries, timers, starts,
-//! requests and disk syncs, every outcome of a random choice, and faults up to a budget.
+//! Turns a simulated cluster (a `World`) of any protocol into a [`Model`] for the model checker. It covers
+//! every order of deliveries, timers, starts, requests and disk syncs, every outcome of a random choice, and
+//! faults up to a budget.
 //!
 //! The model has no time, only order. A timer that is certain to be due before another one fires first, and
 //! with [bounded delays](Timing::Synchronous) no timer fires while a message is in flight. The model branches
@@ -71,17 +72,17 @@ pub struct WorldModel<P: Protocol, J: Checker<P>> {
     machines: Vec<Machine>,
     /// The incarnation of each node at the start of the search.
     incarnations: Vec<u32>,
-    /// `true` if nodes can subscribe to crash notices of other nodes.
+    /// `true` if nodes can subscribe to notifications of other nodes' crashes ("crash notices").
     watching: bool,
     crashable: Vec<bool>,
     byzantine: Vec<bool>,
     messages: Messages,
     watched: Option<Watched>,
-    /// `true` if the simulated world was already checking invariants.
+    /// `true` if invariant monitoring was already enabled in the world before the search.
     was_watched: bool,
     ops: Vec<Invocation<P>>,
     scripts: Vec<Script>,
-    /// The history before the search, which ends at time `now`.
+    /// The operations recorded before the search, which starts at simulated time `now`.
     past: History<P>,
     now: Time,
     /// The links that were cut before the search, sorted.
@@ -113,7 +114,8 @@ struct Script {
     ops: std::ops::Range<usize>,
 }
 
-/// A partition of the network. `sides` holds the side of each node: 1, 2, or 0 for a node that reaches both.
+/// A partition of the network. `sides` holds the side of each node: 1 or 2, or 0 for a node that can reach
+/// both sides.
 struct Partition {
     sides: Vec<u8>,
 }
@@ -153,7 +155,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         self.ops.len()
     }
 
-    /// Returns the distinct replies that those operations got in the states seen so far.
+    /// Returns the distinct responses that the model's operations have received in the states seen so far.
     pub fn replies(&self) -> impl Iterator<Item = &P::Reply> {
         (0..self.tables.replies.len()).map(|it| &self.tables.replies.get(it).value)
     }

@@ -108,7 +108,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         draft[self.layout.op(op)] = OPEN;
     }
 
-    /// Sends a message, unless its link is cut or its receiver is permanently down.
+    /// Puts a message in flight, or drops it if its link is cut or its receiver is permanently down.
     pub(super) fn send(&self, draft: &mut Draft, from: NodeId, to: NodeId, msg: u32) {
         let link = link(from, to);
         if self.is_cut(draft, link) || self.is_permanently_down(draft, to) {

@@ -60,7 +60,8 @@ struct Isolated {
 /// The analysis that explores each node in isolation.
 struct Search {
     nodes: Vec<Isolated>,
-    /// The known messages as `(to, from, message)`, and the known local states as `(MAX, MAX, id)`.
+    /// The messages seen so far as `(to, from, message id)`, and the local states seen so far, encoded with
+    /// sentinels as `(u32::MAX, u32::MAX, id)`.
     seen: BTreeSet<(u32, u32, u32)>,
     /// For each local state: the bit set of the nodes that it can send to in its next step.
     sends: BTreeMap<u32, u64>,
@@ -91,8 +92,8 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         self.reach.get_or_init(|| self.find_reach()).as_ref()
     }
 
-    /// Reduces `actions` to those of the smallest closed set of nodes that is ample. Returns `false` if there
-    /// is none.
+    /// Reduces `actions` to the smallest ample set that consists of the actions of a closed set of nodes (see
+    /// the module documentation). Returns `false`, and keeps all actions, if there is none.
     pub(super) fn keep_ample_set(&self, words: &[u32], actions: &mut Vec<Action>) -> bool {
         if actions.len() < 2 || self.faults_may_happen(words) || self.not_reduced_because().is_some() {
             return false;
@@ -137,7 +138,8 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
             || counted && self.layout.locals(words).iter().any(is_down)
     }
 
-    /// Returns `true` if `part`, the actions of the closed set `nodes`, is an ample set.
+    /// Returns `true` if `part`, the actions of the closed set `nodes`, is an ample set: one whose
+    /// exploration alone misses no violation.
     fn is_ample<'a>(
         &self,
         words: &[u32],
@@ -322,7 +324,8 @@ impl Search {
     }
 }
 
-/// Returns the smallest closed set that contains `nodes`.
+/// Returns the smallest superset of the bit set `nodes` to which no outside node can send. `sends` holds the
+/// possible receivers of each node.
 fn closure(mut nodes: u64, sends: &[u64]) -> u64 {
     loop {
         let joins = |(node, to): (usize, &u64)| if to & nodes != 0 { 1 << node } else { 0 };

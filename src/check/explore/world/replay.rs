@@ -9,7 +9,8 @@ use super::step::Step;
 /// The reason why a step cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ReplayError {
-    /// The step's event is not pending in the world.
+    /// The step cannot be taken in the world's current state, for example because its message is not in
+    /// flight.
     #[error("step {at} ({what}) is not possible: {why}")]
     Impossible {
         /// Number of the step, starting at 1.
@@ -50,9 +51,9 @@ impl From<distlab_sim::Error> for StepError {
 }
 
 impl<P: Protocol> Replay<P> {
-    /// Forks `world` in manual mode with full tracing. `calls` are the requests of the
-    /// [`Setup`](super::Setup). They get the same operation ids as in the search, and stay pending until a
-    /// step invokes them.
+    /// Forks `world` with full tracing and in manual mode, in which an event happens only when a step selects
+    /// it. `calls` are the requests of the [`Setup`](super::Setup). They get the same operation ids as in the
+    /// search, and stay pending until a step invokes them.
     ///
     /// # Errors
     /// Returns [`ReplayError::Refused`] if a request addresses a node that does not exist.

@@ -31,9 +31,9 @@ pub struct Setup<P: Protocol> {
     pub partial_sends: Option<bool>,
     /// The ordering of in-flight messages; `None` follows the world's network (FIFO or unordered).
     pub messages: Option<Messages>,
-    /// The behavior of a handler that reads its clock.
+    /// Whether reading the clock in a handler is an error or returns a constant.
     pub clock: Clocks,
-    /// The point at which nodes start that have not started yet.
+    /// Whether nodes that have not started yet all start first, or at any time.
     pub starts: Starts,
     /// The client requests for each node. A request is invoked once the previous one in its list has
     /// completed.
@@ -149,7 +149,7 @@ pub enum Clocks {
     Frozen,
 }
 
-/// The point at which nodes start that have not started yet.
+/// The scheduling of the first start of nodes that have not started when the search begins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Starts {

@@ -25,7 +25,9 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     /// Creates the model of all executions that can follow the current state of `world`.
     ///
     /// # Errors
-    /// Fails like [`World::moment`] and [`Setup::check`].
+    /// Fails like `World::snapshot` and [`Setup::check`], and if a node has more than 64 armed timers, a
+    /// selected invariant does not exist, the symmetry groups are invalid, or histories are recorded for more
+    /// than 64 operations.
     pub fn new(world: &World<P>, setup: Setup<P>, checker: J) -> Result<Self, Error> {
         let moment = world.snapshot()?;
         let count = moment.nodes.len();

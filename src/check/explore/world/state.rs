@@ -3,8 +3,10 @@
 //! ```text
 //! budget left (4 words, two counts each) | cut | monitor | broken | nodes | operations | messages (2 words each)
 //! ```
-//! Messages are sorted by link. Within a FIFO link they are in sending order, and within any other link they
-//! are sorted by content hash. They are never sorted by id, because ids depend on thread scheduling.
+//! `cut` encodes the current partition and cut links, `monitor` is the id of the invariant monitor's state,
+//! and `broken` is the id of the set of invariants that the last step violated. Messages are sorted by link.
+//! Within a FIFO link they are in sending order, and within any other link they are sorted by content hash.
+//! They are never sorted by id, because ids depend on thread scheduling.
 use distlab_sim::NodeId;
 
 /// An encoded state. Use [`WorldModel::view`](super::Worlds::view) to read it.
@@ -31,7 +33,7 @@ pub(super) enum Spent {
     Lie,
 }
 
-/// The value of an unlimited counter.
+/// The sentinel value of a budget counter that has no limit.
 pub(super) const UNLIMITED: u32 = u16::MAX as u32;
 
 /// Returns the remaining budget for `kind`.
@@ -50,7 +52,7 @@ pub(super) fn spend(words: &mut [u32], kind: Spent) {
     }
 }
 
-/// Encodes a budget.
+/// Packs the seven limits of a budget into the first words of a state, 16 bits each.
 pub(super) fn budget(counts: [Option<u32>; 7]) -> [u32; CUT] {
     let mut words = [0; CUT];
     for (index, count) in counts.into_iter().enumerate() {
@@ -99,7 +101,7 @@ impl Layout {
     }
 }
 
-/// Encodes a link as an integer that sorts by sender first.
+/// Encodes a directed link as `from << 16 | to`, so that links sort by sender first.
 pub(super) fn link(from: NodeId, to: NodeId) -> u32 {
     from.0 << 16 | to.0
 }

@@ -13,40 +13,40 @@ use super::{Failure, WorldModel};
 pub enum Step<P: Protocol> {
     /// A message was delivered. If the receiver was down, the message was discarded.
     Deliver {
-        /// The sender.
+        /// The node that sent the message.
         from: NodeId,
-        /// The receiver.
+        /// The node to which the message was delivered.
         to: NodeId,
-        /// The message.
+        /// The delivered message.
         msg: P::Msg,
         /// The options taken in the handler's random choices, in order.
         choices: Vec<u32>,
     },
     /// A message was delivered, and a duplicate of it stays in flight.
     Duplicate {
-        /// The sender.
+        /// The node that sent the message.
         from: NodeId,
-        /// The receiver.
+        /// The node to which the message was delivered.
         to: NodeId,
-        /// The message.
+        /// The duplicated message.
         msg: P::Msg,
         /// The options taken in the handler's random choices, in order.
         choices: Vec<u32>,
     },
     /// A message was lost.
     Drop {
-        /// The sender.
+        /// The node that sent the message.
         from: NodeId,
         /// The intended receiver.
         to: NodeId,
-        /// The message.
+        /// The lost message.
         msg: P::Msg,
     },
     /// A Byzantine node replaced one of its in-flight messages.
     Lie {
         /// The Byzantine sender.
         from: NodeId,
-        /// The receiver.
+        /// The node to which the message is addressed.
         to: NodeId,
         /// The correct message.
         msg: P::Msg,
@@ -75,7 +75,7 @@ pub enum Step<P: Protocol> {
         node: NodeId,
         /// The id of the operation.
         op: OpId,
-        /// The request.
+        /// The client's request.
         call: P::Call,
         /// The options taken in the handler's random choices, in order.
         choices: Vec<u32>,

@@ -117,8 +117,8 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         Ok(Permuted { splits, ..permuted })
     }
 
-    /// Maps each node's sequence of operations to the corresponding sequence of its image. Fails if there is
-    /// none.
+    /// Returns the new index of each operation under `renaming`: a node's operations map to those of the node
+    /// that it is renamed to. Fails if the two nodes' sequences of operations do not match in length.
     fn permute_ops(&self, renaming: &Renaming) -> Result<Vec<usize>, Error> {
         let mut ops = vec![0; self.ops.len()];
         for (at, script) in self.scripts.iter().enumerate() {

@@ -20,9 +20,10 @@ pub(super) struct Tables<P: Protocol> {
     pub broken: Interner<Vec<u16>>,
     pub labels: Interner<&'static str>,
     pub outcomes: Arena<Box<[Outcome<P>]>>,
-    /// Maps a local state and an event to a list in `outcomes`.
+    /// Maps a local state id and an event key to the id of their list in `outcomes`.
     pub steps: Memo,
-    /// Maps a message id to the list in `instead` of its Byzantine replacements.
+    /// Maps a message id to the id, in `instead`, of the list of messages that a Byzantine sender can
+    /// substitute for it.
     pub lies: Memo,
     pub instead: Arena<Box<[u32]>>,
 }
@@ -92,8 +93,8 @@ pub(super) struct Outcome<P: Protocol> {
     pub watched: Box<[NodeId]>,
 }
 
-/// An event at a node. Its memoization key packs the kind into the highest bits, then a node id, then a
-/// number.
+/// An input to a node. Its memoization key packs the kind into the highest bits, then a node id, then the
+/// variant's integer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NodeEvent {
     /// The node starts or restarts.

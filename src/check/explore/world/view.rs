@@ -28,7 +28,7 @@ pub struct Operation<'a, P: Protocol> {
     pub id: OpId,
     /// The node that receives the request.
     pub node: NodeId,
-    /// The request.
+    /// The client's request, which the node receives when the operation is invoked.
     pub call: &'a P::Call,
     /// `true` once the operation has been invoked.
     pub asked: bool,
@@ -123,7 +123,7 @@ impl<'a, P: Protocol> View<'a, P> {
         })
     }
 
-    /// Returns the remaining budget.
+    /// Returns the number of faults and timeouts of each kind that can still happen after this state.
     pub fn budget(&self) -> Budget {
         let left = |kind| Some(left(self.words, kind)).filter(|it| *it != super::state::UNLIMITED);
         Budget {

@@ -2,12 +2,12 @@
 use super::*;
 use distlab::protocols::three_phase_commit::Mutant;
 
-/// A time after which all timeouts have fired.
+/// A duration that is long enough for all timeouts to fire.
 const SETTLED: Time = 3 * SECOND;
 
-/// The coordinator crashes at every half message delay, and its last broadcast reaches any subset of the
-/// participants. A second node crashes in the same way at any later time, and possibly a third. The survivors
-/// decide, and recovered nodes agree.
+/// The test crashes the coordinator at each multiple of half a message delay, with its last broadcast
+/// reaching each subset of the participants. A second node crashes in the same way at any later time, and
+/// possibly a third. The survivors decide, and recovered nodes agree.
 #[test]
 fn survivors_are_never_blocked_and_all_agree() {
     let mut ends = std::collections::BTreeSet::new();

@@ -1,8 +1,10 @@
-//! The timeout table of the lecture notes, and the time for which a participant blocks.
+//! Tests what each node does on a timeout (the table in the lecture notes), and how long a participant
+//! blocks.
 use super::*;
 use distlab::sim::{RowKind, Span};
 
-/// Returns the intervals in which a participant was in doubt, from the notes in the trace.
+/// Returns the time intervals in which a participant was in doubt (had voted YES without a decision), from
+/// the trace's annotations.
 fn in_doubt(cluster: &Cluster, node: NodeId) -> Vec<(Time, Time)> {
     let (mut since, mut found) = (None, Vec::new());
     let trace = cluster.world.trace();
@@ -16,7 +18,7 @@ fn in_doubt(cluster: &Cluster, node: NodeId) -> Vec<(Time, Time)> {
     found
 }
 
-/// A coordinator that misses a vote aborts.
+/// A coordinator that times out waiting for a vote aborts.
 #[test]
 fn coordinator_without_votes_aborts() {
     let mut cluster = Cluster::new(3, Config::default());

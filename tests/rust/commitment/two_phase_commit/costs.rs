@@ -2,8 +2,8 @@
 use super::*;
 use distlab::sim::Value;
 
-/// Without faults. `work`, `start` and `result` are client messages, and are not counted as part of the
-/// protocol.
+/// Counts the messages of a fault-free commit. `work`, `start` and `result` are client messages, and are not
+/// counted as part of the protocol.
 #[test]
 fn a_commit_costs_three_messages_a_participant_or_four_with_acknowledgements() {
     for presumed_abort in [false, true] {
@@ -23,7 +23,8 @@ fn a_commit_costs_three_messages_a_participant_or_four_with_acknowledgements() {
     }
 }
 
-/// After one NO, all other participants are sent the abort. Presumed aborts are not acknowledged.
+/// After one participant votes NO, the coordinator sends the abort to all the others. With presumed abort,
+/// they do not acknowledge it.
 #[test]
 fn an_abort_is_not_sent_to_the_participant_that_voted_no() {
     for (acks, presumed_abort, each) in

@@ -13,9 +13,9 @@ use distlab::sim::{self, Distribution, Fault, Invariants, Network, NodeId, OpId,
 
 pub const MS: Time = 1_000_000;
 pub const SECOND: Time = 1_000 * MS;
-/// The delay of every message.
+/// The one-way network delay of every message.
 pub const DELAY: Time = 5 * MS;
-/// The coordinator.
+/// The node ID of the transaction coordinator.
 pub const TC: NodeId = NodeId(0);
 
 /// A coordinator (node 0), participants (from node 1 on) and one client.

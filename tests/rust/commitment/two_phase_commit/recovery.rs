@@ -2,8 +2,8 @@
 //! it committed.
 use super::*;
 
-/// Each node in turn crashes at every half message delay and recovers, with and without acknowledgements and
-/// presumed abort.
+/// Crashes and recovers each node in turn, at each multiple of half a message delay, with and without
+/// acknowledgements and presumed abort.
 #[test]
 fn one_crash_at_any_moment_leaves_agreement() {
     let mut ends = std::collections::BTreeSet::new();

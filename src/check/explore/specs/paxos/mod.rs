@@ -55,9 +55,9 @@ pub enum Kind {
     Accepted,
     /// The proposer announces that a majority has voted.
     Decided,
-    /// The response to a write.
+    /// The server's response to a write.
     PutOk,
-    /// The response to a read, with the value.
+    /// The server's response to a read, which carries the decided value.
     GetOk,
 }
 

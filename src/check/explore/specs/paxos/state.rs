@@ -64,11 +64,12 @@ pub const GET: u8 = 2;
 /// The global state: servers, network and clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State {
-    /// The servers.
+    /// The acceptor and proposer state of each server, indexed by server number.
     pub servers: [Server; SERVERS],
     /// The messages in flight between servers, indexed by [`State::link`].
     pub links: [Link; SERVERS * (SERVERS - 1)],
-    /// The clients. Unused slots come last.
+    /// The state of each client, indexed by client number. With fewer than three clients, the last slots keep
+    /// their default value.
     pub clients: [Client; SERVERS],
     /// `true` if the clients' history is not linearizable. It is derived from the other fields, and cached so
     /// that the check runs only when an operation completes.
@@ -82,7 +83,8 @@ impl State {
         usize::from(from) * (SERVERS - 1) + usize::from(if to > from { to - 1 } else { to })
     }
 
-    /// Returns the words to hash, which together identify the state.
+    /// Returns the state packed into 64-bit words, as input for its hash. Different states give different
+    /// words.
     pub fn words(&self) -> impl Iterator<Item = u64> {
         let servers = self.servers.iter().map(|it| {
             let [a, b, c] = it.promises;

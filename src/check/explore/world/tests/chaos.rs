@@ -74,8 +74,8 @@ impl Protocol for Chaos {
     }
 }
 
-/// A monitor that keeps a small hash of all steps. It reports a violation if a node's disk holds 4 while
-/// another node is in mood 3.
+/// An invariant monitor that keeps a small hash of all steps. It reports a violation if a node's disk holds 4
+/// while another node's `mood` field is 3.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Watcher {
     pub seen: u8,

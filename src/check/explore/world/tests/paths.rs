@@ -81,7 +81,7 @@ fn walks_are_shrunk_to_minimal_paths() {
     assert!(shorter >= 3, "{shorter}");
 }
 
-/// A register with two asynchronously updated replicas. Each node reads its own replica.
+/// One of the two replicas of an asynchronously replicated register. Reads return the local value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Replica {
     value: u8,

@@ -182,7 +182,8 @@ fn canonical_fingerprints_correspond_to_orbits() {
     }
 }
 
-/// Checks that not all nodes have received all greetings (false), and that some node can.
+/// Checks two properties: the false invariant that some node always lacks a greeting, and that some node
+/// can receive all greetings.
 struct GreetingsReceived(Vec<Property>);
 
 impl Checker<Greeter> for GreetingsReceived {
