@@ -1,4 +1,4 @@
-"""Selects the tier of tests, and prepares the processes that run them."""
+"""Selects the default or the full set of tests (see ``support.tiers``), and configures the test processes."""
 
 import gc
 import os

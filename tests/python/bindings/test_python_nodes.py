@@ -627,7 +627,7 @@ def test_sorted_sets_are_copied_shown_and_emptied_in_order() -> None:
 
 
 class OrderDependent:
-    """Iterates over sets that it has just created. Each line that ends in `!` must be reported."""
+    """A node that depends on the iteration order of sets. Each line that ends in `!` must cause a warning."""
 
     def __init__(self) -> None:
         self.names = list(set("ab"))

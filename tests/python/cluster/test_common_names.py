@@ -1,4 +1,4 @@
-"""Every system has the common names, and the old spellings mean the same as the new ones."""
+"""All systems use the same names for common parameters, and the old names still mean the same as the new ones."""
 
 import copy
 import inspect
@@ -23,13 +23,13 @@ OLD_NAMES = {"accounts", "attempts", "chunkservers", "daemons", "every", "interv
 OLD_NAMES |= {"participants", "patience", "period", "replicas", "retries", "retry", "servers", "upstreams", "wait"}
 #: Parameters that have one of the common or old names, but a different meaning.
 OTHER_MEANINGS = {
-    dl.Bank: {"every"},  # between transfers
+    dl.Bank: {"every"},  # the interval between transfers
     dl.Cristian: {"retry"},  # the pause after a rejected response
-    dl.Gfs: {"replicas"},  # of a chunk
+    dl.Gfs: {"replicas"},  # the number of copies of a chunk
     dl.MapReduce: {"replicas"},
-    dl.Pbft: {"retry"},  # of clients; `timeout` is that of replicas
-    dl.Rpc: {"retry"},  # a policy
-    dl.Spanner: {"replicas", "servers"},  # of a group; of a zone
+    dl.Pbft: {"retry"},  # the clients' timeout; `timeout` is that of replicas
+    dl.Rpc: {"retry"},  # a retry policy, not a duration
+    dl.Spanner: {"replicas", "servers"},  # replicas per group; servers per zone
 }
 
 #: For each new name, a value that no system has as its default.

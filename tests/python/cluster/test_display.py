@@ -116,7 +116,7 @@ def test_a_run_can_be_repeated_with_another_trace_level():
 
 @pytest.fixture
 def busy():
-    """Return the plot of a run with more notes and faults than fit."""
+    """Return the space-time diagram of a run with more annotations and faults than there is room to label."""
     matplotlib = pytest.importorskip("matplotlib")
     matplotlib.use("Agg")
     raft = dl.Raft(5, seed=3, trace="full", network=dl.Network(latency=("2ms", "9ms")))

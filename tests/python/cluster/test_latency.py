@@ -1,4 +1,4 @@
-"""The statistics, `repr` and plots of a latency count the same operations, which the user can select by status."""
+"""A latency's statistics, `repr` and plots all cover the same operations, which can be selected by status."""
 
 import pickle
 

@@ -1,4 +1,4 @@
-"""Faults as data take durations with units, and plans with many faults stay cheap."""
+"""Durations in fault plans and plan files may have units, and the cost per fault does not grow with the plan."""
 
 import json
 import pickle

@@ -160,9 +160,9 @@ def test_figure_2_2_the_messages_of_a_and_b_are_replayed():
     def receive(src, dst):
         bank.deliver(bank.pending(kind="message", src=src, dst=dst)[0]["id"])
 
-    pay("p3", "p1", 4), receive("p3", "p1")  # e
-    pay("p1", "p3", 1)  # a
-    pay("p2", "p3", 2)  # b
+    pay("p3", "p1", 4), receive("p3", "p1")  # event e
+    pay("p1", "p3", 1)  # message a
+    pay("p2", "p3", 2)  # message b
     snapshot = bank.snapshot("p3")
     receive("p3", "p3"), receive("p3", "p2"), receive("p3", "p1")
     pay("p1", "p3", 8)  # after the cut

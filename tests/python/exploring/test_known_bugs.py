@@ -19,7 +19,7 @@ class Pair:
 
 
 class Failover(dl.Spec):
-    """Failover of two servers: one that loses contact continues alone, or first queries an arbiter (notes 2.2.1)."""
+    """Failover of two servers: one that loses contact continues alone, or asks an arbiter (lecture notes, 2.2.1)."""
 
     def __init__(self, arbiter):
         self.arbiter = arbiter
@@ -124,7 +124,7 @@ def test_two_phase_commit_is_atomic_in_any_order_of_messages():
 def test_two_phase_commit_blocks_exactly_in_the_window_of_the_notes(cooperative):
     """A participant is blocked exactly if it voted YES, the coordinator is down, and no decision is in flight.
 
-    A participant that has not voted may be bound to become blocked, but only by messages still in flight to it.
+    A participant that has not voted yet can also be certain to block, but only because of messages in flight to it.
     """
     seen = []
 

@@ -15,7 +15,7 @@ mpl.use("Agg")
 import matplotlib.pyplot as plt
 
 hashing = dl.hashing
-#: The labels of the test values that are valid as one key, and as a column of keys.
+#: The labels of the test values of `support.bad_input` that are valid as one key, and as a column of keys.
 KEY = NAME | {"empty text", "bytes", "-1", "0", "1", "2**70", "np.int64(-1)"}
 KEYS = frozenset({"list", "list of text", "dict", "dict of None"})
 NAMES = frozenset({"text", "empty text", "1", "list of text", "null"})

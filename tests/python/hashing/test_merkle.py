@@ -20,7 +20,7 @@ HASHES = ["sha256", "sha1", "blake3", "md5"]
 
 
 def test_the_notes_figure_2_65():
-    """Roots 1A3B2C0D and 1A4B2C0D: the replicas descend to the key range B."""
+    """Lecture notes, Figure 2.65: with roots 1A3B2C0D and 1A4B2C0D, the comparison descends to key range B."""
     here = Tree.from_leaf_hashes({"A": "1A", "B": "3B", "C": "2C", "D": "0D"})
     there = Tree.from_leaf_hashes({"A": "1A", "B": "4B", "C": "2C", "D": "0D"})
     assert here.root.hex().upper() == "1A3B2C0D"
@@ -438,7 +438,7 @@ def test_threads_share_a_tree():
 
 @pytest.mark.parametrize("options", [{}, {"bits": 100}, {"racks": list("xyxyz")}, {"placement": "even", "hash": "md5"}])
 def test_range_trees_match_although_whole_stores_differ(options):
-    """Dynamo 4.7: a tree for each key range, since two healthy nodes hold different keys."""
+    """Dynamo paper, section 4.7: one tree per key range, since two healthy nodes hold different keys."""
     ring = dl.hashing.HashRing(list("ABCDE"), vnodes=6, **options)
     keys = [f"key{i}" for i in range(400)]
     data = {key: i for i, key in enumerate(keys)}

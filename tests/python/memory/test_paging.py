@@ -88,14 +88,14 @@ def test_beladys_string(policy, faults):
 
 
 def test_the_notes_swap_figure():
-    """Figure 2.42: pages 0 and 2 are resident, 1 is accessed; 0 was written to and goes to disk."""
+    """Lecture notes, Figure 2.42: pages 0 and 2 are resident, and accessing 1 evicts the dirty page 0 to disk."""
     found = simulate([0, 2, 1], frames=2, kinds=[True, False, False])
     assert found.steps()[-1] == paging.Step(page=1, outcome="wrote back", victim=0, frames=(1, 2))
     assert (found.hits, found.faults, found.evictions, found.write_backs, found.clean_drops) == (0, 3, 1, 1, 0)
 
 
 def test_clock_by_hand():
-    """With all reference bits set, the hand clears them and evicts page 1. Without insert_referenced, it evicts 2."""
+    """With all reference bits set, CLOCK clears them and evicts page 1. Without insert_referenced, it evicts 2."""
     refs = [1, 2, 3, 1, 4, 1]
     assert simulate(refs, 3, "clock").victims[4] == 1
     without = simulate(refs, 3, "clock", policy_options={"insert_referenced": False})

@@ -117,7 +117,7 @@ ALSO: dict[str, dict[str, Any]] = {
     "Quorum.fresh": {"write": "1ms", "trials": 100},
 }
 
-#: Calls that are not tested: those that users implement, and those that only the package makes.
+#: Calls that are not tested: methods that users implement, and calls that are internal to the package.
 LEFT_OUT = {
     *(f"Plan.{it}" for it in ("append", "extend", "insert", "sort")),  # inherited from list
     *("Compaction.of", "Relation", "WalkCache.to_data"),

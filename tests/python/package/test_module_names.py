@@ -106,7 +106,7 @@ def test_a_package_resolves_the_names_that_its_init_file_had():
 
 
 def test_stored_digests_do_not_change_when_code_moves():
-    """The expected values are those that 7ca00897 wrote into the files of sweeps and clusters."""
+    """The expected values are those that release 7ca00897 wrote into the files of sweeps and clusters."""
     assert identity_of(partial(dl.Raft, 5)) == "86bed82d58622280"
     assert identity_of(partial(dl.check, spec=dl.History)) == "1584414de0deb6c7"
     assert name_of(dl.load) == "distlab.cluster.load"

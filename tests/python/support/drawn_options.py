@@ -1,4 +1,4 @@
-"""Options that swarm tests draw from the seed, so that every system is also tested with non-default settings."""
+"""Random options for swarm tests (many runs with random faults), so that non-default settings are tested too."""
 
 import os
 import random

@@ -1,4 +1,4 @@
-"""The executors that sweeps are tested with."""
+"""The executors, such as thread and process pools, on which parameter sweeps are tested."""
 
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import contextmanager

@@ -16,7 +16,7 @@ MODULES = {"xdist": "xdist.plugin", "timeout": "pytest_timeout", "reruns": "pyte
 
 
 def runner(pytester, monkeypatch):
-    """Return a function that runs pytest: in this process, or in a new one if it has other plugins or ``apart``."""
+    """Return a function that runs pytest in this process, or in a subprocess if given ``plugins`` or ``apart``."""
     for name in ("PYTEST_ADDOPTS", "PYTEST_PLUGINS"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")

@@ -1,4 +1,4 @@
-"""Helpers for browser tests of the player: a standalone page, and a page whose kernel is this process."""
+"""Helpers for browser tests of the player view: a standalone page, and a page whose kernel is this process."""
 
 import contextlib
 

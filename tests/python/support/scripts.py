@@ -11,7 +11,7 @@ from support.paths import PYTHON_TESTS
 
 
 def run_script(folder, *parts, seconds=200):
-    """Run the parts as one script in a folder, and return what it printed. It must end, and with exit code 0."""
+    """Join ``parts`` into a script, run it in ``folder``, and return its output. Fail on a timeout or an error."""
     script = folder / "script.py"
     script.write_text("\n".join(map(textwrap.dedent, parts)), encoding="utf-8")
     path = os.pathsep.join(filter(None, [str(PYTHON_TESTS), os.environ.get("PYTHONPATH")]))
@@ -22,7 +22,7 @@ def run_script(folder, *parts, seconds=200):
             printed = process.communicate(timeout=seconds)[0]
         finally:
             with suppress(OSError, AttributeError):
-                os.killpg(process.pid, signal.SIGKILL)  # workers that hang
+                os.killpg(process.pid, signal.SIGKILL)  # also kills worker processes that hang
             process.kill()
     assert process.returncode == 0, printed
     return printed

@@ -1,4 +1,4 @@
-"""Experiments that other processes can import."""
+"""Experiment functions for tests of parameter sweeps, in a module that worker processes can import."""
 
 import math
 import os

@@ -1,4 +1,4 @@
-"""The two tiers of tests: the default one, and the full one that ``DISTLAB_TESTS=all`` selects."""
+"""The two test tiers: the quick default one, and the full one that ``DISTLAB_TESTS=all`` selects."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""`endure` gives Dsm and MapReduce a default workload, and checks its results."""
+"""Fault runs with `dl.endure` give Dsm and MapReduce a default workload, and check its results."""
 
 import pytest
 
@@ -115,7 +115,7 @@ def test_a_job_that_fails_without_cause_fails_a_run():
 def test_a_job_does_not_fail_because_a_shadow_lags():
     mr = dl.MapReduce(3, shadows=1, seed=1).run_for("1s")
     mr.crash("shadow0").cut("master", "shadow0")
-    job = mr.submit(dl.Job.modelled(1, 1, 10))  # changes no names, and so does not wait for the shadow
+    job = mr.submit(dl.Job.modelled(1, 1, 10))  # does not change the namespace, so it does not wait for the shadow
     mr.recover("shadow0").at("20s").heal()
     assert mr.run_until(job, "10min") and job.status == "ok"
 

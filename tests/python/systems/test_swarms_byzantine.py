@@ -1,4 +1,4 @@
-"""Swarms of the systems that tolerate Byzantine faults, with options drawn from the seed."""
+"""Randomized fault injection for the Byzantine fault tolerant systems, with options drawn from the seed."""
 
 import pytest
 

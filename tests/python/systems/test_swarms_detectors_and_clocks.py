@@ -1,4 +1,4 @@
-"""Swarms of failure detectors and of clock synchronization, with all options drawn from the seed."""
+"""Randomized fault injection for failure detectors and clock synchronization, with options drawn from the seed."""
 
 import pytest
 

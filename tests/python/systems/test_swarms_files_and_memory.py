@@ -1,4 +1,4 @@
-"""Swarms of Gfs, MapReduce and Dsm whose options are drawn from the seed."""
+"""Randomized fault injection for Gfs, MapReduce and Dsm, with options drawn from the seed."""
 
 import distlab as dl
 from support.drawn_options import Draw, survives

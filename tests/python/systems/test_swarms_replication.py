@@ -1,7 +1,7 @@
-"""Swarm tests of the replicated stores, with sizes, modes, networks, disks and service times drawn from the seed.
+"""Randomized fault injection for the replicated stores, with options and environment drawn from the seed.
 
-Options that are documented as unsafe are left out, because a swarm would find their failures. The tests of each system
-cover them.
+The draws cover sizes, modes, networks, disks and service times. Options that are documented as unsafe are left out,
+because the runs would fail with them. The tests of each system cover them.
 """
 
 import pytest

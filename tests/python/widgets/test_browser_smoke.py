@@ -1,4 +1,4 @@
-"""The one test of the default tier that uses a real browser: a saved player draws in headless Chromium."""
+"""The only browser test that runs by default: a player saved as HTML draws in headless Chromium."""
 
 from support.pictures import launched
 from support.players import branched_player, opening

@@ -1,4 +1,4 @@
-"""The player: its recordings compared with plain runs, its JavaScript in Node.js, its HTML, and widget requests."""
+"""The player, an interactive replay of a run: its recordings, its JavaScript, its HTML and its widget."""
 
 import base64
 import json

@@ -56,7 +56,7 @@ def test_the_costs_of_jacobi_add_up() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("start", ["divided", "everywhere", "first"])
 def test_lazy_makes_fewer_diffs_than_eager(start: Any) -> None:
-    """On the paper's grid, lazy release consistency makes a quarter fewer diffs (row 40).
+    """On the Jacobi grid of the TreadMarks paper, lazy release consistency makes a quarter fewer diffs.
 
     With ``"divided"``, each machine has its own block, and its neighbors have copies of the edges. Both protocols make
     the same diffs in each round, but the lazy one never makes those of the last round. With three rounds that saves a

@@ -59,7 +59,7 @@ BROKEN_BEYOND = {
 
 
 LONG = (dl.Transactions, dl.TwoPhaseCommit, dl.ThreePhaseCommit, dl.Spanner, dl.Dynamo, dl.Pbft, dl.Gfs)
-"""The default tier has other swarms of these systems."""
+"""Systems that only the full test tier runs here. The default tier has other fault injection tests of them."""
 
 
 @pytest.mark.parametrize(
@@ -537,7 +537,7 @@ def test_replicas_serve_again_though_some_missed_checkpoints(seed):
 
 
 def test_four_of_five_replicas_cannot_be_split():
-    """With a quorum of three, 6 of the 16 equivocations split the replicas; see the cases."""
+    """With a quorum of three, 6 of the 16 equivocations would split the replicas (see tests/cases/failures.json)."""
     backups = [f"n{number}" for number in range(1, 5)]
     for told in (it for size in range(5) for it in itertools.combinations(backups, size)):
         pbft = dl.Pbft(5, two_faced=told, network=DELAY, check_invariants=True)

@@ -17,14 +17,14 @@ def test_a_traitorous_lieutenant_is_outvoted():
 
 @pytest.mark.parametrize(("third", "decision"), [(A, A), (R, R), (None, R)])
 def test_all_lieutenants_take_the_majority_of_a_traitorous_commander(third, decision):
-    """Figure 4 of the paper. A missing order counts as retreat."""
+    """Figure 4 of Lamport, Shostak and Pease (1982). A missing order counts as retreat."""
     generals = dl.Generals(4, lie={"g0": {"g1": A, "g2": R, "g3": third}}).run()
     assert generals.decisions == dict.fromkeys(("g1", "g2", "g3"), decision)
     assert generals.metrics["sent"] == 9 - (third is None)
 
 
 def test_one_of_three_generals_cannot_tell_who_lies():
-    """Figures 1 and 2 of the paper."""
+    """Figures 1 and 2 of Lamport, Shostak and Pease (1982)."""
     lieutenant = dl.Generals(3, order=A, lie={"g2": {"g1": R}}).run()
     commander = dl.Generals(3, lie={"g0": {"g1": A, "g2": R}}).run()
     assert lieutenant.received("g1") == commander.received("g1") == {("g0",): A, ("g0", "g2"): R}
@@ -32,7 +32,7 @@ def test_one_of_three_generals_cannot_tell_who_lies():
 
 
 def test_signatures_expose_a_commander_and_stop_a_lieutenant():
-    """Figure 5 of the paper."""
+    """Figure 5 of Lamport, Shostak and Pease (1982)."""
     generals = dl.Generals(3, signed=True, lie={"g0": {"g1": A, "g2": R}}).run()
     assert generals.decisions == {"g1": R, "g2": R} and set(generals.received("g1").values()) == {A, R}
     assert dl.Generals(3, signed=True, order=A, lie={"g2": {"g1": R}}).run().received("g1") == {("g0",): A}

@@ -152,7 +152,7 @@ def done(gfs: dl.Gfs, op: dl.GfsOp) -> dl.GfsOp:
 @pytest.mark.parametrize("replicas", [2, 3, 5])
 @pytest.mark.parametrize("ack", ["all", "eager"])
 def test_messages_and_delays_of_a_write(replicas: int, ack: Any) -> None:
-    """Figure 2.57: 4R messages, and R + 5 delays."""
+    """Lecture notes, Figure 2.57: a write to R replicas takes 4R messages and R + 5 message delays."""
     gfs = dl.Gfs(5, replicas=replicas, ack=ack, network=DELAY).install({"/f": b"text"})
     ann = gfs.client("ann")
     done(gfs, ann.append("/f", b"first"))
@@ -165,7 +165,7 @@ def test_messages_and_delays_of_a_write(replicas: int, ack: Any) -> None:
 
 
 def test_messages_and_delays_of_a_read() -> None:
-    """Figure 2.56: four messages, or two if the chunk location is cached."""
+    """Lecture notes, Figure 2.56: a read takes four messages, or two if the chunk location is cached."""
     gfs = dl.Gfs(network=DELAY).install({"/f": b"text"})
     ann = gfs.client("ann")
     for messages in (4, 2):

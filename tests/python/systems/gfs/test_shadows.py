@@ -1,4 +1,4 @@
-"""With log shipping, shadows respond only from records that all of them have."""
+"""With log shipping, shadow masters serve reads only from log records that all of them have."""
 
 import pytest
 

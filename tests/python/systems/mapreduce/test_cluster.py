@@ -119,7 +119,7 @@ def test_functions_with_different_closures_are_cached_separately():
 
 
 def test_random_numbers_depend_on_the_attempt():
-    """As the paper warns, two reduce tasks may get their pieces from different executions of a map task."""
+    """As the MapReduce paper warns, two reduce tasks may get their input from different executions of a map task."""
 
     def drawn(at, line):
         number = random.random()

@@ -1,4 +1,4 @@
-"""``outages()``: each crash is matched with its own detection and its own end."""
+"""``outages()`` matches each crash with the time of its detection and the time at which service resumed."""
 
 from typing import Any
 
@@ -11,7 +11,7 @@ DELAY = dl.Network(latency="1ms")
 
 
 def outages(plan: str, system: Any = dl.PrimaryBackup, **options: Any) -> list[tuple[Any, ...]]:
-    """Run steps such as "5 crash n0", and return each outage's node, crash, told and served, in ms."""
+    """Run steps such as "5 crash n0". Return each outage's node and its crash, detection and end times in ms."""
     cluster = system(3, network=DELAY, **options)
     cluster.client("ann")
     for at, verb, *nodes in map(str.split, plan.split(",")):

@@ -360,7 +360,7 @@ def test_requests_continue_but_failover_stops_while_the_service_is_down() -> Non
 
 
 def test_latencies_of_van_renesse_and_schneider() -> None:
-    """Section 4.1 of their paper: 94 ms for an update of three servers, and 7 ms for a query."""
+    """Van Renesse and Schneider, section 4.1: 94 ms for an update of three servers, and 7 ms for a query."""
     service = {"*": {"request": "50ms", "forward": "20ms", "query": "5ms", "*": 0.0}}
     chain = dl.Chain(3, network=DELAY, service=service, retry="10s")
     ann = chain.client("ann")
@@ -379,7 +379,7 @@ PUBLISHED = {  # requests per second at each share of updates, from their figure
 @pytest.mark.slow
 @pytest.mark.parametrize("scheme", PUBLISHED)
 def test_throughput_of_van_renesse_and_schneider(scheme: str) -> None:
-    """Their figure 4: 25 closed-loop clients. The 3 % tolerance allows for randomness in both simulations."""
+    """Figure 4 of van Renesse and Schneider: 25 closed-loop clients. The 3 % tolerance allows for randomness."""
     times = {"first": 50, "others": 20, "read": 5}
     for updates, published in zip([0, 0.03, 0.06, 0.09, 0.12, 0.15, 0.18, 0.3, 0.5], PUBLISHED[scheme], strict=True):
         found = throughput({"scheme": scheme, "servers": 3, "updates": updates, "service_ms": times})["per_second"]
