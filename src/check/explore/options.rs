@@ -96,7 +96,7 @@ impl Options {
         refuse(memory_bytes == 0, "limits.memory_bytes", &0, "at least 1")?;
         if let Strategy::Walks { count, .. } = self.strategy {
             refuse(count == 0, "strategy.count", &0, "at least 1")?;
-            refuse(self.graph, "graph", &true, "false for random walks, which remember nothing")?;
+            refuse(self.graph, "graph", &true, "false for random walks, which store no states")?;
         }
         Ok(())
     }

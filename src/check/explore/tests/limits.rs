@@ -26,7 +26,7 @@ fn invalid_option_is_named() {
     assert_eq!(error_message(with(memory)), "limits.memory_bytes is 0; allowed: at least 1");
     assert_eq!(error_message(walks(0)), "strategy.count is 0; allowed: at least 1");
     let graph = error_message(Options { graph: true, ..walks(1) });
-    assert_eq!(graph, "graph is true; allowed: false for random walks, which remember nothing");
+    assert_eq!(graph, "graph is true; allowed: false for random walks, which store no states");
     assert_eq!(valid.check(), Ok(()));
     assert_eq!(walks(1).check(), Ok(()));
 }
