@@ -162,7 +162,8 @@ fn run_with_faults(
         }
         world.run_until((round + 1) * 90 * MS)?;
     }
-    world.run_until(3_000_000 * MS)?;
+    // `step` stops when only the keep-alive probes of idle connections remain.
+    while world.now() < 3_000_000 * MS && world.step()? {}
     Ok(world)
 }
 
