@@ -369,6 +369,9 @@ class World:
         ``progress(now_ns, events)`` is called from time to time.
         """
 
+    def run_events(self, count: int) -> None:
+        """Execute the next ``count`` events, or all if fewer are left."""
+
     def run_while(self, goes_on: Callable[[], Any], deadline_ns: int | None = None) -> bool:
         """Run while ``goes_on()``, called before each event, is true. Return False if time or events ran out."""
 
@@ -814,8 +817,14 @@ def lamport_relations(a: int, b: int, same_process: bool) -> list[str]: ...
 def vector_next(clock: _Vector, process: int | str, message: _Vector | None) -> _Vector: ...
 def vector_merge(a: _Vector, b: _Vector) -> _Vector: ...
 def vector_relation(a: _Vector, b: _Vector) -> str: ...
-def round_trip(known: tuple[int, int] | None, took: int) -> tuple[tuple[int, int], int, int, int]:
-    """Update an RTT estimator with a sample. Return it with the smoothed RTT, its variation and the timeout, in ns."""
+def round_trip(known: tuple[int, int] | None, took: int) -> tuple[tuple[int, int], int, int]:
+    """Update an RTT estimator with a sample. Return it with the smoothed RTT and its variation, in ns."""
+
+def round_trip_estimate(smoothed: int, variation: int) -> tuple[tuple[int, int], int, int]:
+    """Create an RTT estimator with given values. Return it with the smoothed RTT and its variation, in ns."""
+
+def round_trip_timeout(known: tuple[int, int], granularity: int) -> int:
+    """Return the retransmission timeout of an RTT estimator, in ns."""
 
 def hybrid_next(
     clock: tuple[int, int], now: int, message: tuple[int, int] | None, bound: int | None

@@ -31,6 +31,17 @@ pub struct RoundTrips {
 }
 
 impl RoundTrips {
+    /// The default clock granularity G: one microsecond, the usual resolution of RTT measurements.
+    pub const GRANULARITY: Time = 1_000;
+
+    /// Returns an estimator that starts from the given SRTT and RTTVAR, in nanoseconds.
+    pub fn from_estimate(smoothed: Time, variation: Time) -> Self {
+        Self::from_parts(
+            smoothed.min(MAX_SAMPLE) << FRACTION_BITS,
+            variation.min(MAX_SAMPLE) << FRACTION_BITS,
+        )
+    }
+
     /// Restores an estimator from the values that [`parts`](Self::parts) returns.
     pub const fn from_parts(smoothed: u64, variation: u64) -> Self {
         Self { smoothed, variation, measured: true }
@@ -62,9 +73,19 @@ impl RoundTrips {
         rounded(self.variation)
     }
 
-    /// Returns the retransmission timeout SRTT + 4 RTTVAR, or `None` before the first sample.
+    /// Returns the retransmission timeout for the default granularity, or `None` before the first sample.
     pub fn timeout(&self) -> Option<Time> {
-        self.measured.then(|| rounded(self.smoothed + 4 * self.variation))
+        self.timeout_with(Self::GRANULARITY)
+    }
+
+    /// Returns the retransmission timeout SRTT + max(`granularity`, 4 RTTVAR), or `None` before the first
+    /// sample.
+    ///
+    /// On a steady network RTTVAR tends to 0. The granularity keeps the timer from expiring as the ACK
+    /// arrives.
+    pub fn timeout_with(&self, granularity: Time) -> Option<Time> {
+        let margin = (4 * self.variation).max(granularity.min(MAX_SAMPLE) << FRACTION_BITS);
+        self.measured.then(|| rounded(self.smoothed + margin))
     }
 }
 

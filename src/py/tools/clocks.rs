@@ -15,6 +15,8 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(vector_merge, m)?)?;
     m.add_function(wrap_pyfunction!(vector_relation, m)?)?;
     m.add_function(wrap_pyfunction!(round_trip, m)?)?;
+    m.add_function(wrap_pyfunction!(round_trip_estimate, m)?)?;
+    m.add_function(wrap_pyfunction!(round_trip_timeout, m)?)?;
     m.add_function(wrap_pyfunction!(hybrid_next, m)?)
 }
 
@@ -132,14 +134,31 @@ fn hybrid_next(
     next.map(|it| (it.physical, it.counter)).map_err(raise)
 }
 
-/// Adds a round-trip sample. Returns the estimator's new state, the smoothed round-trip time, its variation
-/// and the timeout.
+/// The state of a round-trip estimator, then the smoothed round-trip time and its variation.
+type Estimate = ((u64, u64), u64, u64);
+
+fn estimate(trips: RoundTrips) -> Estimate {
+    (trips.parts().unwrap_or_default(), trips.smoothed(), trips.variation())
+}
+
+/// Adds a round-trip sample to the estimator with the state `known`.
 #[pyfunction]
-fn round_trip(known: Option<(u64, u64)>, took: u64) -> ((u64, u64), u64, u64, u64) {
+fn round_trip(known: Option<(u64, u64)>, took: u64) -> Estimate {
     let mut trips = known.map_or_else(RoundTrips::default, |(smoothed, variation)| {
         RoundTrips::from_parts(smoothed, variation)
     });
     trips.measured(took);
-    let (parts, timeout) = (trips.parts().unwrap_or_default(), trips.timeout().unwrap_or_default());
-    (parts, trips.smoothed(), trips.variation(), timeout)
+    estimate(trips)
+}
+
+/// Returns an estimator that starts from the given smoothed round-trip time and variation.
+#[pyfunction]
+fn round_trip_estimate(smoothed: u64, variation: u64) -> Estimate {
+    estimate(RoundTrips::from_estimate(smoothed, variation))
+}
+
+/// Returns the retransmission timeout of the estimator with the state `known`.
+#[pyfunction]
+fn round_trip_timeout(known: (u64, u64), granularity: u64) -> u64 {
+    RoundTrips::from_parts(known.0, known.1).timeout_with(granularity).unwrap_or_default()
 }
