@@ -184,6 +184,7 @@ from .systems.spanner import SpannerTransaction as SpannerTransaction
 from .systems.swim import Swim as Swim
 from .systems.tcp import Segment as Segment
 from .systems.tcp import Tcp as Tcp
+from .systems.tcp_congestion import CongestionWindow as CongestionWindow
 from .systems.timekeeping import ClockCluster as ClockCluster
 from .systems.timekeeping import ClockErrors as ClockErrors
 from .systems.timekeeping import ClockOffset as ClockOffset

@@ -27,6 +27,7 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 - :func:`miss_ratio_curves`, :func:`tlb_reach`, :func:`emat_surface`, :func:`reference_pattern`, :func:`page_walk`,
   :func:`mmu_comparison`, :func:`timetable`: page replacement, TLBs, address translation and access times;
 - :func:`segments`, :func:`call_stack`: the segments of a TCP connection, and the layers of a remote procedure call;
+- :func:`congestion_window`: the congestion window of a TCP sender, over time or by round;
 - :func:`phi`, :func:`suspicions`: the suspicion level of a failure detector, and suspicions between nodes over time;
 - :func:`goroutines`, :func:`tasks`, :func:`interleaving`: schedules of goroutines, threads and tasks;
 - :func:`clock_error`, :func:`truetime`: clock errors and their bounds;
@@ -38,6 +39,7 @@ from __future__ import annotations
 from ._calls import call_stack, segments
 from ._clocks import clock_error, truetime
 from ._cluster import cluster_ring
+from ._congestion import congestion_window
 from ._elections import RAFT_FIGURE_16_RANDOMNESS, RAFT_FIGURE_16_TIMEOUT, election_figure
 from ._exploration import TooManyStates, behavior, exploration, state_graph
 from ._failures import phi, suspicions
@@ -74,6 +76,7 @@ __all__ = [
     "clock_error",
     "cluster_ring",
     "comparison",
+    "congestion_window",
     "dynamo_efficiency",
     "election_figure",
     "emat_surface",

@@ -11,9 +11,10 @@ import numpy as np
 
 from .. import units
 from .._aliases import aliases
-from .._core import World, nanoseconds
+from .._core import nanoseconds
 from .._saved import Savable, savable
 from ..checkers.records import Trace
+from ..clocks.round_trips import given_estimate
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
@@ -22,6 +23,8 @@ from ..cluster.tolerance import ALL, CLOCKS, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterError, ParameterTypeError
 from ..exploring.exploration import Exploration
 from ..units import Duration, Size
+from ._tcp_probes import next_useful_event, run_while_useful
+from .tcp_congestion import CongestionWindow, window_columns
 
 __all__ = ["Segment", "Segments", "Tcp", "captured"]
 
@@ -34,6 +37,7 @@ STEPS: Mapping[str, str] = {
     "send": "bytes",
     "recv": "bytes",
     "eof": "",
+    "shutdown": "",
     "close": "",
     "wait": "time",
 }
@@ -74,6 +78,11 @@ _MAX_ROUNDS = 1_000
 
 _OUTLASTS = 60 * units.SECOND
 """A host that keeps retransmitting for this many nanoseconds is assumed to outlast any random fault."""
+
+_MAX_WINDOW = 2**30
+"""The largest receive window or threshold, in bytes."""
+
+_CONGESTION = ("none", "tahoe", "reno", "newreno")
 
 _ERRORS = {"refused": "refused", "timed_out": "timed out", "reset": "reset", "ended": "ended early"}
 
@@ -200,8 +209,8 @@ class Tcp(Cluster):
     ----------
     a, b : sequence of steps
         The steps of each program, in order: ``("connect",)``, ``("listen",)``, ``("send", bytes)``,
-        ``("recv", bytes)``, ``("eof",)`` (read until the other end has closed), ``("close",)``, ``("wait",
-        duration)``.
+        ``("recv", bytes)``, ``("eof",)`` (read until the other end has closed), ``("close",)``,
+        ``("shutdown",)`` (half-close: end the own stream, and go on reading), ``("wait", duration)``.
     nodes : int
         The number of hosts, which is always 2.
     latency : duration
@@ -211,14 +220,25 @@ class Tcp(Cluster):
     mss : int or str
         The maximum segment size, in bytes of data.
     window : int
-        The window in full segments: a fixed window, or the initial congestion window with ``congestion="reno"``.
-    congestion : {"none", "reno"}
-        The congestion control: none, or slow start, congestion avoidance, fast retransmit and fast recovery (RFC 5681).
+        The window in full segments: a fixed window, or the initial congestion window with congestion control.
+    congestion : {"none", "tahoe", "reno", "newreno"}
+        The congestion control. Tahoe has slow start, congestion avoidance and fast retransmit. Reno adds fast recovery
+        (RFC 5681), and NewReno stays in it until all losses of a window are repaired (RFC 6582).
+    ssthresh : int or str, optional
+        The initial slow start threshold in bytes, at least ``mss``. By default slow start lasts until the first loss.
+    receive_window : int or str, optional
+        The size of each host's receive buffer in bytes, at least ``mss``. By default it holds ``window`` segments, or
+        1 GiB with congestion control.
     counts : {"bytes", "segments"}
         The unit of sequence numbers: bytes, as in TCP, or segments, as in the figures of the lecture notes. With
         segments, a pure ACK uses a number but is never retransmitted, so ``tolerance`` excludes message loss.
     min_rto, max_rto : duration
         The minimum and maximum retransmission timeout (RTO). Until the first round trip is measured, the RTO is 1 s.
+    srtt, rttvar : duration, optional
+        An initial estimate of the round-trip time and its variation, as for :class:`distlab.clocks.RoundTrips`. It sets
+        the first RTO, and the handshake is the first sample that updates it.
+    granularity : duration
+        The clock granularity (G in RFC 6298), by which the RTO at least exceeds the smoothed round-trip time.
     syn_retries, data_retries : int
         The maximum number of retransmissions of a SYN, and of any other segment. A host that gives up does not notify
         its peer, which may wait forever. If that can happen within a minute, ``tolerance`` allows only duplicates.
@@ -253,7 +273,8 @@ class Tcp(Cluster):
     Data is acknowledged at once by a pure ACK. The ACK of a FIN is piggybacked on any segment that is sent at the same
     time. One retransmission timer covers the oldest unacknowledged segment (RFC 6298), and each new acknowledgment
     restarts it. Its timeout doubles on each expiry, until the round trip of a segment that was sent only once is
-    measured. The third duplicate ACK triggers a fast retransmit.
+    measured. The third duplicate ACK triggers a fast retransmit. A sender that has sent no data for more than one RTO
+    reduces its congestion window to ``window`` segments.
 
     Examples
     --------
@@ -281,7 +302,8 @@ class Tcp(Cluster):
         load={"rate": 4.0},  # request rate appended to the default programs; custom programs get none
     )
     _default_trace = "full"
-    _kept = ("_has_default_programs",)
+    _kept = ("_has_default_programs", "_settings")
+    _settings: Mapping[str, Any] | None = None  # a copy of the hosts' configuration, which a crashed host lacks
     _has_default_programs = False
     mutants: ClassVar[tuple[str, ...]] = ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early", "ignore_window")
     _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
@@ -302,10 +324,15 @@ class Tcp(Cluster):
         isn: Sequence[int] | Mapping[str, int] = (100, 300),
         mss: Size = 1000,
         window: int = 10,
-        congestion: Literal["none", "reno"] = "none",
+        congestion: Literal["none", "tahoe", "reno", "newreno"] = "none",
+        ssthresh: Size | None = None,
+        receive_window: Size | None = None,
         counts: Literal["bytes", "segments"] = "bytes",
         min_rto: Duration = "1s",
         max_rto: Duration = "120s",
+        srtt: Duration | None = None,
+        rttvar: Duration | None = None,
+        granularity: Duration = "1us",
         syn_retries: int = 6,
         data_retries: int = 15,
         keep_alive: Duration | None = None,
@@ -323,7 +350,7 @@ class Tcp(Cluster):
         config: dict[str, Any] = {
             "mss": units.size(mss, "mss", most=10**6),
             "window": units.whole(window, "window", "an integer from 1 to 1,000", least=1, most=1000),
-            "congestion": units.choice(congestion, "congestion", ("none", "reno")),
+            "congestion": units.choice(congestion, "congestion", _CONGESTION),
             "counts": units.choice(counts, "counts", ("bytes", "segments")),
             "least": units.positive(min_rto, "min_rto"),
             "most": units.positive(max_rto, "max_rto"),
@@ -335,6 +362,11 @@ class Tcp(Cluster):
         }
         if config["most"] < config["least"]:
             raise ParameterError("max_rto", max_rto, f"at least min_rto ({min_rto})")
+        initial = {
+            **_window_options(config, ssthresh, receive_window),
+            "estimate": given_estimate(srtt=srtt, rttvar=rttvar),
+            "granularity": units.positive(granularity, "granularity"),
+        }
         defaults = _FIGURE_PROGRAMS if counts == "segments" else (_CLIENT, _SERVER)
         programs = {"a": defaults[0] if a is None else a, "b": defaults[1] if b is None else b}
         if (a is None) != (b is None):
@@ -342,13 +374,15 @@ class Tcp(Cluster):
         steps = {name: _steps(it, name) for name, it in programs.items()}
         options.setdefault("trace", self._default_trace)
         first = _initial_sequence_numbers(isn)
-        hosts = {name: {"tcp": {"host": {"config": {**config, "isn": first[name]}}}} for name in steps}
+        hosts = {
+            name: {"tcp": {"host": {"config": {**config, "isn": first[name]}, "options": initial}}} for name in steps
+        }
         super().__init__(hosts, **options)
         for name, program in steps.items():
             for step in program:
                 self.call(name, {"tcp": step})
         self._recorded_calls.clear()  # the programs belong to the constructor, not to the journal
-        self._has_default_programs = a is None
+        self._has_default_programs, self._settings = a is None, config
         if (tolerance := _narrowed(self.tolerance, config)) != self.tolerance:
             self.tolerance = tolerance
 
@@ -367,7 +401,7 @@ class Tcp(Cluster):
                 self.call(name, {"tcp": step})
 
     def run(self, until: Duration | None = None, *, progress: bool = False) -> Self:
-        """Run until a simulated time; with None, until no event is left.
+        """Run until a simulated time; with None, until no event is left but probes that the peer answers.
 
         Raises
         ------
@@ -383,35 +417,24 @@ class Tcp(Cluster):
         distlab.ParameterError: a: is blocked forever: a is at ('recv', 35) with 34 bytes, b is done
         """
         units.flag(progress, "progress")
-        if until is None and self._has_keep_alive():
-            self._run_until_idle()
+        if until is not None:
+            return super().run(until, progress=progress)
+        while self._scheduled:
+            self._run(self._scheduled[0][0], False)
+        if (self._host_config() or {}).get("keep_alive"):
+            while (time_ns := next_useful_event(self._world)) is not None:
+                self._run(time_ns, False)
         else:
-            super().run(until, progress=progress)
-        if until is None:
-            self._raise_if_blocked()
+            with self._annotating_violations():
+                run_while_useful(self._world)
+            self._is_between = False
+        self._raise_if_blocked()
         return self
 
-    def _run_until_idle(self) -> None:
-        """Run until only keep-alive probes remain, and the peers answer them."""
-        while True:
-            due = _due(self._world)
-            probes = [it["at_ns"] for it in self._world.pending(False)]
-            if not due and not (probes and self._probe_goes_unanswered(probes[0])):
-                return
-            self._run((due or probes)[0], False)
-
-    def _probe_goes_unanswered(self, time_ns: int) -> bool:
-        """Return whether a keep-alive probe sent at ``time_ns`` would go unanswered."""
-        trial = self._world.fork(None)
-        trial.run_until(time_ns)
-        while due := _due(trial):
-            trial.run_until(due[0])
-        unanswered = _probes(trial)
-        return any(unanswered) or len(unanswered) < len(_probes(self._world))
-
-    def _has_keep_alive(self) -> bool:
+    def _host_config(self) -> dict[str, Any] | None:
+        """Return the configuration that the hosts share, or None if both are down."""
         states = [self._world.state(name, {"state": {"tcp": {"host": {"config": True}}}})[0] for name in "ab"]
-        return any(it is not None and it["tcp"]["host"]["config"]["keep_alive"] is not None for it in states)
+        return next((it["tcp"]["host"]["config"] for it in states if it is not None), None)
 
     def _raise_if_blocked(self) -> None:
         """Raise an error if a program is blocked forever, and no crash or broken connection explains it."""
@@ -429,6 +452,40 @@ class Tcp(Cluster):
     def segments(self) -> Segments:
         """The segments sent so far, ordered by time and then by sender."""
         return captured(self._recorded("segments", "full"))
+
+    def congestion_window(self, host: str = "a", *, per: Literal["change", "round"] = "change") -> CongestionWindow:
+        """Return the congestion window and the slow start threshold of a host so far, as columns that can be plotted.
+
+        Parameters
+        ----------
+        host : {"a", "b"}
+            The sender.
+        per : {"change", "round"}
+            One row for each change, or for each transmission round, with the values at its end. A segment that is sent
+            after an ACK for round n has arrived belongs to round n + 1, and a timeout starts a round too. For a
+            round in fast recovery, the window is given without its inflation by duplicate ACKs.
+
+        Raises
+        ------
+        ParameterError
+            If there is no congestion control, or no full trace.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> tcp = dl.Tcp([("connect",), ("send", 34_000)], [("listen",), ("eof",)], congestion="reno", window=1,
+        ...              ssthresh=8_000).run(until="1s")
+        >>> tcp.congestion_window(per="round")["cwnd"].tolist()
+        [1000, 2000, 4000, 8000, 9000, 10000]
+        """
+        host, by_round = (
+            units.choice(host, "host", ("a", "b")),
+            units.choice(per, "per", ("change", "round")) == "round",
+        )
+        config = self._settings or self._host_config()
+        if config is None or config["congestion"] == "none":
+            raise ParameterError("congestion", "none", "'tahoe', 'reno' or 'newreno', to have a congestion window")
+        return window_columns(self._recorded("congestion windows", "full"), host, config, by_round=by_round)
 
     @property
     def steps(self) -> dict[str, list[Op]]:
@@ -508,16 +565,15 @@ def _narrowed(tolerance: Tolerance, config: Mapping[str, Any]) -> Tolerance:
     return tolerance
 
 
-def _due(world: World) -> list[int]:
-    """Return the times of all pending events except keep-alive timers, in order."""
-    return [it["at_ns"] for it in world.pending(False) if it["label"] != "silence"]
-
-
-def _probes(world: World) -> list[int]:
-    """Return the number of unanswered keep-alive probes for each endpoint that is not closed."""
-    states = [world.state(name, {"state": {"tcp": {"host": {"connections": True}}}})[0] for name in "ab"]
-    ends = [it for state in states if state for it in state["tcp"]["host"]["connections"].values()]
-    return [it["probes"] for it in ends if it["state"] != "closed"]
+def _window_options(config: Mapping[str, Any], ssthresh: Size | None, receive_window: Size | None) -> dict[str, int]:
+    """Validate the options that are sizes in bytes. The lower bound also rejects most counts of segments."""
+    found: dict[str, int] = {}
+    for name, given in ("ssthresh", ssthresh), ("receive_window", receive_window):
+        if given is not None:
+            found[name] = units.size(given, name, least=config["mss"], most=_MAX_WINDOW)
+    if ssthresh is not None and config["congestion"] == "none":
+        raise ParameterError("ssthresh", ssthresh, "None without congestion control; set congestion='reno' to use it")
+    return found
 
 
 def _keep_alive(every: Duration) -> dict[str, Any]:
@@ -542,7 +598,7 @@ def _steps(program: Any, name: str) -> list[Any]:
     """Validate a program and convert it to data: ``("send", 67)`` becomes ``{"send": {"bytes": 67}}``."""
     if isinstance(program, str | bytes | Mapping) or not isinstance(program, Iterable):
         raise ParameterTypeError(name, program, "a list of steps, such as ('send', 67)")
-    connected = False
+    connected = writable = False
     steps: list[Any] = []
     for index, given in enumerate(units.listed(program, name, "a list of steps")):
         parameter = f"{name}[{index}]"
@@ -555,12 +611,16 @@ def _steps(program: Any, name: str) -> list[Any]:
         if len(rest) != bool(field):
             raise ParameterError(parameter, given, f"('{kind}', {field})" if field else f"('{kind}',)")
         if kind in ("connect", "listen"):
-            connected = True
+            connected = writable = True
         elif kind != "wait" and not connected:
             allowed = f"'connect' or 'listen' before '{kind}'" + (", because the connection is closed" if steps else "")
             raise ParameterError(parameter, given, allowed)
         elif kind == "close":
             connected = False
+        elif kind == "shutdown":
+            writable = False
+        elif kind == "send" and not writable:
+            raise ParameterError(parameter, given, "no 'send' after 'shutdown', which has ended the stream")
         steps.append(_step(kind, field, rest, parameter, "b" if name == "a" else "a"))
     return steps
 

@@ -4,6 +4,9 @@ use distlab_sim::{Span, Time};
 
 pub(super) const SECOND: Time = 1_000_000_000;
 
+/// The largest receive window (RFC 7323, 2.3). With it, only congestion control limits the sender.
+pub(super) const MAX_WINDOW: u64 = 1 << 30;
+
 /// The configuration of a host. Times are in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -12,7 +15,7 @@ pub struct Config {
     pub isn: u32,
     /// The maximum segment size, in bytes of payload.
     pub mss: u32,
-    /// The window in full segments: the fixed window, or the initial congestion window with Reno.
+    /// The window in full segments: the fixed window, or the initial congestion window.
     pub window: u32,
     /// The congestion control algorithm.
     pub congestion: Congestion,
@@ -69,17 +72,40 @@ impl Config {
         self.unit() * u64::from(self.window.max(1))
     }
 
-    /// Returns the size of the receive buffer, in sequence numbers.
+    /// Converts bytes to sequence numbers: to whole segments, at least one, if segments are counted.
+    pub(super) fn sequence_space(&self, bytes: u32) -> u64 {
+        u64::from(if self.by_segment() { bytes / self.mss.max(1) } else { bytes }).max(1)
+    }
+
+    /// Returns `true` if a congestion control algorithm is configured.
+    pub(super) fn controls_congestion(&self) -> bool {
+        self.congestion != Congestion::None
+    }
+
+    /// Returns the default size of the receive buffer, in sequence numbers.
     pub(super) fn receive_buffer(&self) -> u64 {
-        match self.congestion {
-            Congestion::None => self.first_window(),
-            Congestion::Reno => 1 << 30, // large enough that only congestion control limits the sender
-        }
+        if self.controls_congestion() { MAX_WINDOW } else { self.first_window() }
     }
 
     pub(super) fn breaks(&self, rule: Mutant) -> bool {
         self.mutant == Some(rule)
     }
+}
+
+/// The initial values of a host's connections, where they differ from the defaults.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Options {
+    /// The initial slow start threshold, in bytes. By default it is unlimited.
+    pub ssthresh: Option<u32>,
+    /// The size of the receive buffer, in bytes. By default it equals the fixed window, or 1 GiB with
+    /// congestion control.
+    pub receive_window: Option<u32>,
+    /// The initial smoothed round-trip time and its variation, in nanoseconds.
+    pub estimate: Option<(Time, Time)>,
+    /// The clock granularity G of RFC 6298, in nanoseconds. By default it is one microsecond.
+    pub granularity: Option<Time>,
 }
 
 /// The congestion control algorithm.
@@ -91,6 +117,11 @@ pub enum Congestion {
     None,
     /// Slow start, congestion avoidance, fast retransmit and fast recovery (RFC 5681).
     Reno,
+    /// Reno without fast recovery: a fast retransmit restarts slow start with one segment.
+    Tahoe,
+    /// Reno whose fast recovery repairs several losses in one window (RFC 6582).
+    #[serde(rename = "newreno")]
+    NewReno,
 }
 
 /// The unit of sequence numbers.

@@ -17,11 +17,13 @@
 //!                           v   v [on_ack]       v
 //!                         TIME-WAIT           CLOSED
 //! ```
+//!
+//! `shutdown` takes the same transitions as `close`, but the program goes on reading (half-close).
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, Span};
+use distlab_sim::{Cx, Reading, Span};
 
 use super::Node;
-use super::config::{Config, Counts};
+use super::config::{Config, Counts, Options};
 use super::incoming::{Arrived, Incoming};
 use super::message::{Socket, Timer};
 use super::outgoing::{Outgoing, Sent, SentKind, TimeoutAction};
@@ -75,7 +77,8 @@ pub enum Failure {
     TimedOut,
     /// The peer has reset the connection.
     Reset,
-    /// The peer closed the connection before all bytes that the program expects had arrived.
+    /// The stream has ended: the peer closed it before all bytes that the program expects had arrived, or the
+    /// program writes after its own shutdown.
     Ended,
 }
 
@@ -98,6 +101,9 @@ pub struct Connection {
     probes: u32,
     /// Whether keep-alive probes are enabled for this connection.
     minded: bool,
+    /// Whether the program has shut down the send side, but may still read.
+    #[serde(default)]
+    pub(super) half_closed: bool,
 }
 
 /// The host's configuration and the connection's socket, which every operation needs.
@@ -109,10 +115,21 @@ pub(super) struct Endpoint<'a> {
 
 impl Connection {
     /// Returns a connection for an active open, or for a passive open if `accepted`.
-    pub(super) fn new(config: &Config, isn: u32, accepted: bool) -> Self {
+    pub(super) fn new(config: &Config, options: &Options, isn: u32, accepted: bool) -> Self {
         let state = if accepted { State::SynReceived } else { State::SynSent };
-        let (out, inc) = (Outgoing::new(config, isn), Incoming::default());
-        Self { state, broken: None, out, inc, accepted, owes: false, probes: 0, minded: true }
+        let (mut out, inc) = (Outgoing::new(config, isn), Incoming::configured(config, options));
+        out.configure(config, options);
+        Self {
+            state,
+            broken: None,
+            out,
+            inc,
+            accepted,
+            owes: false,
+            probes: 0,
+            minded: true,
+            half_closed: false,
+        }
     }
 
     /// Performs an active open: sends the SYN.
@@ -123,7 +140,7 @@ impl Connection {
 
     /// Performs a passive open: answers `syn` with a SYN-ACK.
     pub(super) fn accept(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, syn: &Segment) {
-        self.inc = Incoming::begin(syn.seq);
+        self.inc.on_syn(syn.seq);
         self.out.allow(1 + u64::from(syn.window));
         self.enter(cx, at, State::SynReceived);
         self.send_syn(cx, at);
@@ -137,16 +154,32 @@ impl Connection {
 
     /// Queues data from the program, and sends as much as the window allows.
     pub(super) fn write(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, payload: Payload) {
+        let blocked = self.out.is_blocked();
         self.out.write(payload);
-        self.flush(cx, at, false);
+        // More data cannot unblock the sender, and must not postpone its next window probe.
+        if !blocked {
+            self.flush(cx, at, false);
+        }
     }
 
     /// Closes the connection: a FIN follows the queued data. If received data is still unread, resets the
     /// connection instead.
     pub(super) fn close(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
-        if self.inc.ahead > 0 {
+        self.half_closed = false;
+        if self.inc.ahead > 0 && !matches!(self.state, State::TimeWait | State::Closed) {
             return self.reset(cx, at);
         }
+        self.end_stream(cx, at);
+    }
+
+    /// Closes only the send side: a FIN follows the queued data, and the program may go on reading.
+    pub(super) fn shutdown(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+        self.half_closed |= !self.out.closed;
+        self.end_stream(cx, at);
+    }
+
+    fn end_stream(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+        let blocked = self.out.is_blocked();
         self.out.closed = true;
         match self.state {
             State::SynSent => self.enter(cx, at, State::Closed),
@@ -154,7 +187,9 @@ impl Connection {
             State::CloseWait => self.enter(cx, at, State::LastAck),
             _ => {}
         }
-        self.flush(cx, at, false);
+        if !blocked {
+            self.flush(cx, at, false);
+        }
     }
 
     /// Reads up to `max` bytes, and sends a window update if the peer may be blocked by the window.
@@ -190,7 +225,7 @@ impl Connection {
         }
         match kind {
             Kind::Rst | Kind::RstAck => return self.on_reset(cx, at),
-            Kind::Syn => return self.acknowledge(cx, at),
+            Kind::Syn | Kind::SynAck if !simultaneous_open => return self.acknowledge(cx, at),
             _ => {}
         }
         let ack = self.out.numbers.offset_of(segment.ack, self.out.oldest);
@@ -222,7 +257,7 @@ impl Connection {
         match kind {
             Kind::RstAck if answers => self.fail(cx, at, Failure::Refused),
             Kind::SynAck if answers => {
-                self.inc = Incoming::begin(segment.seq);
+                self.inc.on_syn(segment.seq);
                 self.out.allow(1 + u64::from(segment.window));
                 self.out.acknowledged(at.config, 1, cx.now());
                 self.restart_timer(cx, at);
@@ -231,12 +266,10 @@ impl Connection {
                 self.flush(cx, at, false);
             }
             Kind::Syn => {
-                self.inc = Incoming::begin(segment.seq);
+                self.inc.on_syn(segment.seq);
                 self.out.allow(1 + u64::from(segment.window));
                 self.enter(cx, at, State::SynReceived);
-                if let Some(syn) = self.out.retransmit_oldest() {
-                    self.emit(cx, at, syn);
-                }
+                self.retransmit(cx, at);
             }
             _ if kind.acknowledges() && !answers && !kind.is_reset() => {
                 let seq = segment.ack;
@@ -249,7 +282,7 @@ impl Connection {
     /// Handles an unacceptable segment, which is old or outside the window, by acknowledging the expected
     /// sequence number.
     fn on_unacceptable(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, kind: Kind, offset: i64) {
-        if kind.is_reset() || (at.config.by_segment() && kind == Kind::Ack) {
+        if kind.is_reset() || (at.config.by_segment() && kind == Kind::Ack && offset != 0) {
             return;
         }
         if kind.is_fin() && self.state == State::TimeWait {
@@ -262,26 +295,58 @@ impl Connection {
         }
     }
 
-    /// Processes an acknowledgment up to stream offset `offset`, with the advertised `window`. `pure_ack` marks a
-    /// pure ACK.
+    /// Processes an acknowledgment up to stream offset `offset`, with the advertised `window`. `pure_ack`
+    /// marks a pure ACK.
     fn on_ack(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, offset: u64, window: u32, pure_ack: bool) {
         let window_grew = self.out.allow(offset + u64::from(window));
         if offset > self.out.oldest {
-            self.out.acknowledged(at.config, offset, cx.now());
+            self.update_window(cx, at, "cwnd: new ACK", |out, now| out.acknowledged(at.config, offset, now));
+            // NewReno restarts the timer only for the first partial ACK, so that many losses end in a
+            // timeout.
+            let partial_acks = self.out.control.partial_acks;
+            if partial_acks > 0 {
+                self.retransmit(cx, at);
+            }
             self.flush(cx, at, false);
-            self.restart_timer(cx, at);
+            if partial_acks <= 1 {
+                self.restart_timer(cx, at);
+            }
             if self.out.is_done() {
                 self.on_fin_acknowledged(cx, at);
             }
         } else if offset == self.out.oldest && pure_ack && !window_grew && self.out.has_in_flight() {
-            if self.out.duplicate(at.config)
-                && let Some(first) = self.out.retransmit_oldest()
-            {
-                self.emit(cx, at, first);
+            if self.update_window(cx, at, "cwnd: duplicate ACK", |out, _| out.duplicate(at.config)) {
+                self.retransmit(cx, at);
             }
             self.flush(cx, at, false);
         } else if window_grew {
             self.flush(cx, at, false);
+        }
+    }
+
+    /// Applies `change` to the send side, and records the congestion window if it has changed.
+    fn update_window<R>(
+        &mut self,
+        cx: &mut Cx<'_, Node>,
+        at: Endpoint<'_>,
+        event: &'static str,
+        change: impl FnOnce(&mut Outgoing, Reading) -> R,
+    ) -> R {
+        let before = self.out.control.summary();
+        let result = change(&mut self.out, cx.now());
+        if self.out.control.summary() != before {
+            self.record_window(cx, at, event);
+        }
+        result
+    }
+
+    /// Records two remarks for a full trace: `event` with the port and the congestion window, and the phase
+    /// with the slow start threshold.
+    fn record_window(&self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, event: &'static str) {
+        let control = &self.out.control;
+        if at.config.controls_congestion() && !matches!(self.state, State::SynSent | State::SynReceived) {
+            cx.remark(event, u64::from(at.own.port) << 48 | control.window.min((1 << 48) - 1));
+            cx.remark(control.phase(), control.threshold);
         }
     }
 
@@ -299,7 +364,7 @@ impl Connection {
         let (bytes, had_ended) = (!arrived.payload.is_empty(), self.inc.ended);
         let counted = !bytes && !arrived.fin;
         let expected = self.inc.receive(at.config, offset, arrived);
-        if bytes && self.out.closed && self.inc.ahead > 0 {
+        if bytes && self.out.closed && !self.half_closed && self.inc.ahead > 0 {
             return self.reset(cx, at); // the program has closed, and will not read the data
         }
         if self.inc.ended && !had_ended {
@@ -328,6 +393,7 @@ impl Connection {
     fn on_reset(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         match self.state {
             State::TimeWait => self.enter(cx, at, State::Closed),
+            State::SynReceived => self.fail(cx, at, Failure::Refused),
             _ => self.fail(cx, at, Failure::Reset),
         }
     }
@@ -338,9 +404,8 @@ impl Connection {
             TimeoutAction::Nothing => return,
             TimeoutAction::GiveUp => return self.fail(cx, at, Failure::TimedOut),
             TimeoutAction::Repeat => {
-                if let Some(first) = self.out.retransmit_oldest() {
-                    self.emit(cx, at, first);
-                }
+                self.record_window(cx, at, "cwnd: timeout");
+                self.retransmit(cx, at);
             }
             TimeoutAction::Probe => {
                 self.flush(cx, at, true);
@@ -368,7 +433,9 @@ impl Connection {
 
     /// Sends a probe: an ACK with an old sequence number, which the peer must answer.
     fn probe(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
-        self.send_segment(cx, at, Kind::Ack, self.out.next.wrapping_sub(1), Payload::Nothing);
+        // If segments are counted, only the number of the SYN tells a probe from a duplicated pure ACK.
+        let offset = if at.config.by_segment() { 0 } else { self.out.next.wrapping_sub(1) };
+        self.send_segment(cx, at, Kind::Ack, offset, Payload::Nothing);
     }
 
     /// Enables or disables keep-alive probes.
@@ -398,6 +465,9 @@ impl Connection {
             return;
         }
         let timer_running = self.out.has_in_flight();
+        if !timer_running && at.config.controls_congestion() {
+            self.update_window(cx, at, "cwnd: idle", |out, now| out.restart_if_idle(at.config, now));
+        }
         while let Some(sent) = self.out.next_segment(at.config, cx.now(), std::mem::take(&mut forced)) {
             self.emit(cx, at, sent);
         }
@@ -427,7 +497,17 @@ impl Connection {
         self.send_segment(cx, at, Kind::Ack, offset, Payload::Nothing);
     }
 
+    /// Retransmits the oldest unacknowledged segment.
+    fn retransmit(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+        if let Some(oldest) = self.out.retransmit_oldest() {
+            self.emit(cx, at, oldest);
+        }
+    }
+
     fn emit(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, sent: Sent) {
+        if sent.what == SentKind::Bytes && at.config.controls_congestion() {
+            self.out.last_sent = Some(cx.now());
+        }
         let kind = match sent.what {
             SentKind::Syn if self.state == State::SynReceived => Kind::SynAck,
             SentKind::Syn => Kind::Syn,
@@ -463,7 +543,7 @@ impl Connection {
             return self.enter(cx, at, State::Listen);
         }
         // After the program has closed, a failure matters only if data may have been lost.
-        let unread = why == Failure::Reset && !self.inc.ended;
+        let unread = (why == Failure::Reset || self.half_closed) && !self.inc.ended;
         if !self.out.closed || unread || self.out.has_bytes() {
             self.broken = Some(why);
         }
@@ -474,7 +554,10 @@ impl Connection {
         self.state = state;
         cx.note(state.name(), at.own.port.into());
         match state {
-            State::Established => return self.on_activity(cx, at),
+            State::Established => {
+                self.record_window(cx, at, "cwnd: established");
+                return self.on_activity(cx, at);
+            }
             State::TimeWait => cx.arm(Timer::Linger(at.own), Span::exactly(at.config.linger)),
             State::Closed | State::Listen => cx.disarm(Timer::Linger(at.own)),
             _ => return,

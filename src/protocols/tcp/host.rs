@@ -6,7 +6,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap};
 
 use super::Node;
-use super::config::Config;
+use super::config::{Config, Options};
 use super::connection::{Connection, Endpoint, Failure, State, transmit};
 use super::message::{Socket, Timer};
 use super::segment::{Kind, Msg, Payload, Segment};
@@ -14,7 +14,7 @@ use super::segment::{Kind, Msg, Payload, Segment};
 /// The distance between the initial sequence numbers of consecutive connections.
 const ISN_SPACING: u32 = 64_000;
 
-/// The connections of a host. Everything except `config` is volatile.
+/// The connections of a host. Everything except `config` and `options` is volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Host {
@@ -27,6 +27,8 @@ pub struct Host {
     count: u32,
     /// The most recently accepted connection.
     accepted: Option<Socket>,
+    /// The initial values of new connections.
+    pub options: Arc<Options>,
 }
 
 /// The listening mode of a host.
@@ -85,7 +87,7 @@ impl Host {
     /// Opens a connection, replacing any earlier one with the same socket.
     pub fn connect(&mut self, cx: &mut Cx<'_, Node>, socket: Socket) {
         let isn = self.next_isn(cx);
-        let connection = Connection::new(&self.config, isn, false);
+        let connection = Connection::new(&self.config, &self.options, isn, false);
         self.connections.insert(socket, connection);
         self.with(socket, |connection, at| connection.open(cx, at));
     }
@@ -103,6 +105,11 @@ impl Host {
     /// Closes a connection. Data that was already written is still delivered.
     pub fn close(&mut self, cx: &mut Cx<'_, Node>, socket: Socket) {
         self.with(socket, |connection, at| connection.close(cx, at));
+    }
+
+    /// Closes only the send side of a connection. The connection can be read until it is closed.
+    pub fn shutdown(&mut self, cx: &mut Cx<'_, Node>, socket: Socket) {
+        self.with(socket, |connection, at| connection.shutdown(cx, at));
     }
 
     /// Closes all connections, as the operating system does when their process is killed.
@@ -139,7 +146,7 @@ impl Host {
             self.with(socket, |connection, at| connection.on_segment(cx, at, kind, segment));
         } else if kind == Kind::Syn && self.listens != ListenMode::No {
             let isn = self.next_isn(cx);
-            self.connections.insert(socket, Connection::new(&self.config, isn, true));
+            self.connections.insert(socket, Connection::new(&self.config, &self.options, isn, true));
             self.accepted = Some(socket);
             if self.listens == ListenMode::Once {
                 self.listens = ListenMode::No;
@@ -165,7 +172,7 @@ impl Host {
         match timer {
             Timer::Late(_) => drop(self.with(socket, |connection, at| connection.on_rto(cx, at))),
             Timer::Silence(_) => drop(self.with(socket, |connection, at| connection.on_idle(cx, at))),
-            _ => self.forget(socket),
+            _ => drop(self.with(socket, |connection, _| connection.state = State::Closed)),
         }
         Some(socket)
     }
@@ -192,7 +199,10 @@ impl Host {
                     self.listens = ListenMode::Once;
                 }
             }
-            State::Closed if connection.broken.is_none() => drop(self.connections.remove(&socket)),
+            // The program has yet to learn of a failure, or to read what a half-closed connection has
+            // received.
+            State::Closed if connection.broken.is_some() || connection.half_closed => {}
+            State::Closed => drop(self.connections.remove(&socket)),
             _ => {}
         }
         Some(done)

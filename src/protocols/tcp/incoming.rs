@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::SortedMap;
 
-use super::config::{Config, Mutant};
+use super::config::{Config, MAX_WINDOW, Mutant, Options};
 use super::segment::{Numbers, Payload};
 
 /// A received segment that occupies sequence space.
@@ -44,12 +44,26 @@ pub struct Incoming {
     /// once.
     #[serde(default)]
     wanted: u64,
+    /// The size of the receive buffer in sequence numbers, unless it is the default.
+    #[serde(default)]
+    buffer: Option<u64>,
 }
 
 impl Incoming {
     /// Returns the receive side for a peer with the initial sequence number `isn`.
     pub fn begin(isn: u32) -> Self {
         Self { numbers: Numbers(isn), next: 1, ..Self::default() }
+    }
+
+    /// Returns a receive side with the options of the host, before the peer's SYN has arrived.
+    pub(super) fn configured(config: &Config, options: &Options) -> Self {
+        let buffer = options.receive_window.map(|it| config.sequence_space(it).min(MAX_WINDOW));
+        Self { buffer, ..Self::default() }
+    }
+
+    /// Processes the peer's SYN, which has the sequence number `isn`.
+    pub(super) fn on_syn(&mut self, isn: u32) {
+        *self = Self { buffer: self.buffer, ..Self::begin(isn) };
     }
 
     /// Returns the acknowledgment number to send.
@@ -61,8 +75,12 @@ impl Incoming {
         }
     }
 
+    fn buffer(&self, config: &Config) -> u64 {
+        self.buffer.unwrap_or_else(|| config.receive_buffer())
+    }
+
     fn room(&self, config: &Config) -> u64 {
-        let room = config.receive_buffer();
+        let room = self.buffer(config);
         if config.by_segment() { room } else { room.saturating_sub(self.ahead.saturating_sub(self.wanted)) }
     }
 
@@ -79,7 +97,9 @@ impl Incoming {
         let edge = self.told.max(self.next + self.room(config)) as i64;
         let next = self.next as i64;
         if takes == 0 {
-            return offset == next || (next..edge).contains(&offset);
+            // A peer that has filled the window sends its ACKs from the right edge. If those were rejected,
+            // two such hosts would answer each other's ACKs until a retransmission.
+            return (next..=edge).contains(&offset);
         }
         offset < edge && (offset + takes as i64 > next || config.breaks(Mutant::KeepOld))
     }
@@ -138,8 +158,9 @@ impl Incoming {
     /// Returns `true` if the advertised window is nearly closed and has since opened enough to justify a
     /// window update.
     pub fn needs_window_update(&self, config: &Config) -> bool {
-        let (unit, room) = (config.unit(), config.receive_buffer());
-        let min_update = unit.min(room / 2).max(1);
-        self.told < self.next + unit && self.next + self.room(config) >= self.told + min_update
+        let (unit, edge) = (config.unit(), self.next + self.room(config));
+        // An empty buffer cannot open any further, so the sender must not wait for that.
+        let min_update = if self.ahead == 0 { 1 } else { unit.min(self.buffer(config) / 2).max(1) };
+        !self.ended && self.told < self.next + unit && edge >= self.told + min_update
     }
 }

@@ -57,6 +57,8 @@ pub enum Call {
         /// The duration, in nanoseconds.
         time: Time,
     },
+    /// Closes only the send side (half-close): the peer reads the end of the stream, and may go on sending.
+    Shutdown,
 }
 
 /// The result of a step.

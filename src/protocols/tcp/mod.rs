@@ -1,8 +1,9 @@
 //! TCP: a reliable, ordered byte stream over a network that may lose, duplicate and reorder segments. If
 //! delivery fails, the connection breaks and reports an error.
 //!
-//! Sources: RFC 9293 (the protocol), RFC 6298 (the retransmission timer), RFC 5681 (congestion control); the
-//! lecture notes, section 1.2.1, definition 2.7 and figure 1.9. `connection.rs` shows the state machine.
+//! Sources: RFC 9293 (the protocol), RFC 6298 (the retransmission timer), RFC 5681 and RFC 6582 (congestion
+//! control); the lecture notes, section 1.2.1, definition 2.7 and figure 1.9. `connection.rs` shows the state
+//! machine, and `congestion.rs` compares Tahoe, Reno and NewReno.
 //!
 //! # Invariants
 //! 1. *BytesInOrder*: a program receives the bytes that its peer wrote, exactly once and in order.
@@ -19,7 +20,10 @@
 //! - There are no delayed ACKs: each data segment is acknowledged at once by a pure ACK. The ACK of a FIN is
 //!   piggybacked on a segment that leaves at the same instant, or else sent alone. The last segment of the
 //!   handshake carries no data.
-//! - A segment carries data or a FIN, but not both.
+//! - A segment carries data or a FIN, but not both. A FIN waits for room in the receive window, but not in
+//!   the congestion window.
+//! - `Close` ends both directions: unread or later data resets the connection, so that the peer learns of the
+//!   loss (RFC 9293, 3.6.1). `Shutdown` is the half-close.
 //! - One retransmission timer covers the oldest unacknowledged segment, and each new acknowledgment restarts
 //!   it. The timeout doubles on expiry, until the next RTT sample. Retransmitted segments are not sampled
 //!   (Karn's algorithm). The third duplicate ACK triggers a fast retransmit.
@@ -28,11 +32,23 @@
 //!
 //! # Deviations
 //! - Hosts are nodes, addressed by their ids, and both ends of a connection use the same port. There are no
-//!   urgent data and no options, and the window size is unlimited.
-//! - Initial sequence numbers come from the configuration, not from a clock.
-//! - There is no half-close: after a program closes, unread or later data resets the connection, so that the
-//!   peer learns of the loss (RFC 9293, 3.6.1).
+//!   urgent data, no push flag, no ECN and no options, so no SACK and no timestamps. Windows of up to 1 GiB
+//!   need no scaling.
+//! - Initial sequence numbers come from the configuration, not from a clock. A RST is accepted anywhere in
+//!   the window (no RFC 5961). TIME-WAIT lasts 60 s by default, as in Linux, and not 4 minutes.
+//! - There is no Nagle algorithm (RFC 9293, 3.7.4). Of the silly window avoidance (3.8.6.2), the sender waits
+//!   one RTO for room for its next segment, and the receiver sends no small window updates while data is
+//!   unread; its other segments advertise all free space.
+//! - As in Linux, a window probe is an ACK with an old sequence number, not a byte of data (3.8.6.1), and an
+//!   empty segment is acceptable at the right edge of the window (3.10.7.4).
+//! - A host gives up after a number of retransmissions, not after a time (3.8.3).
+//! - The initial window is 10 segments by default (RFC 6928), where RFC 5681 allows 2 to 4. There is no
+//!   limited transmit (RFC 5681, 3.2, step 1). Without congestion control, which the RFCs require, the window
+//!   is fixed.
+//! - NewReno may fast retransmit the first segment of a connection, which the initial value of `recover` in
+//!   RFC 6582 rules out.
 mod config;
+mod congestion;
 mod connection;
 mod host;
 mod incoming;
@@ -49,7 +65,7 @@ use std::sync::Arc;
 
 #[doc(hidden)]
 pub use self::ListenMode as Listens;
-pub use config::{Config, Congestion, Counts, KeepAlive, Mutant};
+pub use config::{Config, Congestion, Counts, KeepAlive, Mutant, Options};
 pub use connection::{Connection, Failure, State};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Status, Value, label};
@@ -120,10 +136,12 @@ impl Protocol for Node {
         let connection = self.host.connections().values().next_back();
         let mut facts = vec![("state", connection.map_or("CLOSED", |it| it.state.name()).into())];
         if let Some(it) = connection {
+            let threshold = Some(it.out.control.threshold).filter(|it| *it != congestion::NO_THRESHOLD);
             facts.extend([
                 ("written", count(it.out.written)),
                 ("received", count(it.inc.received)),
                 ("window", count(it.out.window())),
+                ("threshold", threshold.map(count).into()),
                 ("smoothed", count(it.out.trips().smoothed())),
                 ("variation", count(it.out.trips().variation())),
                 ("timeout", count(it.out.timeout(&self.host.config))),

@@ -1,13 +1,16 @@
-//! The send side of a connection: the retransmission queue, the retransmission timeout and congestion
-//! control.
+//! The send side of a connection: the send and retransmission queues, and the retransmission timeout.
 use std::collections::VecDeque;
 
 use distlab_components::clocks::RoundTrips;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Reading, Time};
 
-use super::config::{Config, Congestion, Mutant, SECOND};
+use super::config::{Config, Mutant, Options, SECOND};
+use super::congestion::{Control, Flight};
 use super::segment::{Numbers, Payload};
+
+/// The number of doublings after which every timeout has reached its maximum.
+const MAX_DOUBLINGS: u32 = 40;
 
 /// A segment that has been sent but not acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -43,7 +46,8 @@ pub enum SentKind {
 pub enum TimeoutAction {
     /// Retransmit the oldest unacknowledged segment.
     Repeat,
-    /// Send a window probe: data is queued, but nothing is in flight because the peer's window is too small.
+    /// Send a window probe: data or a FIN is queued, but the peer's window is too small, and nothing is in
+    /// flight.
     Probe,
     /// Abort the connection: the retransmission limit has been reached.
     GiveUp,
@@ -66,7 +70,7 @@ pub struct Outgoing {
     waiting: VecDeque<Payload>,
     /// Number of bytes that the program has written.
     pub written: u64,
-    /// Whether the program has closed the connection.
+    /// Whether the program has closed the connection, or shut down its send side.
     pub closed: bool,
     /// Whether the FIN has been sent.
     pub ended: bool,
@@ -79,30 +83,22 @@ pub struct Outgoing {
     repeats: u32,
     /// Number of consecutive duplicate ACKs.
     duplicates: u32,
-    reno: Reno,
-}
-
-/// The congestion control state. Without congestion control, only `window` is used, and it stays constant.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Reno {
-    /// The congestion window (cwnd), in sequence numbers.
-    window: u64,
-    /// The slow start threshold (ssthresh).
-    threshold: u64,
-    /// The sequence space acknowledged since the window last grew in congestion avoidance.
-    acked: u64,
-    /// Whether the sender is in fast recovery.
-    recovering: bool,
-    /// Number of segments at the front of the retransmission queue that a timeout has marked as lost.
-    lost: usize,
-    /// Number of those segments that have been retransmitted.
-    again: usize,
+    #[serde(rename = "reno")]
+    pub(super) control: Control,
+    /// Number of window probes since the last new segment. Each doubles the time until the next one.
+    #[serde(default)]
+    window_probes: u32,
+    /// The time at which data was last sent or retransmitted, on this host's clock.
+    #[serde(default)]
+    pub(super) last_sent: Option<Reading>,
+    /// The clock granularity, unless it is the default.
+    #[serde(default)]
+    granularity: Option<Time>,
 }
 
 impl Outgoing {
     /// Returns a send side that has sent nothing yet.
     pub fn new(config: &Config, isn: u32) -> Self {
-        let window = config.first_window();
         Self {
             numbers: Numbers(isn),
             oldest: 0,
@@ -118,8 +114,22 @@ impl Outgoing {
             doublings: 0,
             repeats: 0,
             duplicates: 0,
-            reno: Reno { window, threshold: u64::MAX, acked: 0, recovering: false, lost: 0, again: 0 },
+            control: Control::new(config),
+            window_probes: 0,
+            last_sent: None,
+            granularity: None,
         }
+    }
+
+    /// Applies the options of the host to a send side that has sent nothing yet.
+    pub(super) fn configure(&mut self, config: &Config, options: &Options) {
+        if let Some(bytes) = options.ssthresh {
+            self.control.threshold = config.sequence_space(bytes);
+        }
+        if let Some((smoothed, variation)) = options.estimate {
+            self.trips = RoundTrips::from_estimate(smoothed, variation);
+        }
+        self.granularity = options.granularity;
     }
 
     /// Queues data from the program.
@@ -139,6 +149,9 @@ impl Outgoing {
     /// Assigns `takes` sequence numbers to a new segment, adds it to the retransmission queue and returns it.
     pub fn send(&mut self, what: SentKind, payload: Payload, takes: u64, now: Reading) -> Sent {
         let sent = Sent { place: self.next, takes, what, payload, sent: now, repeated: false };
+        if self.flight.is_empty() {
+            (self.repeats, self.window_probes) = (0, 0); // window probes are no losses of this segment
+        }
         self.next += takes;
         self.flight.push_back(sent.clone());
         sent
@@ -147,10 +160,10 @@ impl Outgoing {
     /// Returns the next segment that the windows allow, if any. With `forced`, a segment may be cut short to
     /// fit the window.
     pub fn next_segment(&mut self, config: &Config, now: Reading, forced: bool) -> Option<Sent> {
-        if self.reno.again < self.reno.lost {
+        if self.control.again < self.control.lost {
             return self.next_lost_segment();
         }
-        let window = self.oldest.saturating_add(self.reno.window);
+        let window = self.oldest.saturating_add(self.control.window);
         let limit = if config.breaks(Mutant::IgnoreWindow) { u64::MAX } else { self.edge.min(window) };
         // If segments are counted, pure ACKs use sequence numbers but are never acknowledged. They alone must
         // not fill the window.
@@ -169,7 +182,10 @@ impl Outgoing {
             let takes = if config.by_segment() { 1 } else { payload.len() };
             return Some(self.send(SentKind::Bytes, payload, takes, now));
         }
-        if self.closed && !std::mem::replace(&mut self.ended, self.closed) {
+        // A FIN has a sequence number, so the receiver accepts it only within its window (RFC 9293,
+        // 3.10.7.4).
+        if self.closed && !self.ended && (self.next < self.edge || config.by_segment()) {
+            self.ended = true;
             return Some(self.send(SentKind::Fin, Payload::Nothing, 1, now));
         }
         None
@@ -177,11 +193,11 @@ impl Outgoing {
 
     /// Returns the next segment marked as lost, if the congestion window allows its retransmission.
     fn next_lost_segment(&mut self) -> Option<Sent> {
-        let next = self.flight.get_mut(self.reno.again)?;
-        if next.place + next.takes > self.oldest.saturating_add(self.reno.window) {
+        let next = self.flight.get_mut(self.control.again)?;
+        if next.place + next.takes > self.oldest.saturating_add(self.control.window) {
             return None;
         }
-        self.reno.again += 1;
+        self.control.again += 1;
         next.repeated = true;
         Some(next.clone())
     }
@@ -198,9 +214,29 @@ impl Outgoing {
         !self.flight.is_empty()
     }
 
-    /// Returns `true` if any segment is in flight or any data is queued.
+    /// Returns `true` if any segment is in flight or any data or FIN is queued.
     pub fn has_work(&self) -> bool {
-        self.has_in_flight() || !self.waiting.is_empty()
+        self.has_in_flight() || !self.waiting.is_empty() || (self.closed && !self.ended)
+    }
+
+    /// Returns `true` if only a larger window of the peer lets the sender continue.
+    pub(super) fn is_blocked(&self) -> bool {
+        !self.has_in_flight() && self.has_work()
+    }
+
+    fn in_flight(&self) -> Flight {
+        let end = self.flight.back().map_or(self.oldest, |it| it.place + it.takes);
+        Flight { start: self.oldest, end: end.max(self.oldest), segments: self.flight.len() }
+    }
+
+    /// Reduces the congestion window if data is about to be sent after more than one RTO without any.
+    pub(super) fn restart_if_idle(&mut self, config: &Config, now: Reading) {
+        if self.flight.is_empty()
+            && !self.waiting.is_empty()
+            && self.last_sent.is_some_and(|it| now > it && now.abs_diff(it) > self.backed_off(config, 0))
+        {
+            self.control.restart(config);
+        }
     }
 
     /// Returns `true` if any data is in flight or queued. SYN and FIN do not count.
@@ -223,60 +259,74 @@ impl Outgoing {
 
     /// Processes a new cumulative ACK up to stream offset `place`.
     pub fn acknowledged(&mut self, config: &Config, place: u64, now: Reading) {
-        let (mut latest, mut repeated, mut removed, mut bytes) = (None, false, 0, false);
+        let (mut latest, mut repeated, mut removed, mut data) = (None, false, 0, 0);
         while let Some(it) = self.flight.front().filter(|it| it.place + it.takes <= place) {
-            if it.what == SentKind::Syn && it.repeated {
-                (self.unmeasured, self.doublings) = (3 * SECOND, 0); // RFC 6298, 5.7
-            }
+            // A simultaneous open also repeats the SYN, so only the count of timeouts shows a loss.
+            let syn_lost = it.what == SentKind::Syn && self.repeats > 0;
             (latest, repeated) = (Some(it.sent), repeated || it.repeated);
-            bytes |= it.what != SentKind::Syn;
+            data += if it.what == SentKind::Bytes { it.takes } else { 0 };
             removed += 1;
             self.flight.pop_front();
+            if syn_lost {
+                self.on_syn_lost();
+            }
         }
-        let more = place - self.oldest;
         self.oldest = place;
         if let (Some(sent), false) = (latest, repeated) {
             self.trips.measured(now.abs_diff(sent));
             self.doublings = 0;
         }
         (self.repeats, self.duplicates) = (0, 0);
-        self.reno.lost = self.reno.lost.saturating_sub(removed);
-        self.reno.again = self.reno.again.saturating_sub(removed).min(self.reno.lost);
-        if config.congestion == Congestion::Reno && bytes {
-            self.reno.grow(config.unit(), more);
+        self.control.lost = self.control.lost.saturating_sub(removed);
+        self.control.again = self.control.again.saturating_sub(removed).min(self.control.lost);
+        if config.controls_congestion() {
+            self.control.on_new_ack(config, data, self.in_flight());
         }
     }
 
-    /// Processes a duplicate ACK. Returns `true` for the third in a row, which triggers a fast retransmit.
+    /// Raises the RTO to 3 s, because the timer of the SYN has expired (RFC 6298, 5.7).
+    fn on_syn_lost(&mut self) {
+        (self.unmeasured, self.doublings) = (3 * SECOND, 0);
+        if self.trips.timeout().is_some_and(|it| it < self.unmeasured) {
+            self.trips = RoundTrips::default(); // a configured estimate has proved too low
+        }
+    }
+
+    /// Processes a duplicate ACK. Returns `true` if it triggers a fast retransmit.
     pub fn duplicate(&mut self, config: &Config) -> bool {
         self.duplicates += 1;
-        if config.congestion == Congestion::Reno && self.duplicates >= 3 {
-            let (unit, in_flight) = (config.unit(), self.next - self.oldest);
-            self.reno.fast_recovery(unit, in_flight, self.duplicates == 3);
-        }
-        self.duplicates == 3
+        self.control.on_duplicate(config, self.duplicates, self.in_flight())
     }
 
     /// Processes the expiry of the retransmission timer, and returns the action to take.
     pub fn on_timeout(&mut self, config: &Config) -> TimeoutAction {
-        let most = match self.flight.front() {
-            None if self.waiting.is_empty() => return TimeoutAction::Nothing,
-            None => config.repeats,
-            Some(it) if it.what == SentKind::Syn => config.tries,
-            Some(_) => config.repeats,
-        };
-        if self.repeats >= most {
+        let Some(oldest) = self.flight.front() else { return self.on_persist_timeout(config) };
+        let is_syn = oldest.what == SentKind::Syn;
+        if self.repeats >= if is_syn { config.tries } else { config.repeats } {
             return TimeoutAction::GiveUp;
         }
         (self.repeats, self.doublings, self.duplicates) = (self.repeats + 1, self.doublings + 1, 0);
-        if self.flight.is_empty() {
-            return TimeoutAction::Probe;
-        }
-        if config.congestion == Congestion::Reno {
-            let in_flight = self.next - self.oldest;
-            self.reno.timeout_recovery(config.unit(), in_flight, self.flight.len(), self.repeats == 1);
+        if config.controls_congestion() {
+            // A lost SYN reduces only the initial window (RFC 5681, 3.1).
+            if self.repeats == 1 && !is_syn {
+                self.control.lower_threshold(config, self.in_flight());
+            }
+            self.control.go_back(config, self.in_flight());
         }
         TimeoutAction::Repeat
+    }
+
+    /// Processes the expiry of the timer while nothing is in flight. The first probe is no retransmission.
+    fn on_persist_timeout(&mut self, config: &Config) -> TimeoutAction {
+        if !self.has_work() {
+            return TimeoutAction::Nothing;
+        }
+        if self.repeats > config.repeats {
+            return TimeoutAction::GiveUp;
+        }
+        self.repeats += 1;
+        self.window_probes = (self.window_probes + 1).min(MAX_DOUBLINGS);
+        TimeoutAction::Probe
     }
 
     /// Notes that the peer is alive. An answered window probe does not count toward the retransmission limit.
@@ -288,11 +338,17 @@ impl Outgoing {
 
     /// Returns the current retransmission timeout (RTO), including backoff.
     pub fn timeout(&self, config: &Config) -> Time {
-        let once = self.trips.timeout().map_or(self.unmeasured, |it| it.max(config.least));
-        once.saturating_mul(1 << self.doublings.min(40)).min(config.most)
+        self.backed_off(config, self.window_probes)
     }
 
-    /// Returns `true` if data was sent beyond the peer's window. A FIN needs no window.
+    /// Returns the RTO after `more` further doublings.
+    fn backed_off(&self, config: &Config, more: u32) -> Time {
+        let measured = self.trips.timeout_with(self.granularity.unwrap_or(RoundTrips::GRANULARITY));
+        let once = measured.map_or(self.unmeasured, |it| it.max(config.least));
+        once.saturating_mul(1 << (self.doublings + more).min(MAX_DOUBLINGS)).min(config.most)
+    }
+
+    /// Returns `true` if data was sent beyond the peer's window. A FIN is no data.
     pub fn exceeds(&self) -> bool {
         self.next - u64::from(self.ended) > self.edge.max(1)
     }
@@ -304,44 +360,6 @@ impl Outgoing {
 
     /// Returns the congestion window, in sequence numbers.
     pub fn window(&self) -> u64 {
-        self.reno.window
-    }
-}
-
-impl Reno {
-    /// Updates the window after `acked` new sequence numbers were acknowledged: by up to one segment per ACK
-    /// in slow start, and by one segment per window in congestion avoidance.
-    fn grow(&mut self, unit: u64, acked: u64) {
-        if std::mem::take(&mut self.recovering) {
-            self.window = self.threshold;
-        } else if self.window < self.threshold {
-            self.window += acked.min(unit);
-        } else {
-            self.acked += acked;
-            if self.acked >= self.window {
-                self.acked -= self.window;
-                self.window += unit;
-            }
-        }
-    }
-
-    /// Enters fast recovery on the third duplicate ACK. Each further duplicate inflates the window by one
-    /// segment.
-    fn fast_recovery(&mut self, unit: u64, in_flight: u64, first: bool) {
-        if first && !std::mem::replace(&mut self.recovering, true) {
-            self.threshold = (in_flight / 2).max(2 * unit);
-            self.window = self.threshold + 3 * unit;
-        } else {
-            self.window += unit;
-        }
-    }
-
-    /// Handles a timeout: restarts slow start with one segment, and marks all segments in flight as lost.
-    fn timeout_recovery(&mut self, unit: u64, in_flight: u64, flight: usize, first: bool) {
-        if first {
-            self.threshold = (in_flight / 2).max(2 * unit);
-        }
-        (self.window, self.acked, self.recovering) = (unit, 0, false);
-        (self.lost, self.again) = (flight, 1);
+        self.control.window
     }
 }

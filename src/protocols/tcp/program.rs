@@ -107,7 +107,11 @@ impl Program {
             host.forget(socket);
             return Some(self.fail(why));
         }
-        if !host.is_open(socket) {
+        let half_closed = host.connection(socket).is_some_and(|it| it.half_closed);
+        if half_closed && matches!(step, Call::Send { .. }) {
+            return Some(Reply::Broken { why: Failure::Ended });
+        }
+        if !half_closed && !host.is_open(socket) {
             return None;
         }
         self.socket = Some(socket);
@@ -147,6 +151,7 @@ impl Program {
                     return None;
                 }
             }
+            Call::Shutdown => host.shutdown(cx, socket),
             Call::Close => {
                 host.close(cx, socket);
                 self.socket = None;

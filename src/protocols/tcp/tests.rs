@@ -220,7 +220,9 @@ fn run_with_faults(seed: u64, mutant: Option<Mutant>) -> Result<Pair, distlab_si
         duplicate: Probability::try_from([0.0, 0.1, 0.3][part(9) as usize]).unwrap(),
         ..Network::default()
     };
-    let congestion = if seed.is_multiple_of(2) { Congestion::Reno } else { Congestion::None };
+    let controls = [Congestion::Reno, Congestion::Tahoe, Congestion::NewReno];
+    let congestion =
+        if seed.is_multiple_of(2) { controls[(seed / 54 % 3) as usize] } else { Congestion::None };
     let config = Config {
         congestion,
         mss: 100,

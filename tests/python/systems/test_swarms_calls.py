@@ -37,12 +37,20 @@ def tcp(seed):
     }
     counts = draw.of("bytes", "bytes", "segments")
     tries, repeats = draw.of((6, 15), (6, 15), (100, 100), (0, 2))
+    mss, congestion = draw.of(1000, 100, 10**6), draw.of("none", "tahoe", "reno", "newreno")
+    half_close = {
+        "a": [("connect",), ("send", size * rounds), ("shutdown",), ("wait", "1s"), ("recv", size), ("close",)],
+        "b": [("listen",), ("wait", "500ms"), ("eof",), ("send", size), ("close",)],
+    }
     return dl.Tcp(
-        **draw.of({}, programs, programs),
+        **draw.of({}, programs, programs, half_close),
         isn=draw.of((100, 300), (2**32 - 3, 2**32 - 1), (0, 0)),
-        mss=draw.of(1000, 100, 10**6),
+        mss=mss,
         window=draw.of(10, 1, 1000),
-        congestion=draw.of("none", "reno"),
+        congestion=congestion,
+        ssthresh=None if congestion == "none" else draw.of(None, mss, 4 * mss),
+        receive_window=draw.of(None, mss, 5 * mss // 2),
+        srtt=draw.of(None, None, "20ms", "2s"),
         counts=counts,
         min_rto=draw.of("1s", "10ms"),
         max_rto=draw.of("120s", "20s"),

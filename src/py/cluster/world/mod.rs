@@ -301,6 +301,17 @@ impl PyWorld {
         Ok(self.0.events() - before)
     }
 
+    fn run_events(&self, py: Python<'_>, count: u64) -> PyResult<()> {
+        let end = self.0.events().saturating_add(count);
+        let open = |world: &World<Actor>| world.metrics().events < end;
+        self.0.run(
+            py,
+            &mut |world, max_events| Ok(engine::run_slice(world, None, max_events, open)? && open(world)),
+            &mut || Ok(()),
+        )?;
+        Ok(())
+    }
+
     #[pyo3(signature = (goes_on, deadline_ns = None))]
     fn run_while(&self, goes_on: &Object<'_>, deadline_ns: Option<Time>) -> PyResult<bool> {
         self.0.run_while(goes_on, deadline_ns)
