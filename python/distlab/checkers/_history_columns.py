@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import warnings
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
@@ -36,6 +37,7 @@ NO_STAMP = -(1 << 63)
 
 _MAX_EXACT_FLOAT = 1 << 53  # float64 represents every integer up to this one exactly
 _MAX_INT64 = (1 << 63) - 1
+_INTEGER = re.compile(r"\s*[-+]?[0-9]{1,30}\s*")
 
 
 def array(column: Any) -> Any:
@@ -106,6 +108,15 @@ def value_field(kind: str, location: object) -> str:
     return "result" if kind in _RESULT_KINDS else "argument"
 
 
+TRANSACTION_KINDS = frozenset(("txn", "T", "transaction"))
+"""The kind of a transaction, and its synonyms."""
+
+
+def accesses(requested: Any, executed: Any) -> Any:
+    """Return the accesses of a transaction: its result if that lists them, and otherwise its argument."""
+    return executed if isinstance(executed, list | tuple) else requested or ()
+
+
 def split_values(kinds: Sequence[str], value: Any) -> dict[str, Any]:
     """Split a ``value`` column into the columns ``argument`` and ``result``."""
     if set(kinds) <= _PLAIN:  # the core ignores the argument of a read and the result of a write
@@ -158,6 +169,9 @@ def status(word: Any, location: object) -> int:
 def times(invoked: Any, completed: Any) -> dict[str, Any]:
     """Convert the time columns to numbers, and add exact ``_ns`` columns if floating point would round them."""
     given = {"invoked": np.asarray(invoked), "completed": np.asarray(completed)}
+    if any(it.dtype.kind in "OU" for it in given.values()):
+        invoked, completed = _parse_integers(invoked), _parse_integers(completed)
+        given = {"invoked": np.asarray(invoked), "completed": np.asarray(completed)}
     if any(it.dtype.kind in "mM" for it in given.values()):
         return _exact({name: _to_nanoseconds(name, it) for name, it in given.items()}, 1e9)
     if any(_is_large(given[name], column) for name, column in (("invoked", invoked), ("completed", completed))):
@@ -169,6 +183,13 @@ def times(invoked: Any, completed: Any) -> dict[str, Any]:
     except (TypeError, ValueError):
         kinds = tuple(str(it.dtype) for it in given.values())
         raise HistoryError("invoked, completed", kinds, "times as numbers") from None
+
+
+def _parse_integers(column: Any) -> Any:
+    """Convert text that is an integer to that integer, because a conversion to floating point could round it."""
+    if isinstance(column, np.ndarray) and column.dtype.kind not in "OU":
+        return column
+    return [int(it) if isinstance(it, str) and _INTEGER.fullmatch(it) else it for it in _listed(column)]
 
 
 def _listed(column: Any) -> list[Any]:

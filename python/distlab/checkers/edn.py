@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from .. import _core
+from ._history_columns import TRANSACTION_KINDS, accesses
 
 if TYPE_CHECKING:
     from .history import History
@@ -20,12 +21,21 @@ def log(history: History) -> str:
     """Return a history as a Jepsen log, with keys as ``[key value]`` and processes as numbers."""
     native, columns = history.native, history.columns
     kinds, has_own_machine = columns["kind"], isinstance(history.spec, type)
+    is_transaction = [kind in TRANSACTION_KINDS and not has_own_machine for kind in map(str, kinds)]
+    arguments = (
+        accesses(argument, result) if has_accesses else argument
+        for has_accesses, argument, result in zip(
+            is_transaction, _cells(columns["argument"]), _cells(columns["result"]), strict=False
+        )
+    )
     rows = zip(
         map(str, _cells(columns["process"])),
         columns.get("word", kinds),
         map(str, kinds),
-        *(_cells(columns[name]) for name in ("key", "argument", "result")),
-        (kind == "txn" and not has_own_machine for kind in map(str, kinds)),
+        _cells(columns["key"]),
+        arguments,
+        _cells(columns["result"]),
+        is_transaction,
         *(map(bool, _cells(columns.get(name))) for name in ("question", "past")),
         strict=False,
     )

@@ -201,8 +201,10 @@ class History(Savable):
     def parse(cls, text: str, initial: Any = None) -> History:
         """Create a history from text in a short notation, with one line for each client.
 
-        ``W(x,1)``, ``Wx1`` or, as in textbooks, ``W(x)1`` writes 1 to x; ``R(x,1)``, ``Rx1`` or ``R(x)1`` reads 1 from
-        x; ``nil`` or ``NIL`` is the initial value; ``[R(x,0) W(y,1)]`` is a transaction; ``L(m)`` and ``U(m)`` lock and
+        ``W(x,1)``, ``Wx1`` or, as in textbooks, ``W(x)1``, ``W(x)=1`` or ``W(x=1)`` writes 1 to x, and the same forms
+        with ``R`` read 1 from x.
+
+        ``nil`` or ``NIL`` is the initial value; ``[R(x,0) W(y,1)]`` is a transaction; ``L(m)`` and ``U(m)`` lock and
         unlock; any other kind is written as ``kind(key, argument)=result``. ``@[0,3]`` after an operation says that it
         lasts from 0 s to 3 s; without it, the i-th operation of a line (from 0) lasts from 2i to 2i + 1, or begins 1 s
         after the end of the previous one if that is later. ``?`` after an operation means that it is unknown whether it
@@ -391,7 +393,9 @@ class History(Savable):
         value, separated by tabs). The order of the log is the order of events, regardless of their times. A value that
         is a list of accesses like ``[:r k v]`` makes the operation a transaction, regardless of its function name. A
         ``:drain`` becomes one dequeue for each of its elements. Fields other than
-        ``:process, :type, :f, :value, :key, :time, :distlab`` are ignored.
+        ``:process, :type, :f, :value, :key, :time, :distlab`` are ignored, and so are the texts of errors, which may
+        take several lines. Times are nanoseconds; if any time has a fraction, all are seconds. A time in quotes means
+        the same as without them.
 
         Parameters
         ----------
@@ -534,11 +538,11 @@ class History(Savable):
             columns, exact = dict(self._columns or {}), isinstance(self.spec, type)
             if exact and "word" in columns:
                 columns["kind"] = columns["word"]
-            if any(kind in ("txn", "T", "transaction") for kind in columns["kind"]):
+            if any(isinstance(kind, str) and kind in tables.TRANSACTION_KINDS for kind in columns["kind"]):
                 given = [columns[name] for name in ("argument", "result")]
                 argument, result = (repeat(None) if it is None else it for it in given)
                 columns["accesses"] = [
-                    executed if isinstance(executed, list | tuple) else requested or ()
+                    tables.accesses(requested, executed)
                     for _, requested, executed in zip(columns["kind"], argument, result, strict=False)
                 ]
             self._native = _core.History.from_columns(columns, self._initial, exact)
@@ -716,6 +720,13 @@ class History(Savable):
         """Return the stale reads of a multi-value store such as Dynamo, with the missed writes and their age.
 
         For every write that completed before a read began, the read should return its value or one that replaced it.
+
+        Raises
+        ------
+        HistoryError
+            If a read returned a value that no write explains, so that the writes it saw are not known.
+        OutOfMemory
+            If a key has too many operations: n of them take about n² bits.
 
         Examples
         --------

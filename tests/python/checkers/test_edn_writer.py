@@ -70,3 +70,26 @@ def test_a_time_that_overflows_is_refused() -> None:
     history = dl.History.from_columns({"process": ["ann"], "kind": ["read"], "invoked": [0.5], "completed": [1e300]})
     with pytest.raises(dl.HistoryError, match=r"row 0: expected a time .* got 1e300 s"):
         history.to_edn()
+
+
+@pytest.mark.parametrize("kind", ["txn", "T", "transaction"])
+@pytest.mark.parametrize("requested", [None, [("get", "x", None), ("put", "y", 2)]])
+def test_the_accesses_of_a_transaction_may_be_its_result(kind: str, requested: Any) -> None:
+    history = dl.History.from_ops([(0, kind, None, requested, [("get", "x", 7), ("put", "y", 2)])])
+    log = history.to_edn() or ""
+    assert ":value [[:r x nil] [:w y 2]]," in log and ":value [[:r x 7] [:w y 2]]," in log
+    assert dl.History.from_edn(log).describe(0) == history.describe(0) == "txn[r(x, 7) w(y, 2)]"
+
+
+@pytest.mark.parametrize(
+    ("kind", "text"),
+    [
+        *((it, f":{it}") for it in ("Counter.Add", "empty?", "bank/audit", "größe", "nil")),
+        *((it, f'"{it}"') for it in ("look up", "a,b", "f(x)", "a;b", "}", "", "2pc", ":x", "a/", "a/b/c")),
+        ('say "hi"\n', '"say \\"hi\\"\\n"'),
+    ],
+)
+def test_a_kind_that_is_no_keyword_is_written_as_a_string(kind: str, text: str) -> None:
+    log = dl.History.from_ops([(0, kind, None, 1)]).to_edn() or ""
+    assert f":f {text}, :value 1" in log
+    assert [(op.kind, op.argument) for op in dl.History.from_edn(log)] == [(kind, 1)]

@@ -1,7 +1,7 @@
 //! Formats operations for messages.
 use std::fmt::Write;
 
-use distlab_sim::Outcome;
+use distlab_sim::{Outcome, Value};
 
 use super::{Access, History, Kind, NULL, number};
 
@@ -91,8 +91,23 @@ impl History {
         format!("{name}#{}", own().filter(|it| self.invoked[*it] <= invoked).count())
     }
 
-    /// Formats the value with this ID. Strings have no quotes, like `x` in `read(x)`.
+    /// Formats the value with this ID. Most strings have no quotes, like `x` in `read(x)`.
     pub fn show(&self, value: u32) -> String {
         number::format(self.names.values.value(value))
+    }
+
+    /// Like [`type_hint_of`](Self::type_hint_of), for the value with this ID.
+    pub(crate) fn type_hint(&self, value: u32) -> String {
+        self.type_hint_of(self.names.values.value(value))
+    }
+
+    /// Returns a remark in parentheses if `value` is not text but the history has text that reads the same, and
+    /// otherwise an empty string. A client that forgets a conversion writes "3" and reads 3.
+    pub(crate) fn type_hint_of(&self, value: &Value) -> String {
+        let text = Value::from(&*number::format(value));
+        if text == *value || self.names.values.number(&text).is_none() {
+            return String::new();
+        }
+        format!(" (the text {text} is a different value)")
     }
 }

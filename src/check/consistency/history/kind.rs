@@ -12,7 +12,7 @@ use rustc_hash::FxBuildHasher;
 pub struct Kind(pub u16);
 
 /// The names of the built-in kinds in index order, each with its synonyms.
-const BUILT_IN: [(&str, &[&str]); 24] = [
+const BUILT_IN: [(&str, &[&str]); 25] = [
     ("read", &["r", "R", "get"]),
     ("write", &["w", "W", "put", "set"]),
     ("cas", &["CAS", "compare_and_set", "compare-and-set"]),
@@ -37,6 +37,7 @@ const BUILT_IN: [(&str, &[&str]); 24] = [
     ("swap", &["rmw", "read_modify_write"]),
     ("holder", &[]),
     ("peek", &[]),
+    ("broadcast", &[]),
 ];
 
 macro_rules! kinds {
@@ -96,6 +97,8 @@ kinds! {
     HOLDER = 22,
     /// Returns the front element of a queue without removing it, or null if the queue is empty.
     PEEK = 23,
+    /// Adds a message to the set that all nodes must deliver, as in Maelstrom's broadcast workload.
+    BROADCAST = 24,
 }
 
 /// The table of kind names: the built-in kinds, followed by user-defined ones.

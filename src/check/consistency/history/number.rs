@@ -55,12 +55,18 @@ pub fn as_integer(value: &Value) -> Option<i128> {
     }
 }
 
-/// Formats a value for messages. A top-level string has no quotes.
+/// Formats a value for messages. A top-level string has no quotes, unless it would look like another type.
 pub fn format(value: &Value) -> String {
     match value {
-        Value::Text(text) => digits(value).unwrap_or(text).to_owned(),
+        Value::Text(text) if !resembles_other_type(text) => digits(value).unwrap_or(text).to_owned(),
         other => format_nested(other),
     }
+}
+
+fn resembles_other_type(text: &str) -> bool {
+    let text = text.trim();
+    let is_number = text.contains(|it: char| it.is_ascii_digit()) && text.parse::<f64>().is_ok();
+    is_number || text.starts_with('[') || matches!(text, "true" | "false" | "null" | "nil")
 }
 
 /// Formats a value inside a list, where strings have quotes.

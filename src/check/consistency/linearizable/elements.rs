@@ -113,7 +113,7 @@ fn never_inserted(history: &History, row: u32, ends: Operations) -> Analysis {
     match (0..history.len()).find(failed) {
         None => flaw(
             "taken from nowhere",
-            format!("{what} returns an element that was never inserted."),
+            format!("{what} returns an element that was never inserted{}.", history.type_hint(value)),
             vec![row],
         ),
         Some(other) => {

@@ -150,7 +150,7 @@ fn unwritten_value(history: &History, row: u32) -> Option<Flaw> {
                 None => None,
             };
             let from_key = format!(" from {}", number::format(key));
-            Some(unwritten_flaw(history, row, &number::format(value), &from_key, failed))
+            Some(unwritten_flaw(history, row, value, &from_key, failed))
         }),
         _ => None,
     }
@@ -182,13 +182,13 @@ pub fn unwritten(history: &History, row: u32, failed: Option<u32>) -> Flaw {
         NULL => String::new(),
         key => format!(" from {}", history.show(key)),
     };
-    unwritten_flaw(history, row, &history.show(history.result[at]), &from_key, failed)
+    unwritten_flaw(history, row, history.names.values.value(history.result[at]), &from_key, failed)
 }
 
-fn unwritten_flaw(history: &History, row: u32, value: &str, from_key: &str, failed: Option<u32>) -> Flaw {
+fn unwritten_flaw(history: &History, row: u32, value: &Value, from_key: &str, failed: Option<u32>) -> Flaw {
     let process = &history.names.processes[history.process[row as usize] as usize];
     let (anomaly, why) = match failed {
-        None => ("read from nowhere", String::from("which was never written")),
+        None => ("read from nowhere", format!("which was never written{}", history.type_hint_of(value))),
         Some(write) => {
             let write = history.describe_short(write as usize);
             (
@@ -199,7 +199,7 @@ fn unwritten_flaw(history: &History, row: u32, value: &str, from_key: &str, fail
     };
     Flaw {
         anomaly: anomaly.to_owned(),
-        reason: format!("{process} reads {value}{from_key}, {why}."),
+        reason: format!("{process} reads {}{from_key}, {why}.", number::format(value)),
         culprits: [Some(row), failed].into_iter().flatten().collect(),
         ..Flaw::default()
     }

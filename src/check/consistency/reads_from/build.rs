@@ -263,7 +263,10 @@ pub(crate) fn out_of_thin_air(history: &History, read: u32) -> Flaw {
         },
         None => Flaw {
             anomaly: "thin-air read".to_owned(),
-            reason: format!("{process_name} reads {value_name} from {key_name}, which was never written."),
+            reason: format!(
+                "{process_name} reads {value_name} from {key_name}, which was never written{}.",
+                history.type_hint(value)
+            ),
             culprits: vec![read],
             ..Flaw::default()
         },

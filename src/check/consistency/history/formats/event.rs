@@ -1,8 +1,11 @@
 //! Parses one event of a Jepsen log.
 use std::borrow::Cow;
 
+use distlab_sim::Value;
+
 use super::Fault;
 use super::edn::{Element, Form};
+use crate::consistency::history::number;
 
 /// An invocation or a completion, borrowed from its map.
 #[derive(Debug)]
@@ -14,9 +17,17 @@ pub(super) struct Event<'f> {
     pub value: Option<&'f Form<'f>>,
     /// The key, if the event has a `:key` field.
     pub key: Option<&'f Form<'f>>,
-    /// The timestamp in nanoseconds.
-    pub time: Option<i64>,
+    pub time: Option<Time>,
     pub notes: Notes<'f>,
+}
+
+/// The `:time` of an event.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Time {
+    /// An integer. It counts nanoseconds, as in Jepsen, unless other times of the log are in seconds.
+    Integer(i64),
+    /// A number of seconds, converted to nanoseconds.
+    Nanoseconds(i64),
 }
 
 /// The `:type` of an event.
@@ -85,7 +96,7 @@ impl<'f> Event<'f> {
                 Some("f") => function = Some(it),
                 Some("value") => value = Some(it),
                 Some("key") => key = Some(it),
-                Some("time") => time = nanoseconds(it)?,
+                Some("time") => time = Time::read(it)?,
                 Some("distlab") => notes = Notes::read(it)?,
                 _ => {} // Other fields, such as :index, :error and :node, are ignored.
             }
@@ -136,15 +147,35 @@ impl<'f> Notes<'f> {
     }
 }
 
-/// Parses a timestamp into nanoseconds. Integers are nanoseconds, as in Jepsen; other numbers are seconds.
-fn nanoseconds(form: &Form<'_>) -> Result<Option<i64>, Fault> {
-    match &form.what {
-        Element::Nil => Ok(None),
-        Element::Int(time) => Ok(Some(*time)),
-        Element::Text(text) | Element::Number(text) => match text.parse::<f64>() {
-            Ok(seconds) if seconds.abs() < 9e9 => Ok(Some((seconds * 1e9).round() as i64)),
-            _ => Err(Fault::at(form, "`:time` must be an integer number of nanoseconds")),
-        },
-        _ => Err(Fault::at(form, "`:time` must be an integer number of nanoseconds")),
+impl Time {
+    /// The limit of times in seconds, beyond which their nanoseconds overflow.
+    pub const MAX_SECONDS: u64 = 9_000_000_000;
+
+    /// Parses a time. A number in quotes means the same as that number does in JSON.
+    fn read(form: &Form<'_>) -> Result<Option<Self>, Fault> {
+        let invalid = |got: &str| {
+            Fault::at(form, format!("`:time` must be integer nanoseconds, or seconds with a fraction{got}"))
+        };
+        let text = match &form.what {
+            Element::Nil => return Ok(None),
+            Element::Int(time) => return Ok(Some(Self::Integer(*time))),
+            Element::Text(text) | Element::Number(text) => text.trim(),
+            _ => return Err(invalid("")),
+        };
+        match (&form.what, number::number(text), text.parse::<f64>()) {
+            (Element::Text(_), Value::Int(time), _) => Ok(Some(Self::Integer(time))),
+            (_, _, Ok(seconds)) if seconds.abs() < Self::MAX_SECONDS as f64 => {
+                Ok(Some(Self::Nanoseconds((seconds * 1e9).round() as i64)))
+            }
+            _ => Err(invalid(&format!(" (got {text:.40})"))),
+        }
+    }
+
+    /// Returns the time in nanoseconds. `in_seconds` is whether the integers of the log count seconds.
+    pub fn nanoseconds(self, in_seconds: bool) -> i64 {
+        match self {
+            Self::Integer(seconds) if in_seconds => seconds.saturating_mul(1_000_000_000),
+            Self::Integer(time) | Self::Nanoseconds(time) => time,
+        }
     }
 }

@@ -16,12 +16,13 @@
 //!   regardless of `:f`.
 //! - A key is either in the field `:key` or part of the value, as `[key value]`: see `keys.rs`.
 //! - A `:drain` is expanded into one dequeue for each element that it returned, in order.
+//! - All times of a log have one unit: seconds if any has a fraction, and otherwise nanoseconds.
 use distlab_sim::{Outcome, Value};
 
 #[doc(hidden)]
 pub use self::ReadOptions as Reading;
 use super::edn::{Element, Form, Reader};
-use super::event::{Event, Stage};
+use super::event::{Event, Stage, Time};
 use super::keys::{self, Evidence};
 use super::{Fault, ParseError, Timed, Times, tabs};
 use crate::consistency::history::{Access, Builder, Kind, Malformed, NULL, number};
@@ -86,7 +87,7 @@ struct Op {
     /// The time of the invocation, counted in events.
     invoked: i64,
     completed: Option<i64>,
-    times: (i64, i64),
+    times: (Time, Time),
     drain: Option<Drain>,
 }
 
@@ -122,8 +123,12 @@ pub struct Log {
     words: Vec<(String, Kind, Kind)>,
     evidence: Evidence,
     events: i64,
-    /// The most recent timestamp in the log, in nanoseconds.
-    clock: Option<i64>,
+    /// The most recent timestamp in the log.
+    clock: Option<Time>,
+    /// The byte offset of the first event whose time is in seconds.
+    in_seconds: Option<usize>,
+    /// Whether some time is an integer that is too large to count seconds.
+    has_large_time: bool,
 }
 
 impl Log {
@@ -140,6 +145,8 @@ impl Log {
             evidence: Evidence::default(),
             events: 0,
             clock: None,
+            in_seconds: None,
+            has_large_time: false,
         }
     }
 
@@ -148,6 +155,11 @@ impl Log {
         let Some(event) = Event::read(form)? else { return Ok(()) };
         self.events += i64::from(!event.notes.together);
         self.clock = event.time.or(self.clock);
+        match event.time {
+            Some(Time::Nanoseconds(_)) => self.in_seconds = self.in_seconds.or(Some(form.at)),
+            Some(Time::Integer(time)) => self.has_large_time |= time.unsigned_abs() >= Time::MAX_SECONDS,
+            None => {}
+        }
         let process = event.process.as_deref().map(|name| self.builder.process(name) as usize);
         let open = match process {
             None => self.anonymous.take(),
@@ -219,7 +231,7 @@ impl Log {
             past: event.notes.past,
             invoked: self.events,
             completed: None,
-            times: (self.time(), 0),
+            times: (self.time(), self.time()),
             drain,
         };
         let completed_only = event.stage != Stage::Invoke;
@@ -305,8 +317,8 @@ impl Log {
         is_exclusive
     }
 
-    fn time(&self) -> i64 {
-        self.clock.unwrap_or(self.events)
+    fn time(&self) -> Time {
+        self.clock.unwrap_or(Time::Nanoseconds(self.events))
     }
 
     fn number(&mut self, form: &Form<'_>) -> u32 {
@@ -381,6 +393,11 @@ impl Log {
 
     /// Returns the history, or an error if the log is ambiguous or malformed.
     pub fn finish(mut self) -> Result<Timed, Unfinished> {
+        if let Some(at) = self.in_seconds.filter(|_| self.has_large_time) {
+            let problem =
+                "this `:time` is in seconds, but others are in nanoseconds: use one unit".to_owned();
+            return Err(Unfinished::Fault(Fault { at, problem }));
+        }
         let keyed = match self.reading.keyed {
             Some(keyed) => keyed,
             None => self.evidence.is_keyed().map_err(Unfinished::Fault)?,
@@ -392,7 +409,8 @@ impl Log {
             self.builder.initial(initial);
         }
         let (times, words, questions, past) = (vec![], vec![], vec![], vec![]);
-        let mut rows = Rows { builder: self.builder, times, words, questions, past, keyed };
+        let in_seconds = self.in_seconds.is_some();
+        let mut rows = Rows { builder: self.builder, times, words, questions, past, keyed, in_seconds };
         for op in self.ops {
             rows.add(op, self.reading.nil_is_unknown).map_err(Unfinished::Fault)?;
         }
@@ -411,11 +429,14 @@ struct Rows {
     questions: Vec<bool>,
     past: Vec<bool>,
     keyed: bool,
+    /// Whether integer times count seconds.
+    in_seconds: bool,
 }
 
 impl Rows {
     fn note(&mut self, op: &Op, status: Outcome, word: Kind) {
-        self.times.push((op.times.0, (status != Outcome::Info).then_some(op.times.1)));
+        let [invoked, completed] = [op.times.0, op.times.1].map(|it| it.nanoseconds(self.in_seconds));
+        self.times.push((invoked, (status != Outcome::Info).then_some(completed)));
         self.words.push(word);
         self.questions.push(op.question);
         self.past.push(op.past);
@@ -439,7 +460,11 @@ impl Rows {
             return self.drained(&op, key, returned, drain);
         }
         let ok = op.status == Outcome::Ok;
-        let argument = if keys::has_no_argument(op.kind) { NULL } else { given };
+        let argument = match op.kind {
+            kind if keys::has_no_argument(kind) => NULL,
+            Kind::WRITE if ok && given == NULL => returned, // The client chose the value after the invocation.
+            _ => given,
+        };
         let result = match op.kind {
             _ if !ok => NULL,
             kind if completes_with_result(kind) => returned,
@@ -636,7 +661,7 @@ mod tests {
     fn key_field_gives_the_key() {
         let text = r#"{:process 0, :type :invoke, :f :get, :key "0", :value nil}
             {:process 0, :type :ok, :f :get, :key "0", :value "x 0"}"#;
-        assert_eq!(described(text), ["0: read(0) -> x 0"]);
+        assert_eq!(described(text), [r#"0: read("0") -> x 0"#]);
     }
 
     #[test]

@@ -7,6 +7,7 @@
 //! C4: [R(x,0) W(y,1)]               a transaction
 //! C5: enqueue(q,1) dequeue(q)=1     any kind of operation, with its result
 //! P1: W(x)a R(x)NIL                 the value may follow the parentheses
+//! P2: W(x)=1 W(x=2) R(x) -> 2       or an equals sign or arrow
 //! ```
 //!
 //! Clients may also be separated by `|`, and their names are optional. The i-th operation of a client
@@ -58,6 +59,12 @@ struct Time {
     shown: f64,
     rank: i64,
 }
+
+/// The kind, key, value and result of an operation. The value is the argument, or what a read returned.
+type Call = (Kind, u32, Option<u32>, Option<u32>);
+
+/// The kinds that are meaningless without a value to store.
+const STORING: [Kind; 5] = [Kind::WRITE, Kind::APPEND, Kind::ENQUEUE, Kind::PUSH, Kind::BROADCAST];
 
 /// A parsed operation without its times and status.
 enum Operation {
@@ -212,9 +219,7 @@ impl<'a> Reader<'a> {
         }
         let (kind, key, value, result) = self.call()?;
         Ok(match kind {
-            Kind::READ => {
-                Operation::Plain { kind, key, argument: NULL, result: result.or(value).unwrap_or(NULL) }
-            }
+            Kind::READ => Operation::Plain { kind, key, argument: NULL, result: value.unwrap_or(NULL) },
             _ => {
                 let argument = value.unwrap_or(NULL);
                 Operation::Plain { kind, key, argument, result: result.unwrap_or(NULL) }
@@ -230,8 +235,8 @@ impl<'a> Reader<'a> {
                 return Ok(Operation::Txn(accesses));
             }
             let begin = self.at;
-            let (kind, key, value, result) = self.call()?;
-            let access = match (kind, result.or(value)) {
+            let (kind, key, value, _) = self.call()?;
+            let access = match (kind, value) {
                 (Kind::READ, None) => Access::ReadUnknown,
                 (Kind::READ, Some(value)) => match self.builder.value_of(value).clone() {
                     Value::List(items) => {
@@ -251,8 +256,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Parses `W(x,1)`, `dequeue(q)=1` or `Wx1`. Returns the kind, key, value and result.
-    fn call(&mut self) -> Result<(Kind, u32, Option<u32>, Option<u32>), ParseError> {
+    /// Parses `W(x,1)`, `dequeue(q)=1` or `Wx1`.
+    fn call(&mut self) -> Result<Call, ParseError> {
         let begin = self.at;
         self.skip_while(|c| c.is_alphanumeric() || c == '_');
         let word = &self.text[begin..self.at];
@@ -265,7 +270,8 @@ impl<'a> Reader<'a> {
         let kind = self.builder.kind(word);
         let mut given = Vec::new();
         while !self.consume(')') {
-            if !given.is_empty() {
+            let is_access = given.len() == 1 && matches!(kind, Kind::READ | Kind::WRITE);
+            if !(given.is_empty() || is_access && self.consume('=')) {
                 self.expect(',', "between arguments")?;
             }
             given.push(self.value()?);
@@ -286,17 +292,26 @@ impl<'a> Reader<'a> {
                 Some(self.builder.value(list))
             }
         };
-        Ok((kind, key, value, result))
+        let problem = match (value, result) {
+            (None, Some(_)) if kind == Kind::READ || STORING.contains(&kind) => {
+                return Ok((kind, key, result, None));
+            }
+            (None, None) if STORING.contains(&kind) => {
+                format!("expected a key and a value, as in {word}(x,1)")
+            }
+            (Some(one), Some(other)) if kind == Kind::READ && one != other => {
+                format!("expected one value for a read, as in {word}(x,1) or {word}(x)=1")
+            }
+            _ => return Ok((kind, key, value, result)),
+        };
+        Err(ParseError::at(self.text, begin, problem))
     }
 
     /// Consumes the `=` or `->` that precedes a result. Returns `true` if there was one.
     fn consume_result_arrow(&mut self) -> bool {
         let begin = self.at;
-        if self.consume('=') {
-            return true;
-        }
         self.skip_blank();
-        for arrow in ["->", "→"] {
+        for arrow in ["=", "->", "→"] {
             if self.rest().starts_with(arrow) {
                 self.at += arrow.len();
                 return true;
@@ -317,11 +332,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Parses the short form `Wx1` or `Rx0`.
-    fn terse(
-        &mut self,
-        begin: usize,
-        word: &str,
-    ) -> Result<(Kind, u32, Option<u32>, Option<u32>), ParseError> {
+    fn terse(&mut self, begin: usize, word: &str) -> Result<Call, ParseError> {
         let problem = "expected an operation, as in W(x,1), R(x,0), Wx1 or Rx0";
         let fault = || ParseError::at(self.text, begin, problem);
         let (function, rest) = word.split_at_checked(1).ok_or_else(fault)?;

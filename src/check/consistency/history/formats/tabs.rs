@@ -7,10 +7,13 @@
 //! INFO  jepsen.util - 1  :fail  :read  :timed-out
 //! ```
 //!
-//! In a log file, all other lines are skipped.
+//! A fifth column is the text of an error, which Jepsen prints with its line breaks. The value of a failed or
+//! indeterminate operation may be an exception, which also takes several lines. In a log file, all lines that
+//! are not events are skipped.
 use super::edn::{Element, Form, Reader};
 use super::{Fault, ParseError};
 
+const LINE_BREAKS: [char; 2] = ['\n', '\r'];
 const TYPES: [&str; 4] = [":invoke", ":ok", ":fail", ":info"];
 
 /// If `line` is an event, returns the text before its first tab, its process, and the byte offset of its
@@ -25,7 +28,19 @@ fn event(line: &str) -> Option<(&str, &str, usize)> {
 /// Returns `true` if `text` is in this format rather than in EDN.
 pub(super) fn is_table(text: &str) -> bool {
     let first = text.trim_start_matches(|it: char| it.is_whitespace() || it == '\u{feff}');
-    !first.starts_with(['{', '[', '(']) && text.lines().any(|line| event(line).is_some())
+    !first.starts_with(['{', '[', '(']) && text.split(LINE_BREAKS).any(|line| event(line).is_some())
+}
+
+/// Returns `true` if `line` begins like an event, so that it is a damaged event rather than part of an error.
+fn resembles_event(line: &str) -> bool {
+    let mut words = line.split_whitespace();
+    let is_process = |word: &str| word == ":nemesis" || word.parse::<u64>().is_ok();
+    words.next().is_some_and(is_process) && words.next().is_some_and(|word| word.starts_with(':'))
+}
+
+/// Returns `true` if the event whose columns from the type on are `columns` may continue on the next lines.
+fn may_continue(columns: &str) -> bool {
+    columns.starts_with(":fail") || columns.starts_with(":info") || columns.split('\t').count() > 3
 }
 
 /// Passes each event to `on_event`, as the map that would represent it in `history.edn`.
@@ -34,7 +49,8 @@ pub(super) fn read(
     mut on_event: impl FnMut(&Form<'_>) -> Result<(), Fault>,
 ) -> Result<(), ParseError> {
     let (mut at, mut is_log) = (0, None);
-    for line in text.split_inclusive('\n') {
+    let mut lines = text.split_inclusive(LINE_BREAKS).peekable();
+    while let Some(line) = lines.next() {
         let begin = at;
         at += line.len();
         let bare = line.trim_end();
@@ -46,22 +62,34 @@ pub(super) fn read(
                 "expected process, type, function and value, separated by tabs: 0, :invoke, :read, nil";
             return Err(ParseError::at(text, begin, problem));
         };
-        is_log.get_or_insert(before.trim() != process);
-        let end = begin + bare.len();
-        let word = |name: &'static str| Form { at: begin, what: Element::Keyword(name.into()) };
-        let mut pairs = Vec::with_capacity(4);
-        if let Some(process) = Reader::new(process).next()? {
-            pairs.push((word("process"), Form { at: begin, what: process.what }));
-        }
-        let mut reader = Reader::from(&text[..end], begin + columns);
-        for name in ["type", "f", "value"] {
-            if let Some(form) = reader.next()? {
-                pairs.push((word(name), form));
+        let is_log = *is_log.get_or_insert(before.trim() != process);
+        let continues = |next: &&str| event(next.trim_end()).is_none() && (is_log || !resembles_event(next));
+        if may_continue(&line[columns..]) {
+            while let Some(next) = lines.next_if(continues) {
+                at += next.len();
             }
         }
+        let Some(process) = Reader::new(process).next()? else { continue };
+        if matches!(process.what, Element::Keyword(_)) {
+            continue; // The values of the nemesis are arbitrary objects, and are not needed.
+        }
+        let name = |name: &'static str| Form { at: begin, what: Element::Keyword(name.into()) };
+        let forms = forms(text, begin + columns, [begin + bare.len(), at])?;
+        let mut pairs = vec![(name("process"), Form { at: begin, what: process.what })];
+        pairs.extend(["type", "f", "value"].map(name).into_iter().zip(forms));
         on_event(&Form { at: begin, what: Element::Map(pairs) }).map_err(|fault| fault.in_text(text))?;
     }
     Ok(())
+}
+
+/// Parses up to three forms from the offset `begin` on: the type, the function and the value. They end at the
+/// first of `ends`, or at the second if the value is not complete there.
+fn forms(text: &str, begin: usize, ends: [usize; 2]) -> Result<Vec<Form<'_>>, ParseError> {
+    // An error takes time linear in its offset, to count lines. So the attempt that may fail starts at 0.
+    let mut attempt = Reader::new(&text[begin..ends[0]]);
+    let is_longer = !text[ends[0]..ends[1]].trim().is_empty() && (0..3).any(|_| attempt.next().is_err());
+    let mut reader = Reader::from(&text[..ends[usize::from(is_longer)]], begin);
+    (0..3).filter_map(|_| reader.next().transpose()).collect()
 }
 
 #[cfg(test)]

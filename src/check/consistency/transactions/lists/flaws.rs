@@ -1,4 +1,4 @@
-//! Explains the anomalies of lists that violate every isolation level.
+//! Explains the anomalies of lists that violate read committed and all stronger levels.
 use std::ops::Range;
 
 use super::evidence::{Evidence, show_list};
@@ -24,7 +24,10 @@ pub(super) fn never_appended(cell: &Cell<'_>, reader: Option<u32>, element: u32)
                 format!("{reads}, but {who}, which appends {shown} to {key}, was aborted (aborted read)."),
             )
         }
-        None => ("thin-air read", format!("{reads}, but {shown} was never appended to {key}.")),
+        None => (
+            "thin-air read",
+            format!("{reads}, but {shown} was never appended to {key}{}.", cell.history.type_hint(element)),
+        ),
     };
     appenders(cell, &mut evidence, reader);
     evidence.into_flaw(anomaly, reason)

@@ -181,7 +181,10 @@ impl Register<'_> {
                 );
                 evidence.into_flaw("G1a", reason).into()
             }
-            None => evidence.into_flaw("thin-air read", format!("{reads}, which was never written.")).into(),
+            None => {
+                let reason = format!("{reads}, which was never written{}.", self.history.type_hint(value));
+                evidence.into_flaw("thin-air read", reason).into()
+            }
         }
     }
 

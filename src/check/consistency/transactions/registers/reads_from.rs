@@ -193,7 +193,7 @@ impl ReadsFrom {
         });
         let rank = |it: &usize| self.rank(history, *it as u32) * 2 + u32::from(self.row[*it] != row);
         let Some(write) = writes.max_by_key(rank) else {
-            let reason = format!("{what}, which was never written.");
+            let reason = format!("{what}, which was never written{}.", history.type_hint(value));
             return flaw("thin-air read", reason, vec![row], vec![read as u32]);
         };
         let writer = self.row[write];

@@ -5,6 +5,7 @@
 use distlab_sim::Outcome;
 use rustc_hash::FxHashMap;
 
+use self::value::write_name;
 pub use self::value::{Datum, Text, TooDeep};
 use super::Times;
 use crate::consistency::Budget;
@@ -191,8 +192,9 @@ impl Log<'_> {
             Some(Outcome::Fail) => "fail",
             Some(Outcome::Info) => "info",
         };
-        out.extend(format!("{{:index {index}, :type :{stage}, :process {process}, :f :").as_bytes());
-        for part in [&op.function[..], b", :value ", &value, b", :time ", time.as_bytes()] {
+        out.extend(format!("{{:index {index}, :type :{stage}, :process {process}, :f ").as_bytes());
+        write_name(out, &op.function);
+        for part in [&b", :value "[..], &value, b", :time ", time.as_bytes()] {
             out.extend(part);
         }
         if !notes.is_empty() {
@@ -254,10 +256,15 @@ fn write_accesses(out: &mut Text, accesses: &[Access], has_committed: bool) -> R
     const DEPTH: usize = 3;
     out.push(b'[');
     for (index, Access { function, key, value }) in accesses.iter().enumerate() {
-        let is_known = has_committed || !matches!(function.as_str(), "r" | "read" | "R");
-        for part in [if index > 0 { " [:" } else { "[:" }, function, " "] {
-            out.extend(part.as_bytes());
-        }
+        // Elle has no synonyms such as `get` and `put`.
+        let (function, is_known) = match Kind::named(function) {
+            Some(Kind::READ) => ("r", has_committed),
+            Some(Kind::WRITE) => ("w", true),
+            _ => (function.as_str(), true),
+        };
+        out.extend(if index > 0 { " [" } else { "[" }.as_bytes());
+        write_name(out, function.as_bytes());
+        out.push(b' ');
         key.write(out, DEPTH)?;
         out.push(b' ');
         if is_known { value } else { &NIL }.write(out, DEPTH)?;

@@ -82,6 +82,20 @@ impl Datum {
     }
 }
 
+/// Writes a name as a keyword, or as a string if EDN has no such keyword.
+pub(super) fn write_name(out: &mut Text, name: &[u8]) {
+    let is_part = |part: &str| {
+        part.starts_with(|first: char| !first.is_ascii_digit())
+            && part.chars().all(|it| it.is_alphanumeric() || "_.-*+!?$%&=<>".contains(it))
+    };
+    if std::str::from_utf8(name).is_ok_and(|name| name.splitn(2, '/').all(is_part)) {
+        out.push(b':');
+        out.extend(name);
+    } else {
+        write_text(out, name);
+    }
+}
+
 fn is_symbol(text: &[u8]) -> bool {
     text.first().is_some_and(|it| it.is_ascii_alphabetic() || *it == b'_')
         && text.iter().all(|it| it.is_ascii_alphanumeric() || b"_.-".contains(it))
