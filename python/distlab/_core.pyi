@@ -135,6 +135,12 @@ class History:
     @staticmethod
     def plain(value: object) -> Any:
         """Convert a key, argument or result to the types that histories hold: None, bool, numbers, str and lists."""
+    @staticmethod
+    def model_name(name: str) -> str:
+        """Return the standard name of a consistency model, given any spelling or synonym."""
+    @staticmethod
+    def spec_name(name: str) -> str | None:
+        """Return the standard name of a built-in specification, or None if there is no such specification."""
     def with_initial(self, initial: object) -> History:
         """Return the same history with another initial value."""
     def __len__(self) -> int: ...

@@ -13,12 +13,14 @@ __all__ = ["SERIAL", "in_order"]
 
 SERIAL = (
     "serializable",
+    "repeatable-read",
     "snapshot-isolation",
     "prefix",
     "causal-cerone",
     "read-atomic",
     "monotonic-atomic-view",
     "read-committed",
+    "read-uncommitted",
 )
 """The models that every serial order satisfies, regardless of the processes and times of the transactions."""
 

@@ -6,12 +6,12 @@ import html
 import io
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from .. import units
-from .._core import state_machine
+from .. import _core, units
 from .._expect import FLAG, INTEGER, MAPPING, NONE, TEXT, expect, instance_of
 from .._saved import Savable, savable
 from ..errors import BudgetExceeded, ConsistencyViolation, HistoryError, ParameterError, ParameterTypeError
@@ -39,6 +39,7 @@ MODELS = (
     "strict-serializable",
     "strong-session-serializable",
     "serializable",
+    "repeatable-read",
     "strong-session-snapshot-isolation",
     "snapshot-isolation",
     "strong-session-prefix",
@@ -51,11 +52,12 @@ MODELS = (
     "monotonic-atomic-view",
     "strong-session-read-committed",
     "read-committed",
+    "read-uncommitted",
 )
 """The names of all consistency models. See :func:`check` for the isolation levels.
 
 Synonyms are accepted too, such as ``fifo`` for ``pram``, ``si`` for ``snapshot-isolation`` and ``pl-3`` for
-``serializable``.
+``serializable``. Case and separators do not matter: ``"Snapshot Isolation"`` is ``snapshot-isolation``.
 """
 
 
@@ -251,7 +253,7 @@ def check(
         For ``linearizable`` and ``sequential``, the sequential specification of the objects. One of:
 
         - a name: ``"register"``, ``"cas-register"``, ``"kv"``, ``"set"``, ``"counter"``, ``"queue"``, ``"stack"``,
-          ``"mutex"``, ``"list"``, ``"bank"``;
+          ``"mutex"``, ``"list"``, ``"bank"``. ``eventual`` accepts ``"set"`` and ``"counter"`` too;
         - ``"siblings"``, for a multi-value store such as :class:`distlab.Dynamo`, in which a read returns a list of
           values and the result of a write is the list of values that it replaced. The session guarantees, ``causal``
           and ``eventual`` accept it too, but ``sequential`` does not;
@@ -305,7 +307,9 @@ def check(
     The isolation levels are defined as by Adya, Elle and Jepsen, and do not restrict the order of the transactions of
     one process. From weak to strong:
 
-    - ``read-committed``: no aborted reads, intermediate reads or circular information flow (Adya's PL-2).
+    - ``read-uncommitted``: no cycle of writes (G0, Adya's PL-1). Reads may return any value that was written. A cycle
+      shows only in lists, or with ``versions``.
+    - ``read-committed``: also, no aborted reads, intermediate reads or circular information flow (Adya's PL-2).
     - ``monotonic-atomic-view``: also, once a transaction has seen one write of another transaction, it sees all of
       them from then on. (Biswas and Enea, and the checkers based on their work, call this read committed.)
     - ``read-atomic``: a transaction sees either all writes of another transaction or none.
@@ -313,6 +317,9 @@ def check(
     - ``prefix``: all transactions have one total order, and each reads from a prefix of it.
     - ``snapshot-isolation``: also, of two concurrent transactions that write the same key only one commits.
     - ``serializable``: the history is equivalent to some serial execution of its transactions.
+
+    ``repeatable-read`` is Adya's PL-2.99. It differs from ``serializable`` only in allowing phantoms, which need
+    predicate reads. Histories have none, so the two have the same verdict.
 
     The prefix ``strong-session-`` adds session order: a transaction sees the earlier ones of its process, and commits
     after them. ``transactional-causal`` is ``causal-cerone`` with session order, which most definitions of causal
@@ -351,7 +358,8 @@ def check(
     limit, states, bytes_ = _budget(time_limit, states, memory)
     if history._missing_data:
         raise ParameterError("history", history, "a history of all operations", f"it lacks {history._missing_data}")
-    if _name(model).lower().replace("_", "-").replace(" ", "-") in _STRICT:
+    model = _core.History.model_name(model)
+    if model == "strict-serializable":
         history = history._without_past_reads()
     began = time.perf_counter()
     if spec is None and initial is None and versions is None and model in SERIAL:
@@ -362,7 +370,7 @@ def check(
                 Verdict(True, model, "order of timestamps", len(order), passed, history, order=order)
             )
     given = {"spec": spec, "initial": initial, "versions": versions}
-    spec = _resolve_spec(spec, history, _name(model))
+    spec = _resolve_spec(spec, history, model)
     if initial is not None and not (spec is None or isinstance(spec, str)):
         raise ParameterError(
             "initial", initial, "None with a specification of your own: its initial() gives the initial state"
@@ -406,12 +414,6 @@ def _budget(time_limit: Any, states: Any, memory: Any) -> tuple[float | None, in
     return limit, max_states, units.size(memory, "memory")
 
 
-def _name(model: Any) -> str:
-    if not isinstance(model, str):
-        raise ParameterTypeError("model", model, "one of " + ", ".join(MODELS))
-    return model
-
-
 class _SpecAdapter:
     """Adapts a user-defined specification, which takes operations, to the core, which passes row numbers."""
 
@@ -432,10 +434,12 @@ class _SpecAdapter:
         return self.spec.partition(self.history[row]) if hasattr(self.spec, "partition") else None
 
 
-_STRICT = ("strict-serializable", "strict-serializability", "strong-serializable", "pl-ss")
-"""The names of strict serializability."""
+_WITH_SPEC = ("linearizable", "sequential")
+"""The models that accept every specification."""
 
-_WITH_SPEC = ("linearizable", "linearizability", "sequential")
+_CONVERGENT = ("counter", "set")
+"""The specifications that ``eventual`` accepts."""
+
 _SIBLING_MODELS = (
     "linearizable",
     "causal",
@@ -455,22 +459,32 @@ _WITHOUT_MODEL = {
 """The specification names of systems that no consistency model describes, each with a hint for the user."""
 
 
-def _has_siblings(spec: Any, history: History) -> bool:
-    """Return whether the specification, or the history's default, is that of a multi-value store."""
-    return isinstance(chosen := history.spec if spec is None else spec, str) and chosen == "siblings"
+def _standard_spec(spec: Any) -> Any:
+    """Return the standard name of a built-in specification, and any other specification unchanged."""
+    return _core.History.spec_name(spec) or spec if isinstance(spec, str) else spec
+
+
+def _is_one_of(spec: Any, *names: str) -> bool:
+    return isinstance(spec, str) and spec in names
+
+
+def _takes_spec(model: str, spec: Any) -> bool:
+    """Return whether the verdict of a model depends on this specification. Both have their standard names."""
+    return model in _WITH_SPEC or _is_one_of(spec, "siblings", *(_CONVERGENT if model == "eventual" else ()))
 
 
 def _resolve_spec(spec: Any, history: History, model: str) -> Any:
     """Return the specification to use, which defaults to that of the history. Reject invalid combinations."""
-    if _has_siblings(spec, history):
-        return "siblings"
-    if spec is None and isinstance(history.spec, str) and history.spec in _WITHOUT_MODEL:
+    chosen = _standard_spec(history.spec if spec is None else spec)
+    if spec is None and _is_one_of(chosen, *_WITHOUT_MODEL):
         allowed = "a history that a consistency model describes, or an explicit spec"
-        raise HistoryError("history", history, allowed, f"it comes from {_WITHOUT_MODEL[history.spec]}")
-    plain = model.lower().replace("_", "-")
-    if spec is not None and plain in MODELS and plain not in _WITH_SPEC:
-        raise ParameterTypeError("spec", spec, f"None for {model}: only linearizable and sequential take a spec")
-    return history.spec if spec is None and plain in _WITH_SPEC else spec
+        raise HistoryError("history", history, allowed, f"it comes from {_WITHOUT_MODEL[chosen]}")
+    if _takes_spec(model, chosen):
+        return chosen
+    if spec is not None:
+        names = 'None, "counter", "set" or "siblings"' if model == "eventual" else "None"
+        raise ParameterTypeError("spec", spec, f"{names} for {model}: only linearizable and sequential take any spec")
+    return None
 
 
 def _is_machine(spec: Any) -> bool:
@@ -483,7 +497,7 @@ def _specification(spec: Any, history: History) -> Any:
         return spec if spec is None else units.text(spec, "spec")
     if _is_machine(spec):
         queries = history._questions
-        return state_machine(spec), [] if queries is None else queries.tolist()
+        return _core.state_machine(spec), [] if queries is None else queries.tolist()
     if isinstance(spec, type):
         spec = spec()
     if callable(getattr(spec, "initial", None)) and callable(getattr(spec, "step", None)):
@@ -525,7 +539,8 @@ class Classification(Savable, Mapping[str, Verdict]):
     strongest : tuple of str
         The strongest models that hold: no other model that holds implies them.
     weakest : tuple of str
-        The weakest models that fail: they imply no other model that fails.
+        The weakest models that fail: they imply no other model that fails. ``repeatable-read`` is left out in favor of
+        ``serializable``, which has the same verdict.
     unknown : tuple of str
         The models whose checks were inconclusive.
     vacuous : str or None
@@ -544,6 +559,9 @@ class Classification(Savable, Mapping[str, Verdict]):
         self.implies = {model: implies[model] for model in self._verdicts}
 
     def __getitem__(self, model: str) -> Verdict:
+        if isinstance(model, str) and model not in self._verdicts:
+            with suppress(ParameterError):
+                model = _core.History.model_name(model)
         return self._verdicts[model]
 
     def __iter__(self) -> Iterator[str]:
@@ -552,16 +570,21 @@ class Classification(Savable, Mapping[str, Verdict]):
     def __len__(self) -> int:
         return len(self._verdicts)
 
+    def _distinct(self, *, ok: bool) -> list[str]:
+        """Return the models with this result. ``serializable`` stands for ``repeatable-read``, which is equivalent."""
+        found = [model for model, it in self.items() if it.ok is ok]
+        return [it for it in found if it != "repeatable-read" or "serializable" not in found]
+
     @property
     def strongest(self) -> tuple[str, ...]:
         """The strongest models that hold."""
-        holding = [model for model, it in self.items() if it.ok]
+        holding = self._distinct(ok=True)
         return tuple(it for it in holding if not any(it in self.implies[other] for other in holding))
 
     @property
     def weakest(self) -> tuple[str, ...]:
         """The weakest models that fail."""
-        failing = [model for model, it in self.items() if it.ok is False]
+        failing = self._distinct(ok=False)
         return tuple(it for it in failing if not any(other in failing for other in self.implies[it]))
 
     @property
@@ -621,11 +644,13 @@ def classify(history: History, spec: Any = None, *, shrink: bool = False, **opti
     expect(instance_of(History), history=history)
     expect(FLAG, shrink=shrink)
     models, implies = history.native.ladder()
-    verdicts, siblings = {}, _has_siblings(spec, history)
-    for model in _SIBLING_MODELS if siblings else models:
-        chosen = spec if siblings or model in _WITH_SPEC else None
+    verdicts, objects = {}, _standard_spec(history.spec if spec is None else spec)
+    for model in _SIBLING_MODELS if _is_one_of(objects, "siblings") else models:
+        takes_spec = _takes_spec(model, objects)
+        if model == "eventual" and objects is not None and not takes_spec and "causal" not in models:
+            continue  # the operations have the names of a counter's or a set's, but another meaning
         with quietly():
-            verdicts[model] = check(history, model, chosen, shrink=shrink, **options)
+            verdicts[model] = check(history, model, spec if takes_spec else None, shrink=shrink, **options)
     for model, verdict in verdicts.items():
         for weaker in implies[model]:
             if verdict.ok and weaker in verdicts and verdicts[weaker].ok is False:

@@ -164,8 +164,13 @@ def _access(function: str, key: Any, value: Any) -> str:
     return _notation(function if function == "append" else function.upper(), key, value)
 
 
+def _is_numeral(value: Any) -> bool:
+    """Return whether a value is text that would look like a number without quotes."""
+    return isinstance(value, str) and value.removeprefix("-").replace(".", "", 1).isdigit()
+
+
 def _notation(word: str, *given: Any) -> str:
-    parts = [str(it) for it in given if it is not None]
+    parts = [f'"{it}"' if _is_numeral(it) else str(it) for it in given if it is not None]
     is_clear = len(word) == 1 and all(len(it) <= 2 for it in parts) and not any(it[-1:].isdigit() for it in parts[:-1])
     return word + ("".join(parts) if is_clear else f"({','.join(parts)})")
 
@@ -414,6 +419,7 @@ _POSITIONS = {
     "strict-serializable": (3, 0),
     "strong-session-serializable": (3, 1),
     "serializable": (1, 2),
+    "repeatable-read": (-0.3, 4),
     "strong-session-snapshot-isolation": (3, 2),
     "snapshot-isolation": (1, 3),
     "strong-session-prefix": (3, 3),
@@ -426,6 +432,7 @@ _POSITIONS = {
     "monotonic-atomic-view": (1, 7),
     "strong-session-read-committed": (3, 7),
     "read-committed": (1, 8),
+    "read-uncommitted": (1, 9),
 }
 
 

@@ -55,7 +55,7 @@ pub fn check(
         return Err(Error::NotDefined {
             model,
             what: "transactions".to_owned(),
-            hint: "use an isolation level from read-committed to strict-serializable".to_owned(),
+            hint: "use an isolation level from read-uncommitted to strict-serializable".to_owned(),
         });
     }
     match (model, objects) {
@@ -67,8 +67,9 @@ pub fn check(
         (_, Objects::Versions(_)) if !model.is_transactional() => Err(Error::NotDefined {
             model,
             what: "known versions".to_owned(),
-            hint: "a version order applies only to isolation levels (read-committed to strict-serializable)"
-                .to_owned(),
+            hint:
+                "a version order applies only to isolation levels (read-uncommitted to strict-serializable)"
+                    .to_owned(),
         }),
         (_, Objects::Versions(versions)) => {
             transactions::check_with_versions(history, model, versions, budget)
@@ -85,7 +86,10 @@ pub fn check(
             Model::ReadYourWrites | Model::MonotonicReads | Model::MonotonicWrites | Model::WritesFollowReads,
             _,
         ) => sessions::check(history, model, budget),
-        (Model::Eventual, _) => eventual::check(history, budget),
+        (Model::Eventual, objects) => match counter_or_set(history, objects) {
+            Some(spec) => eventual::replicated::check(history, &spec, budget),
+            None => eventual::check(history, budget),
+        },
         (Model::Release | Model::LazyRelease, _) => {
             coarse_times::check_by_intervals(history, budget, &mut |history, budget| {
                 release::check(history, model, budget)
@@ -93,6 +97,12 @@ pub fn check(
         }
         _ => transactions::check(history, model, budget),
     }
+}
+
+/// Returns the specification with which `eventual` checks a history, if its objects are counters or sets.
+fn counter_or_set(history: &History, objects: &Objects<'_>) -> Option<Spec> {
+    let Objects::Spec(spec) = objects else { return None };
+    eventual::replicated::spec_of(history, spec)
 }
 
 /// Checks a history like [`check`], and shrinks a violation to a minimal counterexample.
@@ -113,6 +123,8 @@ pub fn check_and_shrink(
     let mut verdict = check(history, model, objects, budget)?;
     let Some(flaw) = &mut verdict.flaw else { return Ok(CheckOutcome { verdict, counterexample: None }) };
     let is_custom = matches!(objects, Objects::Own(_));
+    // Removing a read can make an earlier one final, which was allowed to lag.
+    let has_final_reads = model == Model::Eventual && counter_or_set(history, objects).is_some();
     let mut flaw_of = |rows: &[u32], part: &History| {
         let result = match &mut *objects {
             Objects::Own(machine) => {
@@ -125,7 +137,8 @@ pub fn check_and_shrink(
     };
     let (mut found, mut shown) = shrunk(history, flaw, EFFORT, &mut flaw_of);
     let has_state = matches!(model, Model::Linearizable | Model::Sequential);
-    if has_state && shown.reason != flaw.reason && lacks_an_update(history, &found.rows, is_custom) {
+    let may_be_spurious = || has_final_reads || has_state && lacks_an_update(history, &found.rows, is_custom);
+    if shown.reason != flaw.reason && may_be_spurious() {
         let effort = EFFORT_FOR_SAME_REASON + 4 * history.len() as u64;
         let mut same =
             |rows: &[u32], part: &History| flaw_of(rows, part).filter(|it| it.reason == flaw.reason);
@@ -227,6 +240,9 @@ pub fn applicable_models(history: &History) -> Vec<Model> {
             |it| !it.is_transactional() && !matches!(it, Model::Release | Model::LazyRelease)
         }
         () if only(&LOCKED) && has(&PLAIN) => |it| matches!(it, Model::Release | Model::LazyRelease),
+        () if eventual::replicated::applies(history) => {
+            |it| matches!(it, Model::Linearizable | Model::Sequential | Model::Eventual)
+        }
         () => |it| matches!(it, Model::Linearizable | Model::Sequential),
     };
     Model::ALL.into_iter().filter(chosen).collect()
@@ -281,7 +297,9 @@ mod tests {
         }
         for model in Model::ALL.into_iter().filter(|it| !matches!(it, Model::Release | Model::LazyRelease)) {
             let held = held[model as usize];
-            assert!(held > runs / 10 && held < runs, "{model}: {held}");
+            // Every value that these histories read was written, which is all that read uncommitted requires.
+            let may_fail = model != Model::ReadUncommitted;
+            assert!(held > runs / 10 && (held < runs || !may_fail), "{model}: {held}");
         }
     }
 

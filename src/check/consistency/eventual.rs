@@ -8,6 +8,8 @@
 //! checked; otherwise the write is ignored. In a linearizable history all reads that begin after the last
 //! write agree, so linearizability implies this model. The check takes O(n log n), for matching reads with
 //! writes.
+//!
+//! This file checks registers; `replicated` checks counters and sets.
 use distlab_sim::Outcome;
 
 use super::history::NULL;
@@ -15,6 +17,7 @@ use super::reads_from::build::group;
 use super::reads_from::{INITIAL, NONE, Reads, Run};
 use super::{Budget, Error, Flaw, History, Model, Verdict, Witness};
 
+pub(super) mod replicated;
 #[cfg(test)]
 mod tests;
 

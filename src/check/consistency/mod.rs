@@ -8,7 +8,7 @@
 //! - [`causal`], [`views`] (causal memory, PRAM), [`sessions`], [`eventual`] and [`release`] check weaker
 //!   models on histories of reads and writes.
 //! - [`siblings`] checks multi-value stores, whose reads return all concurrent values of a key.
-//! - [`transactions`] checks isolation levels from read committed to strict serializability.
+//! - [`transactions`] checks isolation levels from read uncommitted to strict serializability.
 //!
 //! [`shrink`] reduces a failing history to a minimal counterexample.
 

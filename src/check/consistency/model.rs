@@ -29,7 +29,8 @@ pub enum Model {
     MonotonicWrites,
     /// Writes follow reads: a process that sees a write also sees the writes that the writer had read before.
     WritesFollowReads,
-    /// Eventual consistency: after the last write, all final reads agree.
+    /// Eventual consistency: after the last write, all final reads agree. Those of a counter or a set show all
+    /// updates.
     Eventual,
     /// Eager release consistency: writes made before a lock is released are visible to all processes after
     /// the release.
@@ -43,6 +44,9 @@ pub enum Model {
     StrongSessionSerializable,
     /// Serializability: the history is equivalent to some serial execution of its transactions.
     Serializable,
+    /// Repeatable read (Adya's PL-2.99): read committed, and no cycle with an anti-dependency on an item
+    /// (G2-item). It differs from serializability only in predicate reads, which histories do not have.
+    RepeatableRead,
     /// Snapshot isolation in which each snapshot includes the earlier transactions of the same session.
     StrongSessionSnapshotIsolation,
     /// Snapshot isolation: each transaction reads from a snapshot, and at most one of two concurrent
@@ -71,13 +75,15 @@ pub enum Model {
     StrongSessionReadCommitted,
     /// Read committed: no aborted reads, intermediate reads or circular information flow (G1a, G1b, G1c).
     ReadCommitted,
+    /// Read uncommitted (Adya's PL-1): no cycle of writes (G0). Reads may return uncommitted values.
+    ReadUncommitted,
 }
 
 use Model::*;
 
 impl Model {
     /// All models.
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 30] = [
         Linearizable,
         Sequential,
         CausalMemory,
@@ -94,6 +100,7 @@ impl Model {
         StrictSerializable,
         StrongSessionSerializable,
         Serializable,
+        RepeatableRead,
         StrongSessionSnapshotIsolation,
         SnapshotIsolation,
         StrongSessionPrefix,
@@ -106,6 +113,7 @@ impl Model {
         MonotonicAtomicView,
         StrongSessionReadCommitted,
         ReadCommitted,
+        ReadUncommitted,
     ];
 
     /// Returns the name of the model, in lower case with hyphens.
@@ -127,6 +135,7 @@ impl Model {
             StrictSerializable => "strict-serializable",
             StrongSessionSerializable => "strong-session-serializable",
             Serializable => "serializable",
+            RepeatableRead => "repeatable-read",
             StrongSessionSnapshotIsolation => "strong-session-snapshot-isolation",
             SnapshotIsolation => "snapshot-isolation",
             StrongSessionPrefix => "strong-session-prefix",
@@ -139,15 +148,19 @@ impl Model {
             MonotonicAtomicView => "monotonic-atomic-view",
             StrongSessionReadCommitted => "strong-session-read-committed",
             ReadCommitted => "read-committed",
+            ReadUncommitted => "read-uncommitted",
         }
     }
 
-    /// Parses the name of a model or a synonym (`fifo` for `pram`, `cc` for `causal`), ignoring case.
+    /// Parses the name of a model or a synonym (`fifo` for `pram`, `cc` for `causal`).
+    ///
+    /// Ignores case, separators and the suffix `consistency`, and accepts nouns such as `serializability`.
     pub fn parse(name: &str) -> Option<Self> {
-        let plain = name.to_ascii_lowercase().replace(['_', ' '], "-");
-        let other = match plain.as_str() {
+        let plain = normalize(name).replace("ability", "able").replace("isable", "izable");
+        let plain = plain.strip_suffix("consistency").unwrap_or(&plain);
+        let other = match plain {
             "fifo" => Some(Pram),
-            "cc" | "causal-consistency" => Some(Causal),
+            "cc" => Some(Causal),
             "cm" => Some(CausalMemory),
             "ccv" => Some(CausalConvergence),
             "ryw" => Some(ReadYourWrites),
@@ -155,18 +168,19 @@ impl Model {
             "mw" => Some(MonotonicWrites),
             "wfr" => Some(WritesFollowReads),
             "lrc" => Some(LazyRelease),
-            "rc" | "pl-2" => Some(ReadCommitted),
+            "ru" | "pl1" => Some(ReadUncommitted),
+            "rc" | "pl2" => Some(ReadCommitted),
             "mav" => Some(MonotonicAtomicView),
             "ra" => Some(ReadAtomic),
-            "tcc" | "strong-session-transactional-causal" => Some(TransactionalCausal),
-            "pc" | "prefix-consistency" => Some(Prefix),
-            "si" | "pl-si" => Some(SnapshotIsolation),
-            "ser" | "serializability" | "pl-3" => Some(Serializable),
-            "strict-serializability" | "strong-serializable" | "pl-ss" => Some(StrictSerializable),
-            "linearizability" => Some(Linearizable),
+            "tcc" | "strongsessiontransactionalcausal" => Some(TransactionalCausal),
+            "pc" => Some(Prefix),
+            "si" | "plsi" => Some(SnapshotIsolation),
+            "rr" | "pl2.99" => Some(RepeatableRead),
+            "ser" | "pl3" => Some(Serializable),
+            "strongserializable" | "plss" => Some(StrictSerializable),
             _ => None,
         };
-        other.or_else(|| Self::ALL.into_iter().find(|model| model.name() == plain))
+        other.or_else(|| Self::ALL.into_iter().find(|model| normalize(model.name()) == plain))
     }
 
     /// Returns `true` if this is an isolation level for transactions.
@@ -187,7 +201,8 @@ impl Model {
             Release => &[LazyRelease],
             StrictSerializable => &[StrongSessionSerializable],
             StrongSessionSerializable => &[Serializable, StrongSessionSnapshotIsolation],
-            Serializable => &[SnapshotIsolation],
+            Serializable => &[RepeatableRead, SnapshotIsolation],
+            RepeatableRead => &[MonotonicAtomicView],
             StrongSessionSnapshotIsolation => &[SnapshotIsolation, StrongSessionPrefix],
             SnapshotIsolation => &[Prefix],
             StrongSessionPrefix => &[Prefix, TransactionalCausal],
@@ -198,6 +213,7 @@ impl Model {
             ReadAtomic => &[MonotonicAtomicView],
             StrongSessionMonotonicAtomicView => &[MonotonicAtomicView, StrongSessionReadCommitted],
             MonotonicAtomicView | StrongSessionReadCommitted => &[ReadCommitted],
+            ReadCommitted => &[ReadUncommitted],
             _ => &[],
         }
     }
@@ -219,6 +235,11 @@ impl Model {
     }
 }
 
+/// Returns a name in lower case, without separators and without the colon of a Clojure keyword.
+pub(super) fn normalize(name: &str) -> String {
+    name.trim().trim_start_matches(':').to_ascii_lowercase().replace(['-', '_', ' '], "")
+}
+
 impl fmt::Display for Model {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
@@ -232,7 +253,7 @@ mod tests {
     #[test]
     fn implications_are_transitive() {
         assert!(Linearizable.all_implied().contains(&ReadYourWrites));
-        assert_eq!(StrictSerializable.all_implied().len(), 14);
+        assert_eq!(StrictSerializable.all_implied().len(), 16);
         assert!(!Serializable.all_implied().contains(&TransactionalCausal), "it needs session order");
         assert!(Eventual.all_implied().is_empty());
     }
@@ -246,5 +267,6 @@ mod tests {
         assert_eq!(Model::parse("fifo"), Some(Pram));
         assert_eq!(Model::parse("PL-3"), Some(Serializable));
         assert_eq!(Model::parse("strongest"), None);
+        assert_eq!(Model::parse("PL-2+"), None, "it is a stronger level than PL-2");
     }
 }

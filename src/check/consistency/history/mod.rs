@@ -179,12 +179,21 @@ impl History {
 
     /// Returns `true` if the response of the operation reveals something about the state of an object.
     pub fn observes(&self, row: usize) -> bool {
+        const UPDATES: [Kind; 9] = [
+            Kind::WRITE,
+            Kind::APPEND,
+            Kind::ENQUEUE,
+            Kind::PUSH,
+            Kind::ADD,
+            Kind::BROADCAST,
+            Kind::REMOVE,
+            Kind::INCREMENT,
+            Kind::DECREMENT,
+        ];
         let is_read = |(_, access)| matches!(access, Access::Read(_) | Access::ReadList(_));
         match (self.status[row], self.kind[row]) {
             (Outcome::Ok, Kind::TXN) => self.accesses.of(row).any(is_read),
-            (Outcome::Ok, Kind::WRITE | Kind::APPEND | Kind::ENQUEUE | Kind::PUSH) => {
-                self.result[row] != NULL
-            }
+            (Outcome::Ok, kind) if UPDATES.contains(&kind) => self.result[row] != NULL,
             (Outcome::Ok, _) => true,
             // A refusal is checked like any other result.
             (Outcome::Fail, Kind::CAS | Kind::ACQUIRE | Kind::TRANSFER | Kind::WITHDRAW) => {

@@ -184,7 +184,13 @@ fn produced(history: &History, (row, access): (u32, Option<u32>)) -> Vec<Cell> {
     let row = row as usize;
     let (key, argument) = (history.key[row], history.argument[row]);
     match history.kind[row] {
-        Kind::WRITE | Kind::APPEND | Kind::ADD | Kind::ENQUEUE | Kind::PUSH | Kind::SWAP => {
+        Kind::WRITE
+        | Kind::APPEND
+        | Kind::ADD
+        | Kind::BROADCAST
+        | Kind::ENQUEUE
+        | Kind::PUSH
+        | Kind::SWAP => {
             vec![(key, argument)]
         }
         // An acquire produces its owner, its token, and the marker `HELD`, on which refused acquires depend.

@@ -128,7 +128,7 @@ fn cas(history: &History, row: u32, more: &mut ExtraValues) -> Result<Access, Er
 }
 
 /// Returns the amount of a counter update, which is one if the operation has no argument.
-pub(super) fn amount(history: &History, row: u32) -> Result<i128, Error> {
+pub(crate) fn amount(history: &History, row: u32) -> Result<i128, Error> {
     let wrong = || bad_operation(history, row, "the amount must be an integer, or absent for 1");
     match history.names.values.value(history.argument[row as usize]) {
         Value::Null => Ok(1),

@@ -50,7 +50,7 @@ fn parse_op(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>, 
         _ => Err(bad_operation(history, row, "it must return true, false or nothing")),
     };
     Ok(Some(match (spec, history.kind[at]) {
-        (Spec::Set, Kind::ADD) => Access::Put(argument, returned()?),
+        (Spec::Set, Kind::ADD | Kind::BROADCAST) => Access::Put(argument, returned()?),
         (Spec::Set, Kind::REMOVE) => Access::Remove(argument, returned()?),
         (Spec::Set, Kind::CONTAINS) => match returned()? {
             Some(is_present) => Access::Contains(argument, is_present),

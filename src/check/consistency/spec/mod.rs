@@ -22,6 +22,7 @@ mod subject;
 use distlab_sim::Value;
 
 pub(super) use self::arena::Arrays;
+pub(super) use self::cells::amount;
 #[doc(hidden)]
 pub use self::custom::SpecError as Broken;
 pub(super) use self::custom::{Custom, custom_parts};
@@ -32,6 +33,7 @@ pub use self::state_machine::StateMachine;
 pub(super) use self::subject::{Constraint, Subject};
 use super::error::Error;
 use super::history::{History, Kind, number};
+use super::model::normalize;
 
 /// A built-in sequential specification.
 ///
@@ -67,7 +69,7 @@ pub enum Spec {
     #[default]
     Kv,
     /// A set with `add` and `remove` (which may return whether they changed the set), `contains`, and `read`
-    /// of all elements.
+    /// of all elements. Maelstrom's `broadcast` is an `add`.
     Set,
     /// A counter with `add`, `increment`, `decrement` and `read`. The default amount is one, and updates may
     /// return the new value.
@@ -109,19 +111,19 @@ impl Spec {
     pub const NAMES: [&'static str; 10] =
         ["register", "cas-register", "kv", "set", "counter", "queue", "stack", "mutex", "list", "bank"];
 
-    /// Parses the name of a specification or a synonym, such as `cas_register` or `lock`. A bank has no
-    /// initial accounts.
+    /// Parses the name of a specification or a synonym, such as `lock` or Maelstrom's `g-set`, ignoring case
+    /// and separators. A bank has no initial accounts.
     pub fn parse(name: &str) -> Option<Self> {
-        Some(match name.to_ascii_lowercase().replace(['_', ' '], "-").as_str() {
+        Some(match normalize(name).as_str() {
             "register" => Self::Register,
-            "cas-register" => Self::CasRegister,
-            "kv" | "map" => Self::Kv,
-            "set" => Self::Set,
-            "counter" => Self::Counter,
-            "queue" | "fifo-queue" => Self::Queue,
+            "casregister" => Self::CasRegister,
+            "kv" | "map" | "linkv" => Self::Kv,
+            "set" | "gset" | "broadcast" => Self::Set,
+            "counter" | "gcounter" | "pncounter" => Self::Counter,
+            "queue" | "fifoqueue" => Self::Queue,
             "stack" => Self::Stack,
             "mutex" | "lock" => Self::Mutex,
-            "list" | "list-append" => Self::List,
+            "list" | "listappend" => Self::List,
             "bank" => Self::Bank(Bank::default()),
             _ => return None,
         })
@@ -159,7 +161,7 @@ impl Spec {
                     return if plain { Self::Kv } else { Self::Mutex };
                 }
                 Kind::TRANSFER | Kind::DEPOSIT | Kind::WITHDRAW => return Self::Bank(Bank::default()),
-                Kind::REMOVE | Kind::CONTAINS => return Self::Set,
+                Kind::REMOVE | Kind::CONTAINS | Kind::BROADCAST => return Self::Set,
                 Kind::ADD => adds = Some(row),
                 Kind::PEEK => peeks = true,
                 Kind::INCREMENT | Kind::DECREMENT if history.key[row] == 0 => adds = Some(row),
@@ -182,7 +184,7 @@ impl Spec {
             Self::Kv => {
                 "read, write, cas, delete, swap, append, increment, decrement, scan, acquire, release, holder"
             }
-            Self::Set => "add, remove, contains, read",
+            Self::Set => "add (or broadcast), remove, contains, read",
             Self::Counter => "add, increment, decrement, read",
             Self::Queue => "enqueue, dequeue, peek",
             Self::Stack => "push, pop, peek",

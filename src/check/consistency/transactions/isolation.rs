@@ -11,6 +11,8 @@ use super::Model;
 /// An isolation level, from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Isolation {
+    /// Adya's PL-1: `ww` edges form no cycle.
+    ReadUncommitted,
     /// Adya's PL-2: only committed, final values are read, and `wr` and `ww` edges form no cycle.
     ReadCommitted,
     /// After reading from a transaction, a reader never reads a version that this transaction overwrote
@@ -24,7 +26,7 @@ pub enum Isolation {
     Prefix,
     /// Prefix consistency, and of any two transactions that write the same key, one sees the other.
     Snapshot,
-    /// The history is equivalent to a serial execution.
+    /// The history is equivalent to a serial execution. Without predicate reads, this is also repeatable read.
     Serializable,
 }
 
@@ -32,6 +34,7 @@ impl Isolation {
     /// Returns the isolation level of a transactional model.
     pub fn of(model: Model) -> Self {
         match model {
+            Model::ReadUncommitted => Self::ReadUncommitted,
             Model::ReadCommitted | Model::StrongSessionReadCommitted => Self::ReadCommitted,
             Model::MonotonicAtomicView | Model::StrongSessionMonotonicAtomicView => Self::MonotonicAtomicView,
             Model::ReadAtomic | Model::StrongSessionReadAtomic => Self::ReadAtomic,
@@ -47,12 +50,14 @@ impl Isolation {
 pub fn keeps_sessions(model: Model) -> bool {
     !matches!(
         model,
-        Model::ReadCommitted
+        Model::ReadUncommitted
+            | Model::ReadCommitted
             | Model::MonotonicAtomicView
             | Model::ReadAtomic
             | Model::CausalCerone
             | Model::Prefix
             | Model::SnapshotIsolation
+            | Model::RepeatableRead
             | Model::Serializable
     )
 }

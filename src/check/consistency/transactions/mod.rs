@@ -1,4 +1,4 @@
-//! Checks transaction isolation levels, from read committed to strict serializability (lecture notes 2.6.1).
+//! Checks transaction isolation levels, from read uncommitted to strict serializability (lecture notes 2.6.1).
 //!
 //! Each level is a condition on the *commit order*, as defined by Biswas and Enea (*On the Complexity of
 //! Checking Transactional Consistency*, OOPSLA 2019). This is a total order of the committed transactions
@@ -108,7 +108,7 @@ fn prepare(history: &History, model: Model) -> Result<Cow<'_, History>, Error> {
         return Err(Error::NotDefined {
             model,
             what: "transactions".to_owned(),
-            hint: "use an isolation level from read-committed to strict-serializable".to_owned(),
+            hint: "use an isolation level from read-uncommitted to strict-serializable".to_owned(),
         });
     }
     let known = |kind: &Kind| matches!(*kind, Kind::TXN | Kind::READ | Kind::WRITE);

@@ -58,6 +58,12 @@ pub(super) fn model(name: &Bound<'_, PyAny>) -> PyResult<Model> {
     Model::parse(&text).ok_or_else(|| bad_value("model", name, format!("one of {}", names.join(", "))))
 }
 
+/// Returns the standard name of a specification, or `None` if there is no such specification.
+pub(super) fn spec_name(name: &str) -> Option<&'static str> {
+    let is_siblings = name.trim().trim_start_matches(':').eq_ignore_ascii_case(SIBLINGS);
+    if is_siblings { Some(SIBLINGS) } else { Spec::parse(name).map(|spec| spec.name()) }
+}
+
 /// Returns the specification and the history to check. `given` is a specification as
 /// [`PyHistory::check`](super::PyHistory) accepts it, or a dict with `spec` and an `initial` value that
 /// overrides the history's.

@@ -118,6 +118,18 @@ impl PyHistory {
         super::value::object(value.py(), &value_of(value)?)
     }
 
+    /// Returns the standard name of a model, given any spelling or synonym.
+    #[staticmethod]
+    fn model_name(name: &Bound<'_, PyAny>) -> PyResult<&'static str> {
+        check::model(name).map(Model::name)
+    }
+
+    /// Returns the standard name of a specification, or `None` if there is no such specification.
+    #[staticmethod]
+    fn spec_name(name: &Bound<'_, PyString>) -> Option<&'static str> {
+        check::spec_name(&name.to_string_lossy())
+    }
+
     fn __len__(&self) -> usize {
         self.core.len()
     }
@@ -180,7 +192,18 @@ impl PyHistory {
     /// rows.
     fn stale(&self, py: Python<'_>) -> PyResult<Vec<(u32, Vec<u32>)>> {
         let found = interruptible(py, |budget| siblings::stale(&self.core, budget))?;
-        found.map(Option::unwrap_or_default).map_err(|error| check::refused(&error))
+        if let Some(stale) = found.map_err(|error| check::refused(&error))? {
+            return Ok(stale);
+        }
+        // Either a read has no explanation, which every model reports first, or the memory limit was reached.
+        let verdict = interruptible(py, |budget| siblings::check(&self.core, Model::Eventual, budget))?;
+        Err(match verdict.map_err(|error| check::refused(&error))?.flaw {
+            Some(flaw) => unreadable(&format!(
+                "staleness is not defined, because {}",
+                flaw.reason.trim_end_matches('.')
+            )),
+            None => out_of_memory("the search for stale reads"),
+        })
     }
 
     /// Returns the committed rows in the order of their timestamps, if that order proves serializability.

@@ -220,7 +220,7 @@ fn is_write(access: Access) -> bool {
     matches!(access, Access::Append(_) | Access::Write(_))
 }
 
-fn describe_cycle(cycle: &[Link], edges: &[Edge]) -> String {
+pub(super) fn describe_cycle(cycle: &[Link], edges: &[Edge]) -> String {
     let name = anomaly::name(cycle);
     match anomaly::common_name(cycle) {
         Some(common_name) => format!("{name}, {common_name}: {}", clauses(edges)),

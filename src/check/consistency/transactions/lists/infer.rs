@@ -20,7 +20,7 @@ use crate::consistency::{Budget, Error, Flaw};
 pub(super) enum Problem {
     /// The history is invalid input.
     Bad(Error),
-    /// The history violates every isolation level.
+    /// The history has a violation.
     Flawed(Box<Flaw>),
     /// The check was canceled.
     Stopped,
@@ -108,7 +108,7 @@ fn find(
     Ok(found)
 }
 
-fn is_register(history: &History, members: &[u32]) -> bool {
+pub(super) fn is_register(history: &History, members: &[u32]) -> bool {
     let is_list = |access: &u32| {
         matches!(history.accesses.access[*access as usize], Access::Append(_) | Access::ReadList(_))
     };

@@ -2,12 +2,14 @@
 //! Alvaro, *Elle: Inferring Isolation Anomalies from Experimental Observations*, VLDB 2020).
 //!
 //! 1. `infer` takes the longest list read from each key as its version order. Every other read must be a
-//!    prefix of it; a history that violates this violates every level.
+//!    prefix of it; a history that violates this violates read committed and all stronger levels.
 //! 2. `dependencies` builds Adya's graph of write-read (`wr`), write-write (`ww`) and read-write (`rw`)
 //!    dependencies.
 //! 3. `levels` adds real-time order if the model requires it. An acyclic graph satisfies every level.
 //!    Otherwise each cyclic component is checked against the condition of the level.
 //! 4. `explain` describes a cycle and collects the accesses that prove it.
+//!
+//! Read uncommitted allows reads that these steps reject, and has its own checker in `uncommitted`.
 use std::collections::BTreeMap;
 
 use super::keys::Keys;
@@ -25,6 +27,7 @@ mod register;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod uncommitted;
 mod versions;
 mod weak;
 
@@ -88,6 +91,9 @@ fn infer_and_check(
     given: infer::Given<'_>,
     budget: &Budget<'_>,
 ) -> Result<Verdict, Error> {
+    if model == Model::ReadUncommitted {
+        return uncommitted::check(history, given, budget);
+    }
     match infer::versions(history, given, budget) {
         Ok(versions) => Ok(levels::check(history, &versions, model, budget)),
         Err(infer::Problem::Bad(error)) => Err(error),

@@ -56,6 +56,9 @@ const MAX_ROUNDS: usize = 32;
 /// # Errors
 /// Returns [`Error::BadOperation`] for an access to a list.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
+    if model == Model::ReadUncommitted {
+        return super::lists::check(history, model, budget); // Dirty reads have no reads-from relation.
+    }
     let algorithm = algorithm(model);
     let mut meter = Meter::new(budget);
     let result = match reads_from::resolve(history) {

@@ -256,7 +256,7 @@ impl<'a> Order<'a> {
     fn must_see(&self, level: Model, other: usize, reader: usize, i: usize) -> bool {
         let before = |of: &dyn Fn(usize) -> bool| (other..reader).any(of);
         match Isolation::of(level) {
-            Isolation::ReadCommitted => false,
+            Isolation::ReadUncommitted | Isolation::ReadCommitted => false,
             Isolation::MonotonicAtomicView => {
                 self.reads[reader][..i].iter().any(|read| read.from == Some(other))
             }

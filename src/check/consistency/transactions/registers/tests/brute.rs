@@ -167,7 +167,7 @@ fn axioms(
     }
     let share = |a: usize, b: usize| a > 0 && b > 0 && order[a - 1].writes.iter().any(|it| writes(b, it.0));
     let visible = |t2: usize, t3: usize, read: usize| match Isolation::of(model) {
-        Isolation::ReadCommitted => false,
+        Isolation::ReadUncommitted | Isolation::ReadCommitted => false,
         Isolation::MonotonicAtomicView => sources[t3 - 1][..read].contains(&t2),
         Isolation::ReadAtomic => direct[t2][t3],
         Isolation::Causal => causal[t2][t3],

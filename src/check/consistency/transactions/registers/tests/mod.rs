@@ -11,9 +11,9 @@ mod known;
 mod random;
 mod replay;
 
-/// Returns all isolation levels, strongest first.
+/// Returns the isolation levels that have a reads-from relation, strongest first.
 fn levels() -> impl Iterator<Item = Model> {
-    Model::ALL.into_iter().filter(|model| model.is_transactional())
+    Model::ALL.into_iter().filter(|model| model.is_transactional() && *model != Model::ReadUncommitted)
 }
 
 fn verdict_of(history: &History, model: Model) -> Verdict {
@@ -62,7 +62,7 @@ fn compare(history: &History) -> usize {
 }
 
 fn compare_many(seeds: std::ops::Range<u64>, shape: random::Shape) {
-    let mut held = [0; 16];
+    let mut held = [0; 17];
     let count = seeds.end - seeds.start;
     for seed in seeds {
         let history = random::history(&mut Rng::new(seed), shape);
@@ -71,7 +71,7 @@ fn compare_many(seeds: std::ops::Range<u64>, shape: random::Shape) {
             compare(&history.coarser(3));
         }
     }
-    assert!(held[15] > count / 20 && held[0] > count / 50, "{held:?}");
+    assert!(held[16] > count / 20 && held[0] > count / 50, "{held:?}");
 }
 
 const SMALL: random::Shape =
