@@ -53,6 +53,13 @@ def lines(text: str) -> str:
     return re.sub("\r(?!\n)", "\n", text) if "\r" in text else text
 
 
+def without_colors(text: str) -> str:
+    """Remove the color codes of a terminal from a log with tabs. In EDN they can only be part of a string, and stay."""
+    if "\x1b" not in text or "\t:" not in text or text.lstrip().startswith(("{", "[", "(")):
+        return text
+    return re.sub(r"\x1b\[[0-9;]*m", "", text)
+
+
 def _decoded(raw: bytes) -> str:
     if len(raw) > MAX_BYTES:
         raise HistoryError("source", f"{len(raw)} bytes", f"at most {MAX_BYTES} bytes of text")

@@ -425,7 +425,7 @@ class History(Savable):
         ('write', 1)
         """
         expect(FLAG, NONE, keyed=keyed)
-        text = texts.text(source, "{[(;#:^")
+        text = texts.without_colors(texts.text(source, "{[(;#:^"))
         return cls._wrap(_core.History.from_edn(text, initial, _is_unknown(nil), keyed))._keep_initial_mapping(initial)
 
     @classmethod

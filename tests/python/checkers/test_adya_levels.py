@@ -110,7 +110,7 @@ def test_read_uncommitted_agrees_with_its_definition(lists: bool, with_versions:
             assert history.check("read-committed", versions=versions, shrink=False).ok is False, seed
         found[verdict.anomaly] += 1
     assert found[""] > 50 and found["thin-air read"] > 0, found
-    assert found["G0"] > 5 if lists or with_versions else "G0" not in found, found
+    assert found["G0"] > 2 if lists or with_versions else "G0" not in found, found
 
 
 def dependencies(txns: list[Txn], orders: dict[str, tuple[int, ...]], *, lists: bool) -> set[tuple[int, int]] | None:

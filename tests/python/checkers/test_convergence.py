@@ -103,7 +103,7 @@ def test_other_objects_are_refused_or_left_out_of_the_classification() -> None:
 
     history = dl.History.parse("add(c,2) add(c,3) R(c,3)")
     assert history.classify(Largest).strongest == ("linearizable",)
-    with pytest.raises(dl.ParameterError, match='"counter", "set"'):
+    with pytest.raises(dl.ParameterTypeError, match='"counter", "set"'):
         history.check("eventual", "queue")
     with pytest.raises(dl.HistoryError, match="must return a list"):
         history.check("eventual", "set")

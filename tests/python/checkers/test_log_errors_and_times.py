@@ -45,6 +45,12 @@ def test_a_damaged_event_is_not_taken_for_the_text_of_an_error(damaged: str) -> 
         dl.History.from_edn(f"{INVOKE}0\t:info\t:read\tnil\t{SYNTAX_ERROR}\n{damaged}\n")
 
 
+def test_color_codes_are_no_part_of_an_event_but_may_be_part_of_a_value() -> None:
+    colored = "".join(f"\x1b[1;31m{line}\x1b[0m\n" for line in REST.splitlines())
+    assert dl.History.from_edn(colored) == dl.History.from_edn(REST)
+    assert dl.History.from_edn('{:type :ok\t:f :write :value "\x1b[0m"}')[0].argument == "\x1b[0m"
+
+
 def test_other_text_after_an_event_without_an_error_is_refused() -> None:
     with pytest.raises(dl.HistoryError, match="line 2, column 1"):
         dl.History.from_edn(f"{INVOKE}some words\n{REST}")

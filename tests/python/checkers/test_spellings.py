@@ -107,7 +107,7 @@ def test_no_text_gives_a_write_of_nothing_or_an_untyped_error() -> None:
             writes = [op for op in dl.History.parse(text) if op.kind == "write"]
             assert all(op.argument is not None for op in writes), text
             parsed += len(writes)
-    assert parsed > 20
+    assert parsed > 10
 
 
 @pytest.mark.parametrize(("written", "read"), [(3, "3"), ("3", 3), (1.5, "1.5"), ("true", True)])

@@ -18,10 +18,9 @@ impl History {
             return self.describe_txn(row);
         }
         let mut text = format!("{}(", self.names.kinds.name(self.kind[row]));
-        let given = [self.key[row], self.argument[row]].into_iter().filter(|it| *it != NULL);
-        for (i, value) in given.enumerate() {
-            let _ = write!(text, "{}{}", if i > 0 { ", " } else { "" }, self.show(value));
-        }
+        let key = (self.key[row] != NULL).then(|| self.show_key(self.key[row]));
+        let argument = (self.argument[row] != NULL).then(|| self.show(self.argument[row]));
+        text.push_str(&key.into_iter().chain(argument).collect::<Vec<_>>().join(", "));
         text.push(')');
         match self.status[row] {
             Outcome::Ok if self.result[row] != NULL || self.returns_something(row) => {
@@ -32,6 +31,17 @@ impl History {
             Outcome::Info => text.push_str(" unknown"),
         }
         text
+    }
+
+    /// Formats a key. Keys are often digits as text, which need quotes only if that number occurs too.
+    fn show_key(&self, key: u32) -> String {
+        let values = &self.names.values;
+        match values.value(key) {
+            Value::Text(text) if text.parse().is_ok_and(|it| values.number(&Value::Int(it)).is_none()) => {
+                text.to_string()
+            }
+            _ => self.show(key),
+        }
     }
 
     fn returns_something(&self, row: usize) -> bool {

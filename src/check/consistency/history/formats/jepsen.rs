@@ -661,7 +661,7 @@ mod tests {
     fn key_field_gives_the_key() {
         let text = r#"{:process 0, :type :invoke, :f :get, :key "0", :value nil}
             {:process 0, :type :ok, :f :get, :key "0", :value "x 0"}"#;
-        assert_eq!(described(text), [r#"0: read("0") -> x 0"#]);
+        assert_eq!(described(text), ["0: read(0) -> x 0"]);
     }
 
     #[test]
