@@ -69,6 +69,7 @@ class Timed(Journal):
             If the time is in the past.
         """
         if until is None:
+            self._run_scheduled_code()
             with self._annotating_violations():
                 self._world.run_until(None)
             self._is_between = False
@@ -117,6 +118,11 @@ class Timed(Journal):
         with self._annotating_violations(), progress_bar(progress, self._world.now, time_ns) as report:
             self._run_with_callbacks(time_ns, lambda until: bool(self._world.run_until(until, report)) and False)
         return self
+
+    def _run_scheduled_code(self) -> None:
+        """Run until all scheduled Python code has been called, including code that it schedules."""
+        while self._scheduled:
+            self._run(max(self._scheduled[0][0], self._world.now), False)
 
     def _run_with_callbacks(self, time_ns: int, run: Callable[[int], bool]) -> bool:
         """Run up to ``time_ns``, stopping to call scheduled Python code. Return True if ``run`` stopped early."""

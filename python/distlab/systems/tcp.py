@@ -419,8 +419,7 @@ class Tcp(Cluster):
         units.flag(progress, "progress")
         if until is not None:
             return super().run(until, progress=progress)
-        while self._scheduled:
-            self._run(self._scheduled[0][0], False)
+        self._run_scheduled_code()
         if (self._host_config() or {}).get("keep_alive"):
             while (time_ns := next_useful_event(self._world)) is not None:
                 self._run(time_ns, False)

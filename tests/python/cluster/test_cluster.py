@@ -537,3 +537,11 @@ def test_invariants_are_those_of_the_system():
         dl.Raft(3, check_invariants=["OnePrimary"])
     with pytest.raises(dl.ParameterError, match="invariants.*got .*OnePrimary"):
         dl.Raft(3).explore(2, invariants=["OnePrimary"])
+
+
+def test_a_run_without_a_time_calls_scheduled_code():
+    cluster, seen = dl.Cluster.of({"a": {"echo": {}}, "b": {"echo": {}}}), []
+    cluster.at("1s").do(lambda it: it.at("2s").do(lambda later: seen.append(later.now)))
+    cluster.at("3s").do(lambda it: it.inject("a", "b", {"echo": {"ping": 4}}))
+    assert cluster.run().metrics["sent"] == 4
+    assert seen == [2.0]

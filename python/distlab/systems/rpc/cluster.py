@@ -398,6 +398,7 @@ class Rpc(Cluster):
         """
         units.flag(progress, "progress")
         if until is None and self._config["semantics"] in INSISTING:
+            self._run_scheduled_code()
             with self._annotating_violations():
                 if self._faults_until > self._world.now:
                     self._world.run_until(self._faults_until)
