@@ -68,7 +68,7 @@ def name_from(folder: Path, item: pytest.Item) -> str:
 
     A node id will not do: it is relative to the rootdir, and pytest-xdist may append the name of a group to it.
     """
-    chain, file = item.listchain(), item.getparent(pytest.File)
+    chain, file = item.listchain(), item.getparent(pytest.File)  # type: ignore[type-abstract]
     names = [it.name for it in chain[chain.index(file) + 1 :]] if file is not None else [item.name]
     path = os.path.relpath(item.path, folder) if item.path.anchor == folder.anchor else str(item.path)
     return "::".join([path.replace(os.sep, "/"), *names])

@@ -150,8 +150,8 @@ def _received(search: Search, seed: int, part: Tally | _Raised | WorkerDied) -> 
     if isinstance(part, _Raised):
         try:
             search.tally_of_seed(seed)
-        except Exception as again:
-            if type(again).__name__ == part.text.partition(":")[0]:
+        except Exception as repeated:
+            if type(repeated).__name__ == part.text.partition(":")[0]:
                 raise  # the same exception, but with its own class and traceback
         error = part.exception()
         error.add_note(f"raised in a worker, for seed {seed}")
@@ -171,7 +171,7 @@ def _received(search: Search, seed: int, part: Tally | _Raised | WorkerDied) -> 
 def _death(search: Search, seed: int, error: WorkerDied) -> Failure:
     """Return the failure of a run that ended its worker. None of its code is called here, since it may do so again."""
     run, source = search.run, Source()
-    options = {"runs": 1, "seed": seed, "until": units.seconds(run.healed), "within": search.within}
+    options: dict[str, Any] = {"runs": 1, "seed": seed, "until": units.seconds(run.healed), "within": search.within}
     options |= {"beyond": search.beyond, "check": run.check, "invariants": run.invariants}
     replay = source.program([f"dl.swarm({source.arguments([run.make], options)})"])
     return Failure(seed, type(error).__name__, str(error), 0.0, Plan(), replay, run, error)

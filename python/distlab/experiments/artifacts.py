@@ -77,7 +77,7 @@ def _empty_folder(config: Any, name: str) -> tuple[Path | None, list[str]]:
         places["pytest's cache"] = lambda: cache.mkdir("distlab")
     # A fixed name in the temporary folder could belong to another user.
     places["the temporary folder"] = lambda: Path(tempfile.mkdtemp(prefix="distlab-"))
-    problems = []
+    problems: list[str] = []
     for description, place in places.items():
         try:
             folder = place() / name

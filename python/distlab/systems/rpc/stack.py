@@ -138,7 +138,7 @@ class _CallRows:
             allowed = "trace limits that keep all rows, because a call's stack is read from the trace"
             raise ParameterError("trace", trace.level, allowed)
         name = column["id"][named[0]] if named else None  # None: the client has not started the call yet
-        names = [name] if named else []
+        names: list[Any] = [name] if named else []
         if named and "call renumbered" in (labels := list(column["labels"])):  # a retry after an error of the method
             for row in remarks[column["label"][remarks] == labels.index("call renumbered")]:
                 if column["id"][row] == name:
