@@ -25,7 +25,7 @@ if sys.platform != "win32":
 FORMAT = "distlab sweep 1"
 
 _BEGINNING = f'{{"format": "{FORMAT}"'.encode()
-"""The first bytes of every file."""
+"""The first bytes of every checkpoint file."""
 
 _BEFORE: dict[str, str] = {}
 """Maps an experiment's identity after a sweep to the one before, since runs may change it (with a counter, say)."""
@@ -135,7 +135,7 @@ class Checkpoint:
         return True
 
     def _by_text(self) -> dict[str, list[int]]:
-        """Return the points that the rows of earlier versions identify beyond doubt, by their text."""
+        """Map the text key of each point to its indices, for files of earlier versions. Omit ambiguous points."""
         found: dict[str, list[int]] = {}
         for index, point in enumerate(self._points):
             found.setdefault(text_key(point), []).append(index)
@@ -201,7 +201,7 @@ def _header(line: bytes, path: Path) -> dict[str, Any]:
 
 
 def _is_cut_short(line: bytes) -> bool:
-    """Return whether a line is an incomplete last one. One that lacks only its newline is complete."""
+    """Return whether a line is a truncated last line. A line that lacks only its newline counts as complete."""
     if line.endswith((b"\n", b"\r")):
         return False
     try:
@@ -212,7 +212,7 @@ def _is_cut_short(line: bytes) -> bool:
 
 
 def _end_last_line(file: IO[bytes]) -> bytes:
-    """Remove an incomplete last line, which needs no free space. Return the newline that a complete one lacks."""
+    """Remove a truncated last line, even on a full disk. Return a newline if a complete last line lacks one."""
     end, size, tail = file.seek(0, os.SEEK_END), 1, b""
     while b"\n" not in tail and len(tail) < end:
         file.seek(max(0, end - size))
@@ -240,7 +240,7 @@ def _locked(file: IO[bytes]) -> Iterator[None]:
 
 
 def _sync_folder(path: Path) -> None:
-    """Put the name of a new file on disk, on systems that can open a folder."""
+    """Sync the folder of ``path``, so that a new file survives a crash, on systems that can open a folder."""
     with suppress(OSError):
         folder = os.open(path.resolve().parent, os.O_RDONLY)
         try:

@@ -14,7 +14,7 @@ from ._workers import WorkerDied
 
 
 def checked(executor: Any) -> Any:
-    """Return the object to which tasks are submitted, or None for the default."""
+    """Validate the argument ``executor``. Return the object to which tasks are submitted, or None for the default."""
     if isinstance(executor, type):
         raise ParameterTypeError("executor", executor, f"an instance, such as {executor.__name__}(), and not a class")
     if hasattr(executor, "get_executor"):  # a Dask client

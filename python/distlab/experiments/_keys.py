@@ -120,7 +120,7 @@ def _object_parts(value: Any) -> Sequence[Any]:
 
 
 def _is_written(code: type | FunctionType) -> bool:
-    """Return whether a class or function may differ from an earlier one of the same name."""
+    """Return whether a class or function is user code or generated, so that its name alone does not identify it."""
     module = str(code.__module__)
     if isinstance(code, type):  # make_dataclass() and exec() give a class the module "types" or "builtins"
         is_named = getattr(inspect.getmodule(code), code.__qualname__.partition(".")[0], None) is not None
@@ -141,7 +141,7 @@ def _attributes(kind: type) -> dict[str, Any]:
     return found
 
 
-# -- rows without a key -------------------------------------------------------------------------------------
+# -- rows of older checkpoint files, which have no key ------------------------------------------------------
 
 
 def text_key(point: Mapping[str, Any]) -> str:

@@ -28,7 +28,7 @@ class NotLoaded(Exception):
 
 
 def payloads(value: Any, *, is_prepared: bool = False) -> Iterator[bytes]:
-    """Yield pickles of ``value``, each one for the case that workers cannot load the one before.
+    """Yield alternative pickles of ``value``. Each is a fallback for workers that cannot load the previous one.
 
     ``is_prepared`` says that the workers have the main script, and that an initializer has set up its globals. They
     must then use their own functions, classes and globals instead of copies of this process's.
@@ -52,7 +52,7 @@ def payloads(value: Any, *, is_prepared: bool = False) -> Iterator[bytes]:
 
 
 def unpickled(pickled: bytes) -> Any:
-    """Unpickle a part of a task. If an executor does so itself and fails, it may break or wait forever."""
+    """Unpickle a part of a task, or raise ``NotLoaded``. A failure in the executor's own unpickling may hang it."""
     try:
         return pickle.loads(pickled)
     except Exception as error:
@@ -70,7 +70,7 @@ def loaded(payload: bytes) -> Any:
 
 
 def is_data(value: Any) -> bool:
-    """Return whether ``value`` can be sent apart from the experiment: ``pickle`` takes it, and it has no user code."""
+    """Return whether ``value`` is picklable and has no user code, so that it can be sent apart from the experiment."""
     if type(value) in (bool, int, float, str):
         return True
     try:
@@ -153,7 +153,7 @@ def _dumps(cloudpickle: Any, value: Any, is_by_name: Callable[[Any], bool] = lam
 
 
 class _WithSources:
-    """A pickle with the source text of its code, from which the names of a job's functions in a run are computed."""
+    """A pickle with the source text of its code, which a worker needs to derive the names of a job's functions."""
 
     def __init__(self, sources: dict[str, list[str]], pickled: bytes) -> None:
         self._parts = sources, pickled

@@ -62,7 +62,7 @@ class Run:
 
     @property
     def failed(self) -> list[pytest.TestReport]:
-        """The reports of failures. Passing in spite of a strict ``xfail`` is none, because another seed may fail."""
+        """The reports of failures, except for unexpected passes of a strict ``xfail``: another seed may still fail."""
         return [it for it in self.reports if it.failed and not it.longreprtext.startswith(UNEXPECTED_PASSES)]
 
     @property

@@ -50,7 +50,7 @@ def run_count(item: pytest.Item) -> int:
 
 
 def seeds(item: pytest.Item, count: int) -> Iterator[int]:
-    """Return the first seeds of a test, or only the one given with ``--dl-seed``."""
+    """Return the first ``count`` seeds of a test, or only the one given with ``--dl-seed``."""
     if (given := item.config.getoption("dl_seed")) is not None:
         return iter([given])
     name, base = _stable_name(item), item.config.getoption("dl_base")

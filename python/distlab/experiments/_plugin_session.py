@@ -22,7 +22,7 @@ MAX_RERUNS, MAX_SECONDS, MAX_INTERRUPTED = 400, 30, 3
 """Limits on shrinking a test's fault plans: runs, seconds of real time, and runs that had to be interrupted."""
 
 MIN_LIMIT_SECONDS, LIMIT_FACTOR = 2.0, 5
-"""While shrinking, a run is interrupted after this many seconds or this multiple of the failed run, if that is more."""
+"""While shrinking, a run's time limit is the larger of these seconds and this multiple of the failed run's time."""
 
 MAX_SHOWN = 12
 """Maximum number of faults that the report lists. A longer plan is only saved to a file."""
@@ -68,7 +68,7 @@ class SeededTests:
         return item.stash[LATE_SEED]
 
     def take_result(self) -> _Result | None:
-        """Return the result of the test whose runs have just ended, once."""
+        """Remove and return the result of the test whose runs have just ended; None if there is none."""
         result, self._result = self._result, None
         return result
 
@@ -209,7 +209,7 @@ class _Shrinker:
         run = Run(self._copies.new(), self._failed.seed, plans)
         if self._failed.reruns:
             run.item.add_marker(pytest.mark.flaky(reruns=0), append=False)
-        if can_interrupt():  # without a repair that it waits for, a test may never end
+        if can_interrupt():  # a test may wait forever for a repair that shrinking has removed
             run.limit_seconds = max(MIN_LIMIT_SECONDS, LIMIT_FACTOR * self._failed.seconds)
             if hasattr(run.item.config.option, "timeout_method"):  # pytest-timeout may end the whole process
                 run.item.add_marker(pytest.mark.timeout(0), append=False)

@@ -1,4 +1,4 @@
-"""Executes many runs on any executor, in batches, and finds the runs that end their worker."""
+"""Executes many runs on any executor, in batches, and identifies the runs that kill their worker process."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ It makes the runs in order and at least one of them, and stops early when ``is_o
 
 
 class Done(NamedTuple):
-    """The positions of some consecutive runs, and their result: a :class:`WorkerDied` for one that ended its worker."""
+    """The positions of consecutive runs, and their result. It is a :class:`WorkerDied` if a run killed its worker."""
 
     runs: range
     result: Any
@@ -142,7 +142,7 @@ class Batches:
         ]
 
     def _fail_forgotten(self) -> None:
-        """End the tasks of a broken pool. Before Python 3.12, it forgets some if one is submitted while it breaks."""
+        """Fail the tasks of a broken pool. Before Python 3.12, a submit while it breaks can leave some pending."""
         for future, (_, executor, _) in self._in_flight.items():
             if _executors.is_broken(executor):
                 with suppress(InvalidStateError):
@@ -153,7 +153,7 @@ class Batches:
         self._executor = executor
 
     def _fill(self) -> None:
-        """Submit batches until all workers are busy. A suspect waits until it is the only run in flight."""
+        """Submit batches until all workers are busy. A run suspected of killing a worker is submitted alone."""
         if not self._in_flight or time.monotonic() - self._counted_at > POLL_SECONDS:
             self._workers, self._counted_at = _executors.worker_count(self._executor), time.monotonic()
         if self._suspects and not self._in_flight:
@@ -167,7 +167,7 @@ class Batches:
         return self._workers * (1 if isinstance(self._executor, _executors.SeparatePools) else self._pace.depth)
 
     def _next_batch(self) -> range:
-        size = max(1, min(self._size, self._left // self._capacity()))  # the last batches are small, for an even end
+        size = max(1, min(self._size, self._left // self._capacity()))  # smaller at the end, to balance the load
         runs = self._waiting.popleft()
         if runs[size:]:
             self._waiting.appendleft(runs[size:])
@@ -227,7 +227,7 @@ class Batches:
         return Done(runs[:count], result)
 
     def _change_payload(self, error: NotLoaded) -> None:
-        """Send the user's code in its next form, since a worker could not load it."""
+        """Switch to the next pickle of the user's code, since a worker could not load the current one."""
         self._sent = next(self._payloads, self._shared)
         if self._sent is not self._shared:
             return

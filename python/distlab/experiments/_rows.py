@@ -23,7 +23,7 @@ class Row(NamedTuple):
 
 
 class _Shared(NamedTuple):
-    """Stands for a value of the grid that is sent with the experiment, so that both have the same classes."""
+    """A placeholder for a grid value that is pickled together with the experiment, so that they share classes."""
 
     key: int
 
@@ -40,7 +40,7 @@ def execute(
     executor: Any,
     deliver: Callable[[list[Row]], object],
 ) -> None:
-    """Make the runs, each a point's index and a seed, and pass their rows to ``deliver`` as they complete.
+    """Execute the runs, given as (point index, seed), and pass their rows to ``deliver`` as they complete.
 
     After an exception, such as Ctrl+C, the rows that are complete are still delivered, some perhaps a second time.
     """

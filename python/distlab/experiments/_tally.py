@@ -144,7 +144,7 @@ def _run_some(search: Search, seeds: range, is_overdue: Callable[[], bool]) -> t
 
 
 def _received(search: Search, seed: int, part: Tally | _Raised | WorkerDied) -> Tally:
-    """Complete a worker's result that begins at ``seed`` with what only this process has."""
+    """Convert a worker's result that begins at ``seed`` to a tally, and reattach the user's code to its failure."""
     if isinstance(part, WorkerDied):
         return Tally(runs=1, failure=_death(search, seed, part))
     if isinstance(part, _Raised):
@@ -169,7 +169,7 @@ def _received(search: Search, seed: int, part: Tally | _Raised | WorkerDied) -> 
 
 
 def _death(search: Search, seed: int, error: WorkerDied) -> Failure:
-    """Return the failure of a run that ended its worker. None of its code is called here, since it may do so again."""
+    """Return the failure of a run that killed its worker. The run is not repeated, since it may kill this process."""
     run, source = search.run, Source()
     options: dict[str, Any] = {"runs": 1, "seed": seed, "until": units.seconds(run.healed), "within": search.within}
     options |= {"beyond": search.beyond, "check": run.check, "invariants": run.invariants}

@@ -118,7 +118,7 @@ def _exit_reason(process: subprocess.Popen[bytes]) -> str:
 
 
 def _detach(*pipes: IO[bytes]) -> None:
-    """Drop the pipes in a process that a run has forked. While they are open, the worker's death goes unnoticed."""
+    """Close the pipes in a child that a run has forked. Its open copies would hide the worker's death."""
     null = os.open(os.devnull, os.O_RDWR)
     for pipe in pipes:
         os.dup2(null, pipe.fileno(), inheritable=False)
@@ -142,6 +142,6 @@ def serve(tasks: IO[bytes], results: IO[bytes]) -> None:
         except Exception as error:
             problem = error
         with suppress(OSError, ValueError):
-            sys.stdout.flush()  # the worker is killed at the end
+            sys.stdout.flush()  # the worker is killed at shutdown, so it cannot flush on exit
         pickle.dump((found, problem), results)
         results.flush()

@@ -1,4 +1,4 @@
-"""The artifacts of a failed test: its fault plan, and each cluster's trace, history, player and replay code."""
+"""The artifacts of a failed test: its fault plan, and each cluster's trace, history, HTML player and replay code."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ MAX_EVENTS = 2_500
 """Number of events, counted from the end of the run, that the saved player shows."""
 
 MAX_NAME_BYTES = 100
-"""Length of the readable part of a folder's name. File systems limit names in bytes, and Windows limits whole paths."""
+"""Maximum length of the readable part of a folder's name. File systems limit names, and Windows limits whole paths."""
 
 
 def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -> list[str]:
@@ -63,7 +63,7 @@ def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -
 
 
 def _folder_name(test: str) -> str:
-    """Return a readable name with a hash, since names of tests may differ only in punctuation, case or beginning."""
+    """Return a readable folder name. A hash keeps apart tests that differ only in punctuation, case or a cut prefix."""
     readable = re.sub(r"[^\w.-]+", "-", test).encode()[-MAX_NAME_BYTES:].decode(errors="ignore").strip("-.")
     return f"{readable}-{hashlib.sha256(test.encode(errors='backslashreplace')).hexdigest()[:8]}"
 

@@ -18,7 +18,7 @@ MIN_REQUESTS = 10
 
 
 class Expectations(NamedTuple):
-    """The properties of a cluster that determine what its runs must have done."""
+    """The properties of a cluster that determine what its runs must have exercised in order not to be vacuous."""
 
     has_hazards: bool
     takes_requests: bool

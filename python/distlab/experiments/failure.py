@@ -161,7 +161,7 @@ class Failure(Savable):
 
 @dataclass(frozen=True)
 class Run:
-    """The settings that all runs of a swarm share."""
+    """The settings that all runs of a swarm share. ``healed`` is the time of the final repair, in nanoseconds."""
 
     make: Make
     healed: int
@@ -270,7 +270,7 @@ class Checkpoints:
 
 
 class Outcome(NamedTuple):
-    """The outcome of a run."""
+    """The outcome of a run. ``error`` is None if it passed, and ``seen`` holds its coverage counts."""
 
     run: Run
     seed: int

@@ -155,7 +155,7 @@ def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", pr
 
 
 def every_system() -> list[type[Cluster]]:
-    """Return all systems of the package, in the order of their names."""
+    """Return the classes of all built-in systems, sorted by name."""
     stub = splitext(str(distlab.__file__))[0] + ".pyi"
     named = [getattr(distlab, name) for name, (home, _) in sorted(homes(stub).items()) if home.startswith("systems.")]
     return [it for it in named if isinstance(it, type) and issubclass(it, Cluster) and it._protocol]

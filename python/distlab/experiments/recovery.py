@@ -15,7 +15,7 @@ from ..errors import ParameterError
 __all__ = ["require_reported", "require_service"]
 
 PROBES = 5
-"""Number of requests of each client in one round of probing."""
+"""Number of requests per client in one round of probing whether the cluster has recovered."""
 
 
 def require_reported(cluster: Cluster) -> None:

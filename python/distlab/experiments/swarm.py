@@ -42,7 +42,7 @@ CANCEL_SECONDS = 1.0
 
 
 MAX_FINGERPRINTS = 10_000
-"""The number of runs, from the first on, with which every run is compared to detect identical ones."""
+"""Number of runs whose fingerprints are kept. Each later run is compared with these to detect identical runs."""
 
 
 @dataclass
@@ -56,7 +56,8 @@ class Swarm(Savable):
     failures : list of Failure
         The runs that failed, in the order of their seeds.
     coverage : dict of str to int
-        The number of faults that hit each situation, and the number of times that nodes logged each note.
+        The number of faults that hit a node in each situation (such as those named in ``Tolerance.amid``), and the
+        number of times that nodes logged each note.
     missing : list of str
         The situations in ``sometimes`` that no run reached.
     unknown : list of Failure

@@ -33,7 +33,7 @@ FIRST_BATCH = 256
 """Size of the first batch of a built-in experiment. Batches double until they take ``BATCH_SECONDS``."""
 
 RUN_BYTES = 500
-"""Minimum memory in bytes per grid point, and per row of a Python experiment."""
+"""A lower estimate of the memory in bytes per grid point, and per row of a Python experiment."""
 
 BATCH_SECONDS = 0.3
 """Target duration of a batch, which makes the progress updates between batches negligible."""
@@ -81,7 +81,7 @@ class Sweep(Columns):
         self["error"] = np.array([row.error for row in rows], dtype=np.str_)
 
     def _free_name(self, name: str, others: Container[str]) -> str:
-        """Return ``name`` or, if a column has it, append underscores until it is none of ``others`` either."""
+        """Return an unused column name: ``name``, or if it is taken, a variant with underscores not in ``others``."""
         own = name
         while own in self or own == "error" or (own != name and own in others):
             own += "_"

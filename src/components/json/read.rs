@@ -1,7 +1,7 @@
 //! Parses JSON text with `serde_json`.
 //!
-//! Objects keep their order and their duplicate keys. An integer beyond `i64` becomes the nearest float, and a negative zero
-//! becomes the integer 0: it is written as `-0`.
+//! Objects keep their order and their duplicate keys. An integer beyond `i64` becomes the nearest float. A
+//! negative zero becomes the integer 0, because its text, `-0`, has the form of an integer.
 use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};

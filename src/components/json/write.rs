@@ -1,8 +1,9 @@
 //! Writes JSON as Go's `encoding/json` does: without spaces, with the shortest form of each number, and with
 //! HTML-safe escapes.
 //!
-//! One deviation: a float between 2^53 and 2^63 is written with its exact digits, where Go pads the shortest ones
-//! with zeros. Go reads both as the same float, but a reader without types takes them for different integers.
+//! One deviation: a float between 2^53 and 2^63 is written with its exact digits, where Go writes the
+//! shortest digits that identify it and pads them with zeros. Go reads both as the same float, but an untyped
+//! reader would parse them as different integers.
 use std::io::Write;
 
 use super::{Json, Real};

@@ -35,11 +35,12 @@ pub struct Caller {
     lives: SortedMap<NodeId, u32>,
     /// The tokens missing from the retry budget of each server, in thousandths.
     pub(super) spent_by_server: SortedMap<NodeId, u32>,
-    /// The same for all other servers. It is 0, except in files that were saved with one budget for all servers.
+    /// The missing tokens for servers not in `spent_by_server`. It is 0, except in older files that were
+    /// saved with one budget for all servers.
     pub(super) spent: u32,
     /// Number of requests sent, including retries.
     pub sent: u64,
-    /// The calls that the last input ended, with their outcomes. Read by the invariant monitor.
+    /// The numbers and outcomes of the calls that ended in the last step. Read by the invariant monitor.
     pub ended: Vec<(u64, Outcome)>,
     /// The TCP connection to each server.
     pub lines: Lines,
@@ -50,7 +51,7 @@ pub struct Caller {
 pub struct Open {
     /// The originator of the call, which receives its result.
     pub asker: Originator,
-    /// The server.
+    /// The server that the call is addressed to.
     pub to: NodeId,
     /// The encoded request.
     pub(super) body: Bytes,
@@ -168,8 +169,8 @@ impl Open {
 }
 
 impl Originator {
-    /// Returns `true` if a call number that it uses has never been used before, and will not be used again. A
-    /// method that is re-executed repeats its nested calls with the same numbers if servers cache replies.
+    /// Returns `true` if this originator never reuses a call number. That is not so for a method if servers
+    /// cache replies: when it is re-executed, it repeats its nested calls with the same numbers.
     pub(super) fn has_unique_numbers(self, config: &Config) -> bool {
         matches!(self, Self::Op(_)) || !config.semantics.caches_replies()
     }
@@ -191,7 +192,8 @@ impl Node {
         self.session_of(cx.disk())
     }
 
-    /// Starts a call with the number `first`.
+    /// Starts a call. `first` is its original call number, which identifies it in timers and in
+    /// `Caller::open`.
     pub(super) fn start_call(
         &mut self,
         cx: &mut Cx<'_, Self>,

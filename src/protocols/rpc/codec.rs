@@ -1,8 +1,9 @@
 //! Encodes requests and replies: as Go's `net/rpc/jsonrpc` does, or in a compact binary form.
 //!
-//! Two shortcuts avoid parsing. JSON in exactly the layout that this file writes is read field by field, without building a
-//! map, and a server's [`Decoder`] reuses the last request if only the call's number differs. Without them, `dl.Rpc.workload`
-//! executes 19 % and 24 % more instructions.
+//! Two shortcuts avoid parsing. JSON in exactly the layout that this file writes is read field by field,
+//! without building a map, and a server's [`Decoder`] reuses the last request if only the call's number
+//! differs. Without the first, `dl.Rpc.workload` executes 19 % more instructions, and without the second 24 %
+//! more.
 use std::sync::Arc;
 
 use distlab_components::json::{
@@ -45,7 +46,7 @@ pub fn request(codec: Codec, id: u64, method: &str, params: &[Json]) -> Bytes {
     })
 }
 
-/// Returns a [`request`] with the call number `id`, or `None` if the bytes are not a valid request.
+/// Re-encodes a [`request`] with the call number `id`. Returns `None` if the bytes are not a valid request.
 pub fn renumbered(codec: Codec, id: u64, bytes: &[u8]) -> Option<Bytes> {
     read_request(codec, bytes).ok().map(|(method, params)| request(codec, id, &method, &params))
 }

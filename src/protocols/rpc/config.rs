@@ -1,4 +1,4 @@
-//! The configuration of RPC nodes, and the mutants that break it on purpose.
+//! The configuration of RPC nodes, and the mutants (deliberate bugs).
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -67,27 +67,28 @@ pub struct Retry {
     pub first: Time,
     /// The factor by which the backoff grows after each attempt.
     pub factor: u32,
-    /// The maximum backoff.
+    /// The maximum backoff; `None` for no limit.
     pub most: Option<Time>,
     /// The maximum number of requests per call; `None` for no limit.
     pub tries: Option<u32>,
     /// The largest fraction by which a backoff is randomly shortened or lengthened.
     pub jitter: u32,
-    /// The delay after which a hedged request is sent if no reply has arrived; see [`Options::more_hedges`].
+    /// The delay after which a hedged request is sent if no reply has arrived; `None` disables hedging. See
+    /// also [`Options::more_hedges`].
     pub hedge: Option<Time>,
-    /// The retry budget, which prevents retry storms.
+    /// The retry budget, which prevents retry storms; `None` for no throttling.
     pub budget: Option<Budget>,
 }
 
-/// A token bucket that throttles retries; a client has one for each server. Each request that fails in a way that
-/// could be retried removes 1000, and each successful call adds `gain`. No request is retried or hedged while the
-/// bucket is half full or less.
+/// A token bucket that throttles retries; a client has one for each server. Each request that fails in a way
+/// that could be retried removes one token, and each successful call adds `gain`. No request is retried or
+/// hedged while the bucket is half full or less.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Budget {
-    /// The capacity of the bucket.
+    /// The capacity of the bucket, in thousandths of a token.
     pub full: u32,
-    /// The amount that each successful call adds.
+    /// The amount that each successful call adds, in thousandths of a token.
     pub gain: u32,
 }
 
@@ -131,8 +132,8 @@ pub struct Config {
     pub server: NodeId,
     /// The execution time of each method, by name. The entry `""` is the default.
     pub compute: SortedMap<Arc<str>, Span>,
-    /// The time that a message spends in the stack (stub, codec and transport), on each side and in each
-    /// direction.
+    /// The time in nanoseconds that a message spends in the stack (stub, codec and transport), on each side
+    /// and in each direction.
     pub cost: Time,
     /// The TCP configuration.
     pub tcp: Arc<tcp::Config>,
@@ -165,8 +166,8 @@ impl Config {
 pub struct Options {
     /// The number of hedged requests that may follow the first hedged request, each after [`Retry::hedge`].
     pub more_hedges: u32,
-    /// The errors of methods after which a call is retried, like gRPC's retryable status codes. An entry matches a
-    /// whole error message, or a part of it that `": "` delimits.
+    /// The errors of methods after which a call is retried, like gRPC's retryable status codes. An entry
+    /// matches a whole error message, or one of its `": "`-separated parts.
     pub retry_on: Vec<Arc<str>>,
     /// The distribution of the execution time of each method that is not in [`Config::compute`], by name. The entry
     /// `""` is the default.
@@ -179,7 +180,8 @@ impl Options {
         self.retry_on.iter().any(|it| format!(": {error}: ").contains(&format!(": {it}: ")))
     }
 
-    /// Returns the distribution of the execution time of `method`, or `None` if `config` has its range.
+    /// Returns the distribution of the execution time of `method`, or `None` if the range in `config` applies
+    /// instead.
     pub(super) fn time_of(&self, config: &Config, method: &str) -> Option<&RandomDuration> {
         let default = || self.compute.get("").filter(|_| !config.compute.contains_key(method));
         self.compute.get(method).or_else(default)

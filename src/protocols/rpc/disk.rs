@@ -60,7 +60,8 @@ pub enum Write {
     Life(u32),
     /// A method has ended. Its effect and its reply are written atomically.
     Run(Run),
-    /// Sets the next call number, and stores or removes the record of a method's nested calls.
+    /// Holds a method's key, the new value of `Disk::next`, and the record of the method's nested calls
+    /// (`None` removes it).
     Asks(Box<(Key, u64, Option<Box<UnfinishedMethod>>)>),
     /// Stores or removes the reply to a failed call.
     Fails(Key, Option<Reply>),
@@ -100,7 +101,7 @@ pub struct NestedCallId {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "Saved", into = "Saved")]
 pub struct Run {
-    /// The call.
+    /// The call that the method served.
     pub key: Key,
     /// Whether the method was executed. If not, the record only updates the reply cache.
     pub ran: bool,
@@ -117,7 +118,7 @@ pub struct Run {
 pub struct Changed {
     /// The service's new state, if it has changed.
     pub service: Option<Service>,
-    /// Replaces the client's entry in the reply cache. `Some(None)` removes it.
+    /// The client's new entry in the reply cache. `None` leaves it unchanged, and `Some(None)` removes it.
     pub known: Option<Option<ClientRecord>>,
     /// An incremental update of the client's existing entry in the reply cache.
     pub amended: Option<RecordUpdate>,
@@ -189,7 +190,8 @@ impl Storage for Disk {
         }
     }
 
-    /// A write is atomic: a crash keeps all of it or none. So a crash can separate two consecutive writes.
+    /// Returns the write or `None`, at random: a write is atomic, but a crash can separate two consecutive
+    /// writes.
     fn torn(write: &Write, below: &mut dyn FnMut(u32) -> u32) -> Option<Write> {
         Some(write.clone()).filter(|_| below(2) == 1)
     }

@@ -43,8 +43,8 @@ impl distlab_sim::Monitor<Node> for Monitor {
                 && run.ran
                 && run.returned
             {
-                // A crash undoes unsynced executions. The oldest may survive as a torn write, which is
-                // reported last with its previous count.
+                // A crash undoes unsynced executions. The oldest may survive (a torn write); it is then
+                // reported last, with its previous count.
                 let lost = step.kind == StepKind::Crash && run.runs >= node.disk.runs;
                 changed.push((run.key, lost));
             }

@@ -11,7 +11,7 @@ use crate::tcp::{self, Written};
 /// An encoded request or reply, together with its packed `Head`.
 pub type Packet = Arc<Written>;
 
-/// A message.
+/// A message between RPC nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Msg {
@@ -76,8 +76,9 @@ pub struct Head {
     pub below: u64,
     /// The original call number. It differs from `number` only with the mutant `NewNumber`.
     pub first: u64,
-    /// 0 for a call from a client, and 1 for a nested call. A nested call has `n + 2` if methods up its call
-    /// chain hold locks, where `n` is the highest node id among the locked services.
+    /// Encodes the locks held along the call chain, for lock ordering (see `nested.rs`): 0 for a call from a
+    /// client, 1 for a nested call whose callers hold no lock, and otherwise `n + 2`, where `n` is the
+    /// highest node id among the locked services.
     pub chain: u16,
     /// The client's session, which qualifies its call numbers.
     pub session: u32,
@@ -134,7 +135,7 @@ impl Head {
     }
 }
 
-/// A timer.
+/// A timer of an RPC node. A call is identified by its original call number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {

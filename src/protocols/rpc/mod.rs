@@ -16,7 +16,8 @@
 //! 2. *DoneHasRun*: a call that succeeded has been executed.
 //! 3. *FailedHasNotRun*: a call that failed has had no effect, and never will.
 //!
-//! They hold because:
+//! They hold because of these rules. Each names the invariant that it protects, and the code that enforces
+//! it:
 //! - A retransmitted request keeps its call number (1: `Node::send_request`).
 //! - A re-executed method makes the same nested calls with the same numbers (1: `Node::number_of`).
 //! - A reply stays cached until the client reports that all calls up to it have ended (1:
@@ -32,7 +33,7 @@
 //!   `Node::retry_after_error`).
 //! - Late duplicates of a failed request are not executed (3: `Node::on_request`).
 //!
-//! `caller.rs` shows the states of a call, and `server.rs` those of a request.
+//! `caller.rs` has a state diagram of a call, and `server.rs` one of a request.
 //!
 //! # Deviations
 //! - A server without a reply cache still records which calls have failed. Otherwise it could never guarantee
@@ -90,13 +91,13 @@ use crate::tcp::{self, ListenMode};
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// The configuration.
+    /// The configuration, which all nodes share.
     pub config: Arc<Config>,
     /// The initial state of its service; `None` for a client.
     pub service: Option<Service>,
     /// The client side: its outgoing calls.
     pub caller: Caller,
-    /// The settings beyond `config`.
+    /// The per-node settings: repeated hedging, retryable errors and random execution times.
     options: Arc<Options>,
     /// The server side: the requests that it is executing.
     desk: ServerState,
@@ -105,8 +106,8 @@ pub struct Node {
     /// Decodes the requests that it serves.
     #[serde(skip)]
     decoder: Ghost<codec::Decoder>,
-    /// Cache of the first command of a workload. A workload repeats one command, and parsing it for each call costs
-    /// `dl.Rpc.workload` 37 % more instructions.
+    /// Cache of the first workload command and its parsed call. A workload repeats one command, and parsing
+    /// it for each call costs `dl.Rpc.workload` 37 % more instructions.
     #[serde(skip)]
     command: Ghost<OnceLock<Arc<ParsedCommand>>>,
 }
@@ -117,7 +118,8 @@ impl Node {
         Self { config, service, ..Self::default() }
     }
 
-    /// Returns the node with repeated hedging, retryable errors or random execution times.
+    /// Returns the node with these per-node settings: repeated hedging, retryable errors and random execution
+    /// times.
     pub fn with_options(self, options: Arc<Options>) -> Self {
         Self { options, ..self }
     }
@@ -202,8 +204,8 @@ impl Protocol for Node {
             if self.caller.open.values().all(|it| it.to != socket.peer))
     }
 
-    /// Returns `true` for a pure ACK, such as a keep-alive probe or its answer. A connection that needs one has a
-    /// retransmission timer armed.
+    /// Returns `true` for a pure ACK, such as a keep-alive probe or its response. A connection that is
+    /// waiting for an ACK has a retransmission timer armed, which keeps the run from becoming idle.
     fn is_background_message(msg: &Msg) -> bool {
         matches!(msg, Msg::Segment((tcp::Kind::Ack, _)))
     }

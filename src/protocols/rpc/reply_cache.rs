@@ -20,7 +20,7 @@ pub struct ClientRecord {
     session: u32,
     /// All calls with lower numbers have ended.
     below: u64,
-    /// The cached replies to later calls, sorted by call number.
+    /// The cached replies to the calls from `below` on, sorted by call number.
     replies: SmallVec<[(u64, Reply); 1]>,
 }
 
@@ -82,7 +82,7 @@ impl ClientRecord {
         }
     }
 
-    /// Returns the new value of `below` after a request, and the number of replies to evict.
+    /// Returns the new value of `below` after a request, and the number of replies to evict from the front.
     #[inline]
     fn eviction(&self, head: &Head, early: bool) -> (u64, usize) {
         let same = head.session == self.session;

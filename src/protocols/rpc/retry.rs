@@ -1,4 +1,4 @@
-//! The retry policy in action: backoff, hedged requests, retries after errors of methods, and the retry budget.
+//! Applies the retry policy: backoff, hedged requests, retries after errors of methods, and the retry budget.
 use distlab_components::json::Json;
 use distlab_sim::{Cx, NodeId, Outcome, Span, Time};
 
@@ -100,8 +100,9 @@ impl Node {
     /// Retries a call whose method has returned a retryable error, with this `outcome`. Returns `false` if no retry
     /// is allowed.
     ///
-    /// The server answers every request with the old number with the same error, so the call continues under a new
-    /// number. If the old one may have had an effect, only at-least-once semantics allow that.
+    /// The server would answer any further request under the old call number with the same error, so the call
+    /// continues under a new number. If the call may already have had an effect, only at-least-once semantics
+    /// allow that.
     pub(super) fn retry_after_error(&mut self, cx: &mut Cx<'_, Self>, old: u64, outcome: Outcome) -> bool {
         let config = self.config.clone();
         let Some(open) = self.caller.open.get(&old) else { return false };

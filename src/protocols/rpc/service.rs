@@ -35,9 +35,9 @@ pub enum MethodResult {
     Done(Json),
     /// The method raised this error, and changed nothing.
     Raised(Arc<str>),
-    /// The request is invalid, regardless of the service's state.
+    /// The request is invalid, regardless of the service's state. Holds the error message.
     Refused(Arc<str>),
-    /// A nested call of the method ended with an unknown outcome.
+    /// A nested call of the method ended with an unknown outcome. Holds the error message.
     Stuck(Arc<str>),
     /// The method needs the result of a nested call, and has changed nothing yet. The flag tells whether it
     /// has used the state.

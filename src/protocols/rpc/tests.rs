@@ -1,6 +1,6 @@
 //! Tests under loss, duplication, reordering, crashes and slow disks. A counter shows how often calls
-//! execute. A till, whose method raises an error if the balance is too low, shows that only calls without an
-//! effect are reported as failed.
+//! execute. A cash register (`Till`), whose method raises an error if the balance is too low, shows that only
+//! calls without an effect are reported as failed.
 use distlab_components::store::custom::{Behavior, Factory, NewMachine, set_factory};
 use distlab_sim::{
     Config as Setup, DiskModel, Distribution, Error, Fault, Invariants, Network, Probability, Span, Time,

@@ -18,7 +18,7 @@ _LIMITS = ("max_depth", "max_states", "time_limit")
 
 
 def has_calls(world: World) -> bool:
-    """Return whether any call is pending or about to be submitted."""
+    """Return whether any call is open or about to be submitted, or any message is in flight."""
     if any(it["kind"] in ("call", "message") for it in world.pending(False)):
         return True
     states = [world.state(name, {"state": {"rpc": {"caller": {"open": True}}}})[0] for name in world.names]

@@ -99,7 +99,12 @@ class Service:
         return Question(method, args, deadline, timeout)
 
     def __apply__(self, command: Sequence[str]) -> list[str]:
-        """Execute a method for the simulator. The command holds its name, its arguments and its nested calls so far."""
+        """Execute a method for the simulator, and return a tag for the outcome and its payload.
+
+        The command holds the method's name, its arguments and its completed nested calls. The tag is ``"done"``,
+        ``"raised"``, ``"refused"`` (no such method), ``"asks"`` (it waits for a nested call) or ``"stuck"`` (a nested
+        call had an unknown outcome).
+        """
         name, params, completed = command
         if not _is_method(type(self), name):
             return ["refused", f"rpc: can't find method {type(self).__name__}.{name}"]

@@ -87,7 +87,7 @@ def traced(
     around: Callable[[int], tuple[int, int]],
     method: str,
 ) -> CallStack:
-    """Return the stack of an operation, read from a full trace.
+    """Return the call stack of the operation ``number``, read from a full trace.
 
     ``times`` holds the call's invocation and completion times. ``around`` maps the call number to the framing overhead
     in bytes of the request and of the reply.

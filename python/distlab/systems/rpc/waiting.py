@@ -19,7 +19,7 @@ _PARTS = {"state": {"rpc": {"caller": {"open": True}, "desk": {"works": True}}}}
 
 
 class Waiting:
-    """Detects, while a cluster runs, that only hopeless retries remain.
+    """Detects, while a cluster runs, that all remaining calls are retrying an unreachable server.
 
     The check is expensive, so it runs only a few times for each doubling of the elapsed time.
     """
