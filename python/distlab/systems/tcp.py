@@ -74,7 +74,7 @@ _UNREAD: Mapping[str, Any] = {
 """A transfer that exceeds the receive window until the receiver starts to read."""
 
 _MAX_ROUNDS = 1_000
-"""The maximum number of requests that ``endure`` appends to the default programs."""
+"""The maximum number of request-response rounds that ``endure`` appends to the default programs."""
 
 _OUTLASTS = 60 * units.SECOND
 """A host that keeps retransmitting for this many nanoseconds is assumed to outlast any random fault."""
@@ -201,7 +201,7 @@ def captured(trace: Trace) -> Segments:
 
 
 class Tcp(Cluster):
-    """Two hosts, ``a`` and ``b``, whose programs communicate over TCP. Every segment is predictable.
+    """Two hosts, ``a`` and ``b``, whose programs communicate over TCP. Each segment can be predicted by hand.
 
     The default programs exchange single bytes, as in figure 1.9 of the lecture notes.
 
@@ -210,7 +210,7 @@ class Tcp(Cluster):
     a, b : sequence of steps
         The steps of each program, in order: ``("connect",)``, ``("listen",)``, ``("send", bytes)``,
         ``("recv", bytes)``, ``("eof",)`` (read until the other end has closed), ``("close",)``,
-        ``("shutdown",)`` (half-close: end the own stream, and go on reading), ``("wait", duration)``.
+        ``("shutdown",)`` (half-close: stop sending, but go on reading), ``("wait", duration)``.
     nodes : int
         The number of hosts, which is always 2.
     latency : duration
@@ -401,7 +401,7 @@ class Tcp(Cluster):
                 self.call(name, {"tcp": step})
 
     def run(self, until: Duration | None = None, *, progress: bool = False) -> Self:
-        """Run until a simulated time; with None, until no event is left but probes that the peer answers.
+        """Run until a simulated time; with None, until only keep-alive or window probes to a live peer are left.
 
         Raises
         ------
@@ -565,7 +565,7 @@ def _narrowed(tolerance: Tolerance, config: Mapping[str, Any]) -> Tolerance:
 
 
 def _window_options(config: Mapping[str, Any], ssthresh: Size | None, receive_window: Size | None) -> dict[str, int]:
-    """Validate the options that are sizes in bytes. The lower bound also rejects most counts of segments."""
+    """Return ``ssthresh`` and ``receive_window`` in bytes. Requiring one MSS catches most counts of segments."""
     found: dict[str, int] = {}
     for name, given in ("ssthresh", ssthresh), ("receive_window", receive_window):
         if given is not None:

@@ -1,10 +1,10 @@
-//! The configuration of a TCP host, and the mutants that break it on purpose.
+//! The configuration of a TCP host, and the mutants (deliberate bugs).
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Span, Time};
 
 pub(super) const SECOND: Time = 1_000_000_000;
 
-/// The largest receive window (RFC 7323, 2.3). With it, only congestion control limits the sender.
+/// The largest receive window, in bytes (RFC 7323, 2.3). With it, only congestion control limits the sender.
 pub(super) const MAX_WINDOW: u64 = 1 << 30;
 
 /// The configuration of a host. Times are in nanoseconds.
@@ -72,7 +72,8 @@ impl Config {
         self.unit() * u64::from(self.window.max(1))
     }
 
-    /// Converts bytes to sequence numbers: to whole segments, at least one, if segments are counted.
+    /// Converts a size in bytes to sequence numbers (whole segments, with `Counts::Segments`). The result is
+    /// at least 1.
     pub(super) fn sequence_space(&self, bytes: u32) -> u64 {
         u64::from(if self.by_segment() { bytes / self.mss.max(1) } else { bytes }).max(1)
     }

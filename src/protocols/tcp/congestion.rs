@@ -5,12 +5,13 @@
 //! | new ACK | slow start below the threshold, else congestion avoidance | the same | the same |
 //! | third duplicate ACK | as for a timeout | fast recovery | fast recovery, once per window of data |
 //! | partial ACK | | ends fast recovery | retransmits the next missing segment |
-//! | timeout | halves the threshold; slow start from one segment | the same | the same |
+//! | timeout | threshold to half of the data in flight; slow start from one segment | the same | the same |
 use distlab_data::{Deserialize, Serialize};
 
 use super::config::{Config, Congestion};
 
-/// The threshold before the first loss, unless one is configured.
+/// Sentinel for an unlimited slow start threshold. It applies until the first loss, unless a threshold is
+/// configured.
 pub(super) const NO_THRESHOLD: u64 = u64::MAX;
 
 /// The segments that have been sent but not acknowledged.
@@ -60,7 +61,7 @@ impl Control {
         (self.window, self.threshold, self.recovering)
     }
 
-    /// Returns the name of the algorithm that handles the next new ACK.
+    /// Returns the name of the current phase: slow start, congestion avoidance or fast recovery.
     pub fn phase(&self) -> &'static str {
         if self.recovering {
             "fast recovery"
@@ -71,9 +72,9 @@ impl Control {
         }
     }
 
-    /// Updates the window after `acked` sequence numbers of data were acknowledged, and `flight` is left. It
-    /// grows by up to one segment per ACK in slow start, and by one segment per window in congestion
-    /// avoidance.
+    /// Updates the window after `acked` sequence numbers of data were acknowledged; `flight` is the data
+    /// still in flight. The window grows by up to one segment per ACK in slow start, and by one segment per
+    /// window in congestion avoidance.
     pub fn on_new_ack(&mut self, config: &Config, acked: u64, flight: Flight) {
         let unit = config.unit();
         if self.recovering {
@@ -105,7 +106,7 @@ impl Control {
         }
     }
 
-    /// Processes the duplicate ACK that is number `count` in a row. Returns `true` for a fast retransmit.
+    /// Processes the `count`-th consecutive duplicate ACK. Returns `true` if it triggers a fast retransmit.
     pub fn on_duplicate(&mut self, config: &Config, count: u32, flight: Flight) -> bool {
         if self.recovering {
             self.window += config.unit(); // a segment has left the network
@@ -130,8 +131,8 @@ impl Control {
 
     /// Lowers the threshold to half of the data in flight (RFC 5681, equation 4).
     ///
-    /// After an earlier loss, more than the window is in flight. Only the window counts then, so that a
-    /// second loss lowers the threshold again (RFC 5681, 4.3).
+    /// After an earlier loss, the data in flight may exceed the window. The window is halved instead then, so
+    /// that a second loss lowers the threshold again (RFC 5681, 4.3).
     pub fn lower_threshold(&mut self, config: &Config, flight: Flight) {
         let window = if self.recovering { self.threshold } else { self.window };
         self.threshold = ((flight.end - flight.start).min(window) / 2).max(2 * config.unit());
@@ -148,7 +149,7 @@ impl Control {
         (self.lost, self.again) = (flight.segments, 1);
     }
 
-    /// Reduces the window to the restart window (RFC 5681, 4.1).
+    /// Reduces the window to the initial window after an idle period (the restart window of RFC 5681, 4.1).
     pub fn restart(&mut self, config: &Config) {
         if self.window > config.first_window() {
             (self.window, self.acked) = (config.first_window(), 0);

@@ -217,7 +217,7 @@ impl Connection {
         let takes = segment_length(at.config, kind, &segment.payload);
         // In a simultaneous open, the peer's SYN arrives a second time, now with an ACK.
         let simultaneous_open = self.state == State::SynReceived && kind == Kind::SynAck && offset == 0;
-        // If segments are counted, a pure ACK has a sequence number, but needs no window and is never
+        // With `Counts::Segments`, a pure ACK has a sequence number, but needs no window and is never
         // retransmitted.
         let counted = kind == Kind::Ack && takes > 0 && offset >= self.inc.next as i64;
         if !simultaneous_open && !counted && !self.inc.is_acceptable(at.config, offset, takes) {
@@ -295,8 +295,8 @@ impl Connection {
         }
     }
 
-    /// Processes an acknowledgment up to stream offset `offset`, with the advertised `window`. `pure_ack`
-    /// marks a pure ACK.
+    /// Processes an acknowledgment up to stream offset `offset`, with the advertised `window`. `pure_ack` is
+    /// `true` if the segment has no data, SYN or FIN; only such a segment counts as a duplicate ACK.
     fn on_ack(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, offset: u64, window: u32, pure_ack: bool) {
         let window_grew = self.out.allow(offset + u64::from(window));
         if offset > self.out.oldest {
@@ -340,8 +340,8 @@ impl Connection {
         result
     }
 
-    /// Records two remarks for a full trace: `event` with the port and the congestion window, and the phase
-    /// with the slow start threshold.
+    /// Records two remarks for a full trace. The first is `event`, with the port in the top 16 bits of its
+    /// value and the congestion window below. The second is the phase, with the slow start threshold.
     fn record_window(&self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, event: &'static str) {
         let control = &self.out.control;
         if at.config.controls_congestion() && !matches!(self.state, State::SynSent | State::SynReceived) {
@@ -359,7 +359,7 @@ impl Connection {
         }
     }
 
-    /// Processes a segment that occupies sequence space: data, a FIN, or a pure ACK if segments are counted.
+    /// Processes a segment that occupies sequence space: data, a FIN, or with `Counts::Segments` a pure ACK.
     fn on_content(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, offset: u64, arrived: Arrived) {
         let (bytes, had_ended) = (!arrived.payload.is_empty(), self.inc.ended);
         let counted = !bytes && !arrived.fin;
@@ -433,7 +433,7 @@ impl Connection {
 
     /// Sends a probe: an ACK with an old sequence number, which the peer must answer.
     fn probe(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
-        // If segments are counted, only the number of the SYN tells a probe from a duplicated pure ACK.
+        // With `Counts::Segments`, a probe uses the SYN's number, to differ from a duplicated pure ACK.
         let offset = if at.config.by_segment() { 0 } else { self.out.next.wrapping_sub(1) };
         self.send_segment(cx, at, Kind::Ack, offset, Payload::Nothing);
     }

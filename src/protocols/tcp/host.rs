@@ -102,7 +102,8 @@ impl Host {
         self.with(socket, |connection, at| connection.read(cx, at, most)).unwrap_or_default()
     }
 
-    /// Closes a connection. Data that was already written is still delivered.
+    /// Closes a connection. Data that was already written is still delivered, unless received data is unread:
+    /// then the connection is reset.
     pub fn close(&mut self, cx: &mut Cx<'_, Node>, socket: Socket) {
         self.with(socket, |connection, at| connection.close(cx, at));
     }
@@ -163,7 +164,8 @@ impl Host {
         self.with(socket, |connection, at| connection.flush_ack(cx, at));
     }
 
-    /// Handles a timer, and returns the socket of its connection.
+    /// Handles a timer, and returns the socket of its connection. Ignores `Timer::Wait`, and returns `None`
+    /// for it.
     pub fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) -> Option<Socket> {
         let socket = match timer {
             Timer::Late(socket) | Timer::Linger(socket) | Timer::Silence(socket) => socket,
@@ -199,8 +201,7 @@ impl Host {
                     self.listens = ListenMode::Once;
                 }
             }
-            // The program has yet to learn of a failure, or to read what a half-closed connection has
-            // received.
+            // Keep it until the program has seen the failure, or read the rest of a half-closed connection.
             State::Closed if connection.broken.is_some() || connection.half_closed => {}
             State::Closed => drop(self.connections.remove(&socket)),
             _ => {}

@@ -38,7 +38,7 @@ pub struct Incoming {
     told: u64,
     /// Whether bytes were delivered out of order or twice. Read by the invariant monitor.
     pub garbled: bool,
-    /// Number of bytes received so far of a write that has arrived only in part.
+    /// Number of bytes received so far of a partly received write; 0 between writes.
     part: u32,
     /// Number of bytes that the program is waiting for. They use no buffer space, because it reads them at
     /// once.
@@ -159,7 +159,7 @@ impl Incoming {
     /// window update.
     pub fn needs_window_update(&self, config: &Config) -> bool {
         let (unit, edge) = (config.unit(), self.next + self.room(config));
-        // An empty buffer cannot open any further, so the sender must not wait for that.
+        // With an empty buffer the window cannot grow any further, so advertise even a small increase.
         let min_update = if self.ahead == 0 { 1 } else { unit.min(self.buffer(config) / 2).max(1) };
         !self.ended && self.told < self.next + unit && edge >= self.told + min_update
     }

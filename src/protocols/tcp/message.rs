@@ -13,7 +13,7 @@ pub struct Socket {
     pub port: u16,
 }
 
-/// A timer.
+/// A timer of a TCP host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
@@ -36,7 +36,8 @@ pub enum Call {
         /// The remote host.
         to: NodeId,
     },
-    /// Accepts one incoming connection.
+    /// Starts listening for one incoming connection. Completes at once; the next step on the connection waits
+    /// until it is established.
     Listen,
     /// Writes bytes. Completes when they are queued, not when they have arrived.
     Send {
@@ -69,7 +70,7 @@ pub enum Reply {
     Done,
     /// The step has failed because the connection has broken.
     Broken {
-        /// The reason.
+        /// The reason why it has broken.
         why: Failure,
     },
 }

@@ -11,7 +11,8 @@
 //! 3. *EndIsLast*: the end of the stream is reported only after all its bytes have arrived.
 //! 4. *WithinWindow*: no data is sent beyond the peer's receive window.
 //!
-//! They hold because:
+//! They hold because of these rules. Each names the invariants that it protects, and the code that enforces
+//! it:
 //! - Duplicate segments are dropped, and out-of-order segments are buffered (1, 3: `Incoming::receive`).
 //! - Acknowledgments are cumulative: they carry the first missing sequence number (2: `Incoming::expected`).
 //! - The sender stops at the right edge of the advertised window (4: `Outgoing::next_segment`).

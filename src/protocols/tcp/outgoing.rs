@@ -135,7 +135,7 @@ impl Outgoing {
     /// Queues data from the program.
     pub fn write(&mut self, payload: Payload) {
         self.written += payload.len();
-        // Merge consecutive counted payloads in the queue, so that small writes fill whole segments.
+        // Merge consecutive synthetic payloads in the queue, so that small writes fill whole segments.
         if let (Some(Payload::Counted { len, .. }), Payload::Counted { len: more, .. }) =
             (self.waiting.back_mut(), &payload)
             && let Some(both) = len.checked_add(*more)
@@ -150,7 +150,7 @@ impl Outgoing {
     pub fn send(&mut self, what: SentKind, payload: Payload, takes: u64, now: Reading) -> Sent {
         let sent = Sent { place: self.next, takes, what, payload, sent: now, repeated: false };
         if self.flight.is_empty() {
-            (self.repeats, self.window_probes) = (0, 0); // window probes are no losses of this segment
+            (self.repeats, self.window_probes) = (0, 0); // earlier window probes do not count as losses
         }
         self.next += takes;
         self.flight.push_back(sent.clone());
@@ -165,8 +165,8 @@ impl Outgoing {
         }
         let window = self.oldest.saturating_add(self.control.window);
         let limit = if config.breaks(Mutant::IgnoreWindow) { u64::MAX } else { self.edge.min(window) };
-        // If segments are counted, pure ACKs use sequence numbers but are never acknowledged. They alone must
-        // not fill the window.
+        // With `Counts::Segments`, pure ACKs use sequence numbers but are never acknowledged. They must not
+        // block the sender by filling the window.
         let room =
             limit.saturating_sub(self.next).max(u64::from(config.by_segment() && self.flight.is_empty()));
         if let Some(first) = self.waiting.front_mut() {
@@ -219,7 +219,8 @@ impl Outgoing {
         self.has_in_flight() || !self.waiting.is_empty() || (self.closed && !self.ended)
     }
 
-    /// Returns `true` if only a larger window of the peer lets the sender continue.
+    /// Returns `true` if data or a FIN is queued and nothing is in flight, so that the sender is waiting for
+    /// the peer's window to open.
     pub(super) fn is_blocked(&self) -> bool {
         !self.has_in_flight() && self.has_work()
     }
@@ -316,7 +317,8 @@ impl Outgoing {
         TimeoutAction::Repeat
     }
 
-    /// Processes the expiry of the timer while nothing is in flight. The first probe is no retransmission.
+    /// Processes the expiry of the timer while nothing is in flight (the persist timer). The first window
+    /// probe does not count as a retransmission.
     fn on_persist_timeout(&mut self, config: &Config) -> TimeoutAction {
         if !self.has_work() {
             return TimeoutAction::Nothing;
@@ -348,7 +350,7 @@ impl Outgoing {
         once.saturating_mul(1 << (self.doublings + more).min(MAX_DOUBLINGS)).min(config.most)
     }
 
-    /// Returns `true` if data was sent beyond the peer's window. A FIN is no data.
+    /// Returns `true` if data was sent beyond the peer's window. A FIN does not count as data.
     pub fn exceeds(&self) -> bool {
         self.next - u64::from(self.ended) > self.edge.max(1)
     }

@@ -15,9 +15,9 @@ use super::segment::Payload;
 #[serde(default, deny_unknown_fields)]
 pub struct Program {
     steps: VecDeque<(OpId, Call)>,
-    /// Whether the first step has started.
+    /// Whether the current step, the first in `steps`, has started.
     begun: bool,
-    /// Number of bytes that the first step has read.
+    /// Number of bytes that the current step has read.
     read: u64,
     /// The connection that the program is using.
     socket: Option<Socket>,

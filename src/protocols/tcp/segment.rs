@@ -20,8 +20,8 @@ pub enum Kind {
     Ack,
     /// An ACK with data.
     Data,
-    /// A FIN without the ACK flag, as the lecture notes draw the first one. It still carries an
-    /// acknowledgment number.
+    /// A FIN without the ACK flag, as the lecture notes draw the first FIN of a connection. It still carries
+    /// an acknowledgment number.
     Fin,
     /// FIN and ACK: the sender has no more data.
     FinAck,
@@ -73,7 +73,7 @@ pub struct Segment {
     /// The acknowledgment number: the next sequence number that the sender expects.
     #[serde(default)]
     pub ack: u32,
-    /// The advertised receive window.
+    /// The advertised receive window, in sequence numbers.
     #[serde(default)]
     pub window: u32,
     /// The data.
@@ -113,7 +113,8 @@ pub enum Payload {
 pub struct Written {
     /// The bytes.
     pub bytes: Bytes,
-    /// Out-of-band header words, which do not count toward the size.
+    /// A header for the protocol above TCP, such as RPC's. It travels out of band, and does not count toward
+    /// the size.
     #[serde(default)]
     pub aside: [u64; 4],
 }
@@ -188,8 +189,8 @@ impl Numbers {
         self.0.wrapping_add(offset as u32)
     }
 
-    /// Returns the stream offset closest to `near` that has this sequence number. A negative result precedes
-    /// the connection.
+    /// Returns the stream offset closest to `near` that has this sequence number. The result is negative for
+    /// a number before the initial sequence number.
     pub const fn offset_of(self, number: u32, near: u64) -> i64 {
         near as i64 + number.wrapping_sub(self.of(near)) as i32 as i64
     }
