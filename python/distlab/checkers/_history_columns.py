@@ -285,7 +285,8 @@ def _times_determine_order(columns: Mapping[str, Any]) -> bool:
     row = np.concatenate([np.arange(len(first)), has_response])[sequence]
     completes = sequence >= len(first)
     same = np.concatenate([[False], time[1:] == time[:-1], [False]])
-    # Times imply a response before an invocation at the same instant only for one process with no other event then.
+    # At equal times, a response sorts before an invocation only if both are of one process and no other event has that
+    # time.
     back_to_back = np.flatnonzero(same[1:-1] & completes[:-1] & ~completes[1:]).tolist()
     process = columns["process"]
     return all(not same[i] and not same[i + 2] and process[row[i]] == process[row[i + 1]] for i in back_to_back)

@@ -34,7 +34,7 @@ def columns(text: str) -> dict[str, list[Any]] | None:
 
 
 def rows(objects: Iterable[tuple[object, Any]], *, nil_is_unknown: bool) -> list[dict[str, Any]]:
-    """Return a row for each pair of a location and a JSON object.
+    """Return a row for each ``(location, JSON object)`` pair. The location is used in error messages.
 
     With ``nil_is_unknown``, a read of null gets the status ``fail``, so that checkers ignore it.
     """

@@ -53,7 +53,7 @@ def of_cluster(
 
 
 def _lane_numbers(nodes: NDArray[Any], lanes: NDArray[Any]) -> list[int]:
-    """Return for each operation the index of its process among those of its node."""
+    """Return each operation's process number, with the processes (``lanes``) of each node renumbered from 0."""
     if not len(nodes):
         return []
     first: dict[int, int] = {}

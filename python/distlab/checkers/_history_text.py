@@ -152,7 +152,7 @@ def columns(text: str) -> dict[str, list[Any]] | None:
 
 
 def rows(ops: Iterable[tuple[object, Any]]) -> list[dict[str, Any]]:
-    """Convert pairs of a location and an operation to complete rows. Operations without times are sequential."""
+    """Convert ``(location, operation)`` pairs to complete rows. Operations without times run one after another."""
     found: list[dict[str, Any]] = []
     latest = 0.0
     for number, (location, op) in enumerate(ops):

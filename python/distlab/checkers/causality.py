@@ -84,7 +84,7 @@ class Cut(Savable):
     consistent : bool
         Whether the cut contains, with each event, everything that happened before it.
     messages : list of (int, int)
-        Messages received inside the cut but sent outside, as rows (send, delivery): they make it inconsistent.
+        Messages received inside the cut but sent outside, as trace rows (send, delivery). They make it inconsistent.
     skipped : list of (int, int)
         Pairs of rows (missing, present) of one node: the later event is inside the cut, the earlier one is not.
     in_transit : list of (int, int)
@@ -93,8 +93,8 @@ class Cut(Savable):
     problem : str or None
         A description of the first reason why the cut is inconsistent; None if it is consistent.
     vacuous : str or None
-        If the cut is consistent only because the trace has no delivered message, that reason. :meth:`Causality.cut`
-        then issues a :class:`distlab.VacuousWarning`.
+        A message if the cut is only trivially consistent, because the trace has no delivered message; otherwise None.
+        :meth:`Causality.cut` then issues a :class:`distlab.VacuousWarning`.
     """
 
     consistent: bool

@@ -127,7 +127,7 @@ def _tracks(trace: Trace) -> Iterator[dict[str, Any]]:
 
 
 def _rows(trace: Trace) -> Iterator[dict[str, Any]]:
-    """Yield a trace event for each row of a node, followed by the ends of the message arrows at that row.
+    """Yield a trace event for each row that belongs to a node, then the message arrows that start or end there.
 
     Perfetto attaches an arrow to the most recent slice of its track. So sends and deliveries get a nonzero duration,
     and the ends of their arrows follow them immediately.

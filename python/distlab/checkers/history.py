@@ -549,7 +549,7 @@ class History(Savable):
         return self._native
 
     def _for_spec(self, spec: Any) -> History:
-        """Return the history as ``spec`` must see it. For a state machine class, synonyms of kinds stay distinct."""
+        """Return the history as ``spec`` needs it. For a state machine class, get and read are distinct kinds."""
         if isinstance(spec, type) == isinstance(self.spec, type):
             return self
         return History(self.columns, self._initial, spec if isinstance(spec, type) else None, self._questions)

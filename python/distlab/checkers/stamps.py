@@ -26,7 +26,7 @@ SERIAL = (
 
 
 def in_order(history: History) -> tuple[int, ...] | None:
-    """Return the committed rows in timestamp order if each read then returns the last write, and otherwise None.
+    """Return the committed rows in timestamp order if that is a valid serial order, and otherwise None.
 
     Takes O(n log n), while a search for an order can take exponential time if values repeat, as balances do.
     """

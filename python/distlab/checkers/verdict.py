@@ -435,7 +435,7 @@ class _SpecAdapter:
 
 
 _WITH_SPEC = ("linearizable", "sequential")
-"""The models that accept every specification."""
+"""The models that accept any sequential specification."""
 
 _CONVERGENT = ("counter", "set")
 """The specifications that ``eventual`` accepts."""
@@ -469,7 +469,7 @@ def _is_one_of(spec: Any, *names: str) -> bool:
 
 
 def _takes_spec(model: str, spec: Any) -> bool:
-    """Return whether the verdict of a model depends on this specification. Both have their standard names."""
+    """Return whether the verdict of ``model`` depends on ``spec``. Synonyms must already be resolved in both."""
     return model in _WITH_SPEC or _is_one_of(spec, "siblings", *(_CONVERGENT if model == "eventual" else ()))
 
 
@@ -571,7 +571,7 @@ class Classification(Savable, Mapping[str, Verdict]):
         return len(self._verdicts)
 
     def _distinct(self, *, ok: bool) -> list[str]:
-        """Return the models with this result. ``serializable`` stands for ``repeatable-read``, which is equivalent."""
+        """Return the models whose result is ``ok``, omitting ``repeatable-read`` if its equivalent is among them."""
         found = [model for model, it in self.items() if it.ok is ok]
         return [it for it in found if it != "repeatable-read" or "serializable" not in found]
 
@@ -594,7 +594,7 @@ class Classification(Savable, Mapping[str, Verdict]):
 
     @property
     def vacuous(self) -> str | None:
-        """If no model had anything to check, the reason."""
+        """The reason why no model had anything to check, or None if some model had."""
         reasons = [it.vacuous for it in self.values()]
         return reasons[0] if reasons and all(reasons) else None
 
@@ -648,7 +648,7 @@ def classify(history: History, spec: Any = None, *, shrink: bool = False, **opti
     for model in _SIBLING_MODELS if _is_one_of(objects, "siblings") else models:
         takes_spec = _takes_spec(model, objects)
         if model == "eventual" and objects is not None and not takes_spec and "causal" not in models:
-            continue  # the operations have the names of a counter's or a set's, but another meaning
+            continue  # the operations are named like those of a counter or set, but the spec is neither
         with quietly():
             verdicts[model] = check(history, model, spec if takes_spec else None, shrink=shrink, **options)
     for model, verdict in verdicts.items():

@@ -13,7 +13,7 @@ pub(crate) struct Shape {
     pub keys: u64,
     /// Number of distinct values that are written to a key. If 0, every write has a unique value.
     pub values: u64,
-    /// Percentage of reads that return a random value instead of the value of an atomic register.
+    /// Percentage of reads that return a random value instead of the register's current value.
     pub bad_reads: u64,
     /// Approximate percentage of operations that end as `info` or `fail`. After `info`, the client continues
     /// as a new process.

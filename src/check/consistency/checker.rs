@@ -123,7 +123,8 @@ pub fn check_and_shrink(
     let mut verdict = check(history, model, objects, budget)?;
     let Some(flaw) = &mut verdict.flaw else { return Ok(CheckOutcome { verdict, counterexample: None }) };
     let is_custom = matches!(objects, Objects::Own(_));
-    // Removing a read can make an earlier one final, which was allowed to lag.
+    // Removing a process's last read can turn an earlier, legitimately stale read into a final read that
+    // fails.
     let has_final_reads = model == Model::Eventual && counter_or_set(history, objects).is_some();
     let mut flaw_of = |rows: &[u32], part: &History| {
         let result = match &mut *objects {
@@ -153,14 +154,16 @@ pub fn check_and_shrink(
     Ok(CheckOutcome { verdict, counterexample: Some(found) })
 }
 
-/// Returns the anomaly of a flaw, and the common name with which its reason may begin, as in `lost update: ...`.
+/// Returns the anomaly of a violation, and the informal name that prefixes its reason, if any
+/// (`lost update: ...`).
 fn names(flaw: &Flaw) -> (&str, Option<&str>) {
     let is_name = |text: &&str| text.chars().all(|it| it.is_ascii_lowercase() || " -".contains(it));
     (&flaw.anomaly, flaw.reason.split_once(':').map(|(name, _)| name).filter(is_name))
 }
 
-/// Maximum total number of rows to check while shrinking with a fixed reason. Few operations can be removed
-/// in that mode, and trying each of them takes quadratic time.
+/// Maximum total number of rows to check while shrinking, when candidates must fail for the same reason as
+/// the whole history. Few operations can be removed in that mode, and trying each of them takes quadratic
+/// time.
 const EFFORT_FOR_SAME_REASON: u64 = 300_000;
 
 /// Returns the smallest sub-history in which `flaw_of` finds a violation, and that violation.
@@ -200,11 +203,12 @@ fn renumber_flaw(mut flaw: Flaw, rows: &[u32]) -> Flaw {
     for row in flaw.culprits.iter_mut().chain(ends) {
         *row = rows[*row as usize];
     }
-    flaw.accesses.clear(); // They index the sub-history, in which all accesses are relevant.
+    flaw.accesses.clear(); // These indices refer to the sub-history. Empty means that all are relevant.
     flaw
 }
 
-/// Adapts a machine that uses the row numbers of a whole history to the sub-history of `rows`.
+/// Wraps a user-defined specification for the sub-history of `rows`, translating its row numbers back to
+/// those of the whole history.
 struct Renumbered<'a> {
     machine: &'a mut dyn Machine,
     rows: &'a [u32],
@@ -228,7 +232,7 @@ impl Machine for Renumbered<'_> {
     }
 }
 
-/// Returns the models that apply to a history. A model precedes the weaker models that it implies.
+/// Returns the models that apply to a history. Each is listed before the weaker models that it implies.
 pub fn applicable_models(history: &History) -> Vec<Model> {
     let has = |kinds: &[Kind]| history.kind.iter().any(|kind| kinds.contains(kind));
     let only = |kinds: &[Kind]| history.kind.iter().all(|kind| kinds.contains(kind));

@@ -1,10 +1,10 @@
 //! Checks histories with coarse timestamps, whose real-time order is not an interval order.
 //!
-//! Suppose two processes each complete an operation and invoke the next at the same instant. Then `a1 < a2`
-//! and `b1 < b2`, but no other pair is ordered, and no set of intervals has this order. An interval-based
-//! checker is therefore run twice. The first run uses an event order with extra constraints, so a pass is
-//! conclusive. The second uses one with fewer constraints, so a failure is conclusive. If neither is
-//! conclusive, a checker for the exact partial order decides, where one exists.
+//! Suppose processes `a` and `b` each complete an operation (`a1`, `b1`) and invoke the next (`a2`, `b2`) at
+//! the same instant. Then `a1 < a2` and `b1 < b2`, but no other pair is ordered, and no set of intervals has
+//! this order. An interval-based checker is therefore run twice. The first run uses an event order with extra
+//! constraints, so a pass is conclusive. The second uses one with fewer constraints, so a failure is
+//! conclusive. If neither is conclusive, a checker for the exact partial order decides, where one exists.
 use super::budget::Budget;
 use super::error::Error;
 use super::history::History;

@@ -3,7 +3,8 @@ use std::fmt;
 
 use distlab_data::{Deserialize, Serialize};
 
-/// A consistency model or an isolation level. A model precedes the weaker models that it implies.
+/// A consistency model or an isolation level. Each variant is declared before the weaker models that it
+/// implies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Model {
@@ -29,8 +30,8 @@ pub enum Model {
     MonotonicWrites,
     /// Writes follow reads: a process that sees a write also sees the writes that the writer had read before.
     WritesFollowReads,
-    /// Eventual consistency: after the last write, all final reads agree. Those of a counter or a set show all
-    /// updates.
+    /// Eventual consistency: after the last write, the final reads of all processes agree. For a counter or a
+    /// set, they reflect all updates.
     Eventual,
     /// Eager release consistency: writes made before a lock is released are visible to all processes after
     /// the release.

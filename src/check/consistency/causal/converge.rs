@@ -1,8 +1,8 @@
 //! Checks causal convergence by constructing one total order of conflicting writes.
 //!
-//! The order by time resolves nearly all conflicts. If a read returned a write although a later write was in
-//! its causal past, that pair must be reversed. Any cycle lies within the segments of the order that such
-//! pairs span, so only these segments are sorted again.
+//! Sorting the operations by time puts nearly all conflicting writes in a valid order. If a read returned a
+//! write although a later write was in its causal past, that pair must be reversed. Any cycle lies within the
+//! segments of the order that such pairs span, so only these segments are sorted again.
 use std::collections::BTreeMap;
 
 use distlab_sim::parallel::in_pool;
@@ -26,7 +26,8 @@ struct Conflict {
     read: u32,
 }
 
-/// Checks whether a run is causally convergent.
+/// Checks whether `run`, a history of reads and writes with a fixed reads-from relation, is causally
+/// convergent. Returns `None` if the budget runs out.
 pub(super) fn converges(run: &Run<'_>, budget: &Budget<'_>) -> Finding {
     let position = match order::causal(run) {
         Ok(position) => position,
@@ -154,8 +155,8 @@ fn conflicts(
     Some(all)
 }
 
-/// Computes the same edges as [`conflicts_of`] with a local search from each read. Returns `None` if that
-/// would not be cheaper.
+/// Computes the conflict edges of a session like [`conflicts_of`], but with a local search from each read.
+/// Returns `None` if the searches exceed their step limit.
 fn near_conflicts(
     order: &Order<'_>,
     near: &mut LocalSearch<'_>,

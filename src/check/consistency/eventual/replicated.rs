@@ -4,7 +4,8 @@
 //! A *final read* is the last operation of its process on a key, if it is a successful read that was invoked
 //! after all successful updates of the key had completed. Other reads may lag.
 //!
-//! - A final read of a counter returns the sum of all successful updates and of any indeterminate ones.
+//! - A final read of a counter returns the sum of all successful updates and of some subset of the
+//!   indeterminate ones.
 //! - No read of a set returns an element that was never added.
 //! - A final read of a set contains every element that was added successfully, and every element of an
 //!   indeterminate add that a read had returned before the final read began.
@@ -107,7 +108,7 @@ fn final_reads(history: &History, rows: &[u32]) -> Vec<u32> {
     let mut last = updates(history, rows, Outcome::Ok);
     let end = last.iter().map(completed).max();
     last.retain(|row| Some(completed(row)) == end);
-    // The processes with a later operation, and its element if it is a `contains`.
+    // Pairs (process, element) of the later operations. The element is `None` except for `contains`.
     let mut later: IndexSet<(u32, Option<u32>), FxBuildHasher> = IndexSet::default();
     let mut finals = Vec::new();
     for row in rows.iter().rev() {
@@ -197,13 +198,13 @@ struct Element {
     is_initial: bool,
     /// The row of a successful add.
     added: Option<u32>,
-    /// Whether it is initial, or has an add that did not fail.
+    /// Whether the element is in the initial set, or has an add that did not fail.
     may_be_present: bool,
     may_be_removed: bool,
     has_indeterminate_update: bool,
-    /// The row of the first read to complete that found it.
+    /// The row of the earliest-completing read that returned the element.
     seen: Option<u32>,
-    /// The row of its first final read, and whether that found it.
+    /// The row of the first final read that covers the element, and whether that read found it.
     first_final: Option<(u32, bool)>,
 }
 

@@ -33,7 +33,7 @@ impl History {
         text
     }
 
-    /// Formats a key. Keys are often digits as text, which need quotes only if that number occurs too.
+    /// Formats a key. A text key such as "3" is quoted only if the history also contains the integer 3.
     fn show_key(&self, key: u32) -> String {
         let values = &self.names.values;
         match values.value(key) {
@@ -111,8 +111,9 @@ impl History {
         self.type_hint_of(self.names.values.value(value))
     }
 
-    /// Returns a remark in parentheses if `value` is not text but the history has text that reads the same, and
-    /// otherwise an empty string. A client that forgets a conversion writes "3" and reads 3.
+    /// Returns a remark in parentheses if `value` is not text but the history contains text that prints the
+    /// same, and otherwise an empty string. This points out a client that forgets a conversion, and so writes
+    /// "3" but reads 3.
     pub(crate) fn type_hint_of(&self, value: &Value) -> String {
         let text = Value::from(&*number::format(value));
         if text == *value || self.names.values.number(&text).is_none() {

@@ -24,7 +24,7 @@ mod recorded;
 mod table;
 mod txn;
 
-/// The completion position of an operation that never completed.
+/// Sentinel in the `completed` column for an operation that never completed.
 pub const NEVER: u32 = u32::MAX;
 
 /// A history of operations. Each row is one operation, and all columns have the same length.
@@ -155,7 +155,8 @@ impl History {
         !self.instants.is_empty()
     }
 
-    /// Returns a copy in which all operations that touch are concurrent, even those of the same process.
+    /// Returns a copy in which an operation that ends at the instant when another begins is concurrent with
+    /// it, even within one process.
     pub fn loosened(&self) -> Self {
         let positions = |column: &[u32], kind: u32| {
             let event = |(row, position): (usize, &u32)| (self.instant(*position), kind, *position, row);
@@ -195,7 +196,7 @@ impl History {
             (Outcome::Ok, Kind::TXN) => self.accesses.of(row).any(is_read),
             (Outcome::Ok, kind) if UPDATES.contains(&kind) => self.result[row] != NULL,
             (Outcome::Ok, _) => true,
-            // A refusal is checked like any other result.
+            // A failure with the result `false`, such as a refused CAS, also reveals the state.
             (Outcome::Fail, Kind::CAS | Kind::ACQUIRE | Kind::TRANSFER | Kind::WITHDRAW) => {
                 *self.names.values.value(self.result[row]) == Value::Bool(false)
             }
@@ -222,7 +223,8 @@ impl History {
         Self { initial, names: Arc::new(names), ..self.clone() }
     }
 
-    /// Returns `true` if `value` is null or the initial value. A write may also have written the same value.
+    /// Returns `true` if the value ID `value` is null or the initial value. A write may also have written the
+    /// same value.
     pub fn is_initial(&self, value: u32) -> bool {
         value == NULL || value == self.initial
     }

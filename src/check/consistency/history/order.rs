@@ -5,7 +5,7 @@ use distlab_sim::{Outcome, parallel};
 
 use super::{History, Malformed, NEVER};
 
-/// The completion time of an operation that never completes.
+/// Sentinel completion time of an operation that never completes.
 pub(super) const OPEN: i64 = i64::MAX;
 
 const LIMIT: usize = (u32::MAX / 2) as usize;
@@ -15,7 +15,7 @@ const LIMIT: usize = (u32::MAX / 2) as usize;
 /// Events are ordered by time. Within one instant, invocations precede completions, except that a process
 /// invokes its next operation only after its own completion. Such back-to-back pairs go between the other
 /// invocations and completions, one pair after the other. If pairs of several processes share an instant, no
-/// sequence of events can express that they touch, so `history.instants` is filled in as well.
+/// sequence of events can express that they are simultaneous, so `history.instants` is filled in as well.
 pub(super) fn arrange(history: &mut History, invoked: &[i64], completed: &[i64]) -> Result<(), Malformed> {
     if invoked.len() > LIMIT {
         return Err(Malformed::TooLong { limit: LIMIT, got: invoked.len() });

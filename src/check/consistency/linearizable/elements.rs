@@ -26,15 +26,16 @@ pub struct Operations {
     pub take: Kind,
 }
 
-/// An element with the bounds of its linearization points. A point is twice the position of an event, plus
-/// one for the moment just after it.
+/// An element with the bounds of its linearization points. A point is encoded as twice the position of an
+/// event for the moment just before the event, plus one for the moment just after it.
 #[derive(Clone, Copy)]
 pub struct Element {
     /// The row of the insertion.
     pub put: u32,
     /// The row of the removal, or [`NONE`] if the element is never removed.
     pub take: u32,
-    /// The earliest and latest linearization point of the insertion, and below of the removal.
+    /// The earliest and latest linearization point of the insertion. `removal` has the same bounds for the
+    /// removal.
     pub insertion: (u32, u32),
     pub removal: (u32, u32),
     /// Number of points before this element at which the container is observed empty.
@@ -126,8 +127,9 @@ fn never_inserted(history: &History, row: u32, ends: Operations) -> Analysis {
     }
 }
 
-/// Finds a linearization point for each removal that found the container empty, at which no element has to be
-/// present. Returns (point, row) in ascending order.
+/// Finds a linearization point for each row in `empty`, the removals that found the container empty. No
+/// element may have to be present at that point. Returns (point, row) in ascending order, or a violation if a
+/// removal has no such point.
 pub fn cuts(history: &History, elements: &[Element], empty: &[u32]) -> Result<Vec<(u32, u32)>, Box<Flaw>> {
     let mut full: Vec<(u32, u32, u32)> = vec![];
     if !empty.is_empty() {
@@ -136,8 +138,8 @@ pub fn cuts(history: &History, elements: &[Element], empty: &[u32]) -> Result<Ve
         full.sort_unstable();
     }
     let mut cuts = Vec::with_capacity(empty.len());
-    // Sweep over the intervals in which some element must be present. `chain` has the elements that cover the
-    // current one.
+    // Sweep over the intervals in which some element must be present. `chain` holds the elements whose
+    // overlapping intervals make up the current stretch.
     let mut next = 0;
     let mut until = 0;
     let mut chain: Vec<u32> = vec![];

@@ -1,10 +1,11 @@
 //! Checks linearizability (Herlihy and Wing 1990): some total order of all operations must be legal for the
 //! sequential specification and respect real-time order.
 //!
-//! Linearizability is local, so each independent partition of a history is checked separately, with the best
-//! algorithm for it. Registers with unique written values are checked by their zones, queues with unique
-//! elements by element order, and stacks with unique elements by nesting. All other partitions use
-//! just-in-time linearization.
+//! Linearizability is local (compositional), so each independent partition of a history is checked
+//! separately, with the best algorithm for it. Registers with unique written values are checked by the zone
+//! algorithm of Gibbons and Korach (`zones.rs`), queues with unique elements by element order, and stacks
+//! with unique elements by nesting. All other partitions use a search with just-in-time linearization
+//! (`search.rs`).
 #[cfg(test)]
 mod cases;
 mod elements;
@@ -69,8 +70,9 @@ enum PartOutcome {
 
 /// Checks whether a history is linearizable with respect to a built-in specification.
 ///
-/// Uses [`by_intervals`] if the order of events is known. If timestamps are so coarse that operations of
-/// several processes touch, a search over the program counters of the processes may be needed to decide.
+/// Uses [`by_intervals`] if the order of events is known. If timestamps are so coarse that several processes
+/// complete and invoke operations at the same instant, a search over the program counters of the processes
+/// may be needed to decide.
 pub fn check(history: &History, spec: &Spec, budget: &Budget) -> Result<Verdict, Error> {
     let intervals = &mut |history: &History, budget: &Budget<'_>| by_intervals(history, spec, budget);
     let exactly =

@@ -34,8 +34,8 @@ pub fn check(history: &History, rows: &[u32]) -> Analysis {
     assign_points(&elements, &order, &cuts).map_or(Analysis::Undecided, Analysis::Order)
 }
 
-/// Assigns each element to the earliest possible epoch between two points at which the queue is empty, and
-/// narrows its bounds to that epoch.
+/// Assigns each element to the earliest possible epoch, and narrows its bounds to that epoch. An epoch is the
+/// period between two consecutive `cuts`, the points at which the queue is observed empty.
 fn assign_epochs(elements: &mut [Element], cuts: &[(u32, u32)]) {
     if cuts.is_empty() {
         return;

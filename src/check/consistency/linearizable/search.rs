@@ -10,7 +10,7 @@
 //!    subset of them subsumes the other.
 //! 3. Among identical pending operations, the one that returns first is linearized first.
 //!
-//! Two more apply to objects that consist of independent cells:
+//! Two more apply to objects that consist of independent cells, such as the keys of a map:
 //! 4. Only pending operations that conflict with the returning operation, directly or transitively, are
 //!    linearized before it. The others commute with it and can wait.
 //! 5. A value is not overwritten while a remaining read needs it and no remaining operation can write it
@@ -62,8 +62,9 @@ struct Frame<M> {
     next: usize,
 }
 
-/// The visited configurations. `heads` is keyed by event, state and the linearized operations that return.
-/// Each entry heads a linked list in `sets`, of the sets of indeterminate operations that were linearized.
+/// The visited configurations. `heads` is keyed by the event, the state, and the set of linearized pending
+/// operations that are not indeterminate. Each entry is the head of a linked list in `sets`, which holds the
+/// sets of linearized indeterminate operations seen with that key.
 struct Visited<M> {
     heads: IndexMap<(u32, u32, M), u32, FxBuildHasher>,
     sets: Vec<(M, u32)>,
@@ -210,8 +211,8 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         false
     }
 
-    /// Returns a remaining operation that depends on a fact that `op` would permanently invalidate. `next` is
-    /// the state after `op`.
+    /// Returns a remaining operation that needs a value which `op` overwrites and no remaining operation can
+    /// write again. `next` is the state after `op`.
     fn invalidated_reader(&self, next: u32, op: u32) -> Option<u32> {
         let facts = self.facts.as_ref()?;
         let fact = self.object.invalidated_fact(self.state, next, op)? as usize;
@@ -273,7 +274,7 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         if !self.states.is_multiple_of(4096) {
             return false;
         }
-        // A table that grows needs room for the old and the new one, which is twice as large.
+        // While a table grows, it needs room for both the old allocation and a new one of twice the size.
         let table = self.visited.heads.capacity() * (size_of::<(u32, u32, M)>() + 32) * 2
             + self.visited.sets.len() * size_of::<(M, u32)>() * 3;
         let bytes = table + self.object.bytes();
@@ -307,7 +308,7 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         Ok(Step::End)
     }
 
-    /// Undoes events until `at` is the next one.
+    /// Undoes events until the event with the index `at` is the next to be processed.
     fn rewind(&mut self, at: usize) {
         while self.at > at {
             self.at -= 1;
@@ -419,8 +420,8 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         Ok(())
     }
 
-    /// Keeps only `must` and those of `ops` that conflict with it, directly or transitively. Takes quadratic
-    /// time.
+    /// Keeps only `must`, the returning operation, and those of `ops` that conflict with it, directly or
+    /// transitively. Takes quadratic time.
     fn retain_conflicting(&self, must: u32, ops: &mut Vec<u32>) {
         let (mut seen, mut kept) = (0, ops.len().min(1));
         if let Some(position) = ops.iter().position(|op| *op == must) {

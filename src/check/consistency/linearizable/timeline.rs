@@ -11,7 +11,7 @@ pub struct Timeline {
     pub slot: Vec<u32>,
     /// For each operation, the index of its invocation in `events`.
     pub invoked: Vec<u32>,
-    /// For each operation, the position of its return in the history.
+    /// For each operation, the position of its return in the history, or `NEVER` if it is indeterminate.
     pub deadline: Vec<u32>,
     /// For each operation, whether it is read-only in every state.
     pub observes: Vec<bool>,

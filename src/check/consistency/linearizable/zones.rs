@@ -75,7 +75,8 @@ struct Cluster {
 
 const NONE: u32 = u32::MAX;
 
-/// Maps each value ID to its cluster. The table is reused for one register after another.
+/// Maps each value ID to the index of the cluster of its write, or `NONE`. The table is reused for one
+/// register after another.
 pub struct Writers(Vec<u32>);
 
 impl Writers {

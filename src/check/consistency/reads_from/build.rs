@@ -1,11 +1,12 @@
-//! Builds a run from a history: numbers its sessions and keys, and matches reads with writes.
+//! Builds a `Run`, the indexed form of a history of reads and writes: numbers its sessions and keys, and
+//! matches reads with writes.
 use distlab_sim::Outcome;
 
 use super::super::history::{Kind, NULL};
 use super::super::{Error, Flaw, History, Model};
 use super::run::{INITIAL, NONE, Run, UNKNOWN, WRITE};
 
-/// A run together with its ambiguous reads.
+/// A `Run` together with its reads that match more than one write.
 pub(crate) struct Reads<'h> {
     pub run: Run<'h>,
     pub ambiguities: Ambiguities,
@@ -71,7 +72,7 @@ fn is_register(kind: Kind) -> bool {
     matches!(kind, Kind::READ | Kind::WRITE)
 }
 
-/// Returns `true` if the operation belongs in a run: it succeeded, or it is an indeterminate write.
+/// Returns `true` if the checkers must consider the operation: it succeeded, or it is an indeterminate write.
 fn counts(history: &History, row: usize) -> bool {
     match history.status[row] {
         Outcome::Ok => true,
@@ -116,8 +117,8 @@ pub(crate) fn group(column: &[u32], count: usize) -> (Vec<u32>, Vec<u32>) {
     (order, starts)
 }
 
-/// Builds the run of the rows for which `counts` returns `true`. The sources of its reads are still
-/// [`UNKNOWN`].
+/// Builds a `Run` from the rows for which `counts` returns `true`. Reads are not yet matched with writes, so
+/// their sources are [`UNKNOWN`].
 pub(crate) fn number(history: &History, counts: impl Fn(usize) -> bool) -> Run<'_> {
     let rows: Vec<u32> = (0..history.len() as u32).filter(|row| counts(*row as usize)).collect();
     let process: Vec<u32> = rows.iter().map(|row| history.process[*row as usize]).collect();
@@ -174,8 +175,8 @@ fn fill_slots(run: &mut Run<'_>, keys: usize) {
 
 const READ: u64 = 1 << 31;
 
-/// Fills in the source of each read that has exactly one candidate, and returns the ambiguous reads. The
-/// error is the earliest read that has no candidate.
+/// Fills in the source (the write that it reads from) of each read that has exactly one candidate, and
+/// returns the ambiguous reads. The error is the earliest read that has no candidate.
 pub(crate) fn sources(run: &mut Run<'_>) -> Result<Ambiguities, u32> {
     let (order, starts) = group(&run.key, run.slots.len() - 1);
     let mut ambiguities = Ambiguities::default();

@@ -16,16 +16,16 @@ use super::past::{Past, Pushes, Reasons};
 use super::points::NextWrites;
 use super::run::{INITIAL, NONE, Run};
 
-/// The happens-before relation of a run, with a total order that extends it.
+/// The happens-before relation of the operations in `run`, with a total order that extends it.
 #[derive(Clone, Copy)]
 pub(crate) struct Order<'r> {
     pub run: &'r Run<'r>,
-    /// The extra dependency of each operation, besides session order. See [`super::past`].
+    /// For each operation, its dependency besides session order, encoded as described in [`super::past`].
     pub links: &'r [u32],
     /// The position of each operation in a total order that respects sessions and links.
     pub position: &'r [u32],
     pub pushes: Option<&'r Pushes>,
-    /// The successor of each write in that total order.
+    /// For each write, the next write to its key in that total order.
     pub next_writes: &'r NextWrites,
 }
 
@@ -122,8 +122,9 @@ impl<'r> Order<'r> {
         candidates.iter().any(|write| position < self.next_writes.after(self.run, read, *write))
     }
 
-    /// Computes the same result as [`Order::scan`] with a local search from each read. Returns `None` if that
-    /// would not be cheaper.
+    /// Computes the same result as [`Order::scan`] with a local search from each read: the possible
+    /// overwrites of the session, and its first read whose candidates are all hidden. Returns `None` if the
+    /// local search does not apply or exceeds its step limit.
     fn scan_near<'c, C>(
         &self,
         near: &mut LocalSearch<'_>,
@@ -190,8 +191,8 @@ impl<'r> Order<'r> {
         Some(overwrites.len() > start)
     }
 
-    /// Computes the same result as [`Order::decide_in`] with a local search for each pair. Returns `None` if
-    /// that would not be cheaper.
+    /// Computes the same result as [`Order::decide_in`] with a local search for each pair: the indices of the
+    /// confirmed overwrites. Returns `None` if the local search does not apply or exceeds its step limit.
     fn decide_near(&self, near: &mut LocalSearch<'_>, group: &[(u32, u32, usize)]) -> Option<Vec<usize>> {
         let mut confirmed = Vec::new();
         if self.pushes.is_some() {

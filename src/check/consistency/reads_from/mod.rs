@@ -22,7 +22,7 @@ mod run;
 #[cfg(test)]
 pub(crate) mod testing;
 
-/// The result of checking a run: a witness or a violation, or `None` if the budget ran out.
+/// The result of checking a `Run`: a witness or a violation, or `None` if the budget ran out.
 pub(crate) type Finding = Option<Result<Witness, Box<Flaw>>>;
 
 /// Checks a history of reads and writes with `check`, a checker that needs the reads-from relation.

@@ -6,8 +6,8 @@
 //! table of vector clocks.
 use super::run::{NONE, Run};
 
-/// For each operation, its effect on a causal past: the slot of a write, or [`FLAG`] combined with an
-/// operation that it depends on, or [`NONE`].
+/// For each operation, its effect on a causal past, encoded in one integer: the slot (pair of key and
+/// session) of a write, or [`FLAG`] ORed with the operation that it depends on, or [`NONE`] for no effect.
 pub(crate) type Links = Vec<u32>;
 
 /// The bit that marks a link as a dependency on an operation rather than a slot.
@@ -58,7 +58,8 @@ pub(crate) struct Past<'r> {
     pushed: u32,
     /// For each session, the first operation that is not in the past.
     pub frontier: Vec<u32>,
-    /// For each slot, the [`stamp`] of its last write in the past, or 0 if there is none.
+    /// For each slot (pair of key and session), the [`stamp`] of its last write in the past, or 0 if there is
+    /// none.
     pub last: Vec<u64>,
     /// Set if a future operation of this process turns out to be in its past, as (that operation, the
     /// operation that depends on it).
@@ -67,8 +68,8 @@ pub(crate) struct Past<'r> {
     stack: Vec<(u32, u32)>,
 }
 
-/// Returns an ordering key for a write: first by the segment in which it was added to the past, then by its
-/// position.
+/// Returns an ordering key for a write: first by `segment`, a number that the caller assigns to the step in
+/// which the write was added to the past, then by its position.
 pub(crate) fn stamp(segment: u32, position: u32) -> u64 {
     u64::from(segment) << 32 | u64::from(position)
 }

@@ -7,14 +7,15 @@ use super::super::History;
 
 /// Marks the absence of an operation.
 pub(crate) const NONE: u32 = u32::MAX;
-/// The source of an operation that is not a read.
+/// Sentinel in `Run::source` for an operation that is not a read.
 pub(crate) const WRITE: u32 = u32::MAX;
-/// The source of a read of the initial value.
+/// Sentinel in `Run::source` for a read of the initial value.
 pub(crate) const INITIAL: u32 = u32::MAX - 1;
-/// The source of a read that has not been matched with a write.
+/// Sentinel in `Run::source` for a read that has not been matched with a write.
 pub(crate) const UNKNOWN: u32 = u32::MAX - 2;
 
-/// The operations that took effect or may have, numbered session by session in program order.
+/// An indexed form of a history with its reads-from relation. It holds the operations that took effect or may
+/// have, numbered session by session in program order.
 pub(crate) struct Run<'h> {
     pub history: &'h History,
     /// The row of each operation in the history.
@@ -55,7 +56,7 @@ impl Run<'_> {
         self.starts[session]..self.starts[session + 1]
     }
 
-    /// Returns the slots of the key that `op` accesses.
+    /// Returns the slots of the key that `op` accesses: one for each session that writes the key.
     pub fn slots_of(&self, op: u32) -> Range<usize> {
         let key = self.key[op as usize] as usize;
         self.slots[key] as usize..self.slots[key + 1] as usize

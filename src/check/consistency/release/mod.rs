@@ -102,7 +102,8 @@ fn find_violation(run: &mut Run<'_>, model: Model, budget: &Budget<'_>) -> Optio
     })
 }
 
-/// Returns the successful releases in order of completion, when they become visible to all processes.
+/// Returns the successful releases in order of completion. Under eager release consistency, that is when they
+/// become visible to all processes.
 fn pushes(run: &Run<'_>) -> Pushes {
     let row = |op: u32| run.rows[op as usize] as usize;
     let releases = (0..run.len() as u32).filter(|op| {
@@ -177,8 +178,8 @@ fn from_the_future(run: &Run<'_>, read: u32) -> Flaw {
     }
 }
 
-/// Builds the violation for a read whose candidates are all hidden. The explanation names the latest
-/// candidate.
+/// Builds the violation for a read whose candidate writes were all overwritten before it. The explanation
+/// names the latest candidate.
 fn hidden(order: &Order<'_>, read: u32, candidates: &[u32]) -> Flaw {
     let run = order.run;
     let position = |op: &u32| if *op == INITIAL { 0 } else { run.position[*op as usize] };

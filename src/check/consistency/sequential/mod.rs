@@ -3,8 +3,9 @@
 //! object at a time.
 //!
 //! A linearizable history is sequentially consistent, and that is often quick to check. Otherwise, if written
-//! values are unique, saturation first derives the orderings that are forced; then a search follows. An
-//! indeterminate operation is the last one of its process, and takes effect at any later point or not at all.
+//! values are unique, the orderings that the reads force are derived first (saturation); then a search
+//! follows. An indeterminate operation is the last one of its process, and takes effect at any later point or
+//! not at all.
 mod explain;
 mod saturate;
 mod search;

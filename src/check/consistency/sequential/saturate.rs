@@ -17,9 +17,9 @@ pub enum Reason {
     RealTime,
     /// The second reads from the first.
     Reads,
-    /// Both are writes, and the first precedes this read of the second.
+    /// Both are writes, and the first precedes the given read, which reads from the second.
     BeforeReadOf(u32),
-    /// The first reads from this write, and the second is a later write.
+    /// The first reads from the given write (`NONE` for the initial value), and the second is a later write.
     AfterWrite(u32),
 }
 
@@ -44,7 +44,7 @@ struct Graph<'a> {
     /// For each operation, its direct predecessors with the reason for each edge, excluding program order.
     before: Vec<Vec<(u32, Reason)>>,
     clocks: Vec<u32>,
-    /// For each read, its source, or [`NONE`] if it reads the initial value.
+    /// For each read, the write that it reads from, or [`NONE`] if it reads the initial value.
     source: Vec<u32>,
     /// For each object, its writes grouped by process.
     writes: Vec<Vec<(u32, Vec<u32>)>>,

@@ -48,14 +48,14 @@ pub struct Search<'a, O> {
     clocks: &'a [u32],
     objects: &'a mut [O],
     deadlines: Vec<u32>,
-    /// The next operation of each process. `state` has the state of each object, and the two fields after it
-    /// have the interned IDs of both arrays.
+    /// The next operation of each process. `state` holds the state of each object. `interned_cursors` and
+    /// `states` hold interned copies of the two arrays, whose IDs identify the configuration.
     cursor: Vec<u32>,
     state: Vec<u32>,
     interned_cursors: (Arrays, u32),
     states: (Arrays, u32),
-    /// For each value, the number of remaining operations that require it, and in `made` the number that
-    /// produce it.
+    /// For each value, the number of remaining operations that require it. `made` counts those that produce
+    /// it.
     needed: Vec<u32>,
     made: Vec<u32>,
     required: usize,

@@ -108,12 +108,14 @@ impl Writes {
 struct Visibility<'r> {
     run: &'r Run<'r>,
     writes: &'r Writes,
-    /// For each slot, its last visible write plus one, or 0 if there is none.
+    /// For each slot (pair of key and session), the index of its last visible write plus one, or 0 if there
+    /// is none.
     slots: Vec<u32>,
-    /// For each key, whether any write to it is visible, and the process's own last write to it plus one.
+    /// For each key, whether any write to it is visible, and the index of the process's own last write to it
+    /// plus one (0 if there is none).
     keys: Vec<(bool, u32)>,
-    /// For each session, how far the process has read its writes, as (read, write plus one) in ascending
-    /// order.
+    /// For each session, the reads by which the process reached ever later writes of that session, as (index
+    /// of the read, index of the write plus one) in ascending order.
     read: Vec<Vec<(u32, u32)>>,
     touched: Vec<u32>,
     read_from: Vec<u32>,
@@ -161,8 +163,8 @@ impl<'r> Visibility<'r> {
         self.run.source[op as usize] == INITIAL
     }
 
-    /// Records that `read` returned `source`. Returns the latest write of that session that was read before,
-    /// plus one, or 0.
+    /// Records that `read` returned `source`. Returns one plus the index of the latest write of the source's
+    /// session that the process had read before, or 0 if there is none.
     fn advance(&mut self, read: u32, source: u32) -> u32 {
         let session = self.run.session[source as usize];
         let reads = &mut self.read[session as usize];

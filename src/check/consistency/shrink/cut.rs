@@ -193,7 +193,8 @@ fn produced(history: &History, (row, access): (u32, Option<u32>)) -> Vec<Cell> {
         | Kind::SWAP => {
             vec![(key, argument)]
         }
-        // An acquire produces its owner, its token, and the marker `HELD`, on which refused acquires depend.
+        // An acquire produces its owner, its token, and the sentinel `HELD`, on which refused acquires
+        // depend.
         Kind::ACQUIRE if *history.names.values.value(history.result[row]) != Value::Bool(false) => {
             vec![(key, argument), (key, history.result[row]), (key, HELD)]
         }

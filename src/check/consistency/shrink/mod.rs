@@ -31,7 +31,8 @@ pub(super) const EFFORT: u64 = 30_000_000;
 /// sub-history. An inconclusive check must return `false`.
 pub type Fails<'a> = dyn FnMut(&[u32], &History) -> bool + 'a;
 
-/// Returns a minimal sub-history that still fails, starting from the culprits of `flaw`.
+/// Returns a minimal sub-history that still fails. The search starts from the operations that the violation
+/// `flaw` names.
 pub fn smallest(history: &History, flaw: &Flaw, fails: &mut Fails<'_>) -> Counterexample {
     smallest_within(history, flaw, EFFORT, fails)
 }
@@ -67,8 +68,8 @@ pub(super) fn without_each(history: &History) -> Vec<History> {
     whole.operations().iter().map(rest).collect()
 }
 
-/// Returns the starting points, smallest first: the culprits, and the prefix of the history up to the
-/// completion of the first culprit.
+/// Returns the sub-histories from which shrinking may start, smallest first: the operations that the
+/// violation names, and the prefix of the history up to the completion of the first of them.
 fn starts<'a>(history: &'a History, flaw: &Flaw) -> Vec<Cut<'a>> {
     let mut starts = Vec::new();
     if !flaw.culprits.is_empty() {

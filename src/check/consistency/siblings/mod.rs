@@ -153,7 +153,7 @@ fn eventual(history: &History, object: &Object, final_reads: &mut u64) -> Option
     last.retain(|it| end.is_none_or(|end| history.invoked[it.row as usize] > end));
     last.retain(|it| it.covers.intersection(&opaque).count() == 0);
     *final_reads += last.len() as u64;
-    // Every final read must possibly cover all writes that any final read certainly covers.
+    // Each write that some final read certainly covers must be possibly covered by every final read.
     let nothing = Bits::none(object.writes.len());
     let seen: Vec<Bits> =
         last.iter().map(|it| object.certainly_covers(it, &nothing).intersection(&successful)).collect();

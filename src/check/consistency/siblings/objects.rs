@@ -1,4 +1,5 @@
-//! Groups a history by key, and computes the writes that each read and write covers.
+//! Groups a history by key, and computes the writes that each read and write covers (has seen or replaced,
+//! transitively).
 use distlab_sim::{Outcome, Value};
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
@@ -45,7 +46,7 @@ pub(super) struct Read {
     pub covers: Bits,
 }
 
-/// The pseudo-ID of a list element that is not interned as a value of its own.
+/// Sentinel ID for a list element that is not interned as a value of its own.
 const UNKNOWN: u32 = u32::MAX;
 
 impl Write {

@@ -29,8 +29,8 @@ enum Access {
         old: u32,
         new: u32,
     },
-    /// A delete that returned a boolean. That is either whether a value existed (`there`), or the deleted
-    /// value (`itself`).
+    /// A delete that returned a boolean. The boolean is ambiguous: it either tells whether a value existed
+    /// (`there`), or is the deleted value (whose ID is `itself`).
     Delete {
         there: bool,
         itself: u32,
@@ -142,7 +142,7 @@ pub(super) fn object(subject: &Subject<'_>, rows: &[u32]) -> Result<Any, Error> 
     Ok(if cells.computed.is_some() { Any::Other(Box::new(cells)) } else { Any::Cells(Box::new(cells)) })
 }
 
-/// One register with all its operations.
+/// One register with all its operations, as a state machine for the search.
 pub struct Cells {
     accesses: Vec<Access>,
     signatures: Vec<u32>,

@@ -18,11 +18,11 @@ enum Access {
     /// Removes an element from a set. The result may say whether it was present.
     Remove(u32, Option<bool>),
     Contains(u32, bool),
-    /// Removes the next element and returns this value, which is null for an empty collection.
+    /// Removes the next element, which must be this value (null for an empty collection).
     Take(u32),
     /// Removes the next element, with an unknown result.
     TakeAny,
-    /// Returns the next element without removing it, or null for an empty collection.
+    /// Reads the next element without removing it. It must be this value (null for an empty collection).
     Peek(u32),
     /// Reads all elements, and returns the list with this ID.
     Read(u32),
@@ -204,8 +204,8 @@ impl Sequence {
 }
 
 impl Order {
-    /// Returns `None` if elements repeat or a dequeue has an unknown result. `first` are the initial
-    /// elements.
+    /// Collects the constraints. Returns `None` if elements repeat or are null, or a dequeue has an unknown
+    /// result. `first` holds the initial elements.
     fn new(history: &History, accesses: &[Access], rows: &[u32], first: &[u32]) -> Option<Self> {
         let mut put = IndexSet::with_hasher(FxBuildHasher);
         if !first.iter().all(|item| *item != NULL && put.insert(*item)) {

@@ -135,7 +135,8 @@ pub(super) fn join(history: &History, grouped: &mut [(u32, u32)]) -> Result<(), 
 /// A parsed operation on the map.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Step {
-    /// The operation `inner` of the register at the index `index`.
+    /// An operation on one key: `index` identifies its register, and `inner` is its index among that
+    /// register's operations.
     Cell { index: u32, inner: u32 },
     /// A scan that requires the state to equal the array `held` at these indices.
     Scan { indices: Range<usize>, held: u32 },
@@ -161,7 +162,7 @@ pub struct Map {
     arrays: Arrays,
     /// For each key, the representative of its unread values.
     unread: Vec<Option<Unread>>,
-    /// Maps each (key index, state) to a fact ID.
+    /// Maps each fact of the form "the key with this index is in this state" to an ID.
     facts: IndexMap<(u32, u32), u32, FxBuildHasher>,
     /// For each operation, whether its status is other than `ok`.
     optional: Vec<bool>,
@@ -245,8 +246,8 @@ impl Map {
         Step::Scan { indices: range, held }
     }
 
-    /// Returns the signature of each operation. Operations on one register have the same signature if they do
-    /// in that register.
+    /// Returns for each operation an ID that it shares with all interchangeable operations. Operations on one
+    /// key are interchangeable if they have the same signature in that key's register.
     fn compute_signatures(&self) -> Vec<u32> {
         let same = self.steps.iter().map(|step| match step {
             Step::Cell { index, inner } => {
@@ -269,8 +270,8 @@ impl Map {
         }
     }
 
-    /// Collects the facts that operations depend on. Keys with computed values are skipped, because the
-    /// operations that produce a given value are not known.
+    /// Collects the facts ("this key holds this value") that operations depend on. Keys with appends or
+    /// increments are skipped, because the operations that produce a given value are not known.
     fn find_facts(&mut self) -> Facts {
         let mut facts = Facts::default();
         let mut absences = 0;

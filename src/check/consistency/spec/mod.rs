@@ -112,7 +112,7 @@ impl Spec {
         ["register", "cas-register", "kv", "set", "counter", "queue", "stack", "mutex", "list", "bank"];
 
     /// Parses the name of a specification or a synonym, such as `lock` or Maelstrom's `g-set`, ignoring case
-    /// and separators. A bank has no initial accounts.
+    /// and separators. `bank` gives a bank without initial accounts.
     pub fn parse(name: &str) -> Option<Self> {
         Some(match normalize(name).as_str() {
             "register" => Self::Register,

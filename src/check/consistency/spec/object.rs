@@ -44,13 +44,14 @@ pub trait Object {
         let _ = (state, read);
         true
     }
-    /// Returns the cells that `op` reads or writes, if the object consists of cells. Two operations commute
-    /// unless one of them writes a cell that the other accesses.
+    /// Returns the indices of the cells that `op` reads or writes, or `None` unless the object consists of
+    /// independent cells, such as the keys of a map. Two operations commute unless one of them writes a cell
+    /// that the other accesses.
     fn cells(&self, op: u32) -> Option<Range<u32>> {
         let _ = op;
         None
     }
-    /// Returns the facts that operations depend on, if the object tracks any.
+    /// Returns the facts ("this cell holds this value") that operations depend on, if the object tracks any.
     fn facts(&mut self) -> Option<Facts> {
         None
     }

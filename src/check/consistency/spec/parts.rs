@@ -11,8 +11,8 @@ use super::{Any, Spec, bank, cells, collections, counter, locks, map};
 use crate::consistency::error::Error;
 use crate::consistency::history::{History, Kind};
 
-/// The rows of a history, grouped into partitions. Operations that cannot affect a verdict are omitted:
-/// failures that are not refusals, and reads without a response.
+/// The rows of a history, grouped into partitions. Operations that cannot affect a verdict are omitted: reads
+/// without a response, and failures other than refusals such as a failed compare-and-set.
 #[derive(Clone, Debug, Default)]
 pub struct Parts {
     rows: Vec<u32>,

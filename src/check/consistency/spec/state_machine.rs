@@ -15,7 +15,8 @@ pub struct StateMachine<'a> {
     /// For each row, whether it is a read-only query rather than a command. Missing entries are commands.
     questions: &'a [bool],
     states: IndexSet<Store, FxBuildHasher>,
-    /// Returns `true` if the machine has failed. The caller can retrieve the actual error.
+    /// Returns `true` if the user's state machine has raised an error. The caller can retrieve the actual
+    /// error.
     failed: fn() -> bool,
 }
 

@@ -12,7 +12,7 @@ pub struct Committed {
 }
 
 impl Committed {
-    /// The number of a row that is not committed.
+    /// Sentinel in `numbers` for a row that is not committed.
     pub const NONE: u32 = u32::MAX;
 
     /// Numbers the rows for which `wanted` returns `true`, in O(n).

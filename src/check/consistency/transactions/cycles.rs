@@ -25,7 +25,7 @@ const REAL_TIME: Dependencies = Dependencies::of(&[Dependency::RealTime]);
 const MAX_EFFORT: u64 = 1 << 20;
 
 /// Returns the most severe forbidden cycle in a subgraph, or `None` if there is none. The cycle uses the
-/// transaction numbers of the whole graph and has no helper nodes.
+/// transaction numbers of the whole graph, and its helper nodes (see `graph.rs`) are contracted.
 ///
 /// In order of severity, the classes are write cycles (G0), circular information flow (G1c), cycles with one
 /// `rw` edge, and cycles with several. Cycles without real-time edges take precedence over all others, and
@@ -248,7 +248,8 @@ impl<'a> Bfs<'a> {
         Ok(None)
     }
 
-    /// Returns the link indices on the path to the last step. They may include [`Graph::INNER`].
+    /// Returns the link indices on the path from the start to the last queued step. They may include the
+    /// sentinel [`Graph::INNER`].
     fn path(&self) -> Vec<u32> {
         let mut reasons = vec![];
         let mut at = self.queue.len() - 1;
@@ -261,7 +262,8 @@ impl<'a> Bfs<'a> {
     }
 }
 
-/// Returns a short cycle of a cyclic graph, as indices of links. They may include [`Graph::INNER`].
+/// Returns a short cycle of a cyclic graph, as indices of links. They may include the sentinel
+/// [`Graph::INNER`] for an edge from a transaction's begin to its commit.
 ///
 /// # Errors
 /// Returns [`Exhausted`] if the budget runs out.

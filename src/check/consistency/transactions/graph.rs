@@ -242,8 +242,8 @@ pub struct Graph {
 }
 
 impl Graph {
-    /// The link index of the edge from the begin of a transaction to its commit, which corresponds to no
-    /// link.
+    /// Sentinel link index for the edge from the begin of a transaction to its commit, which corresponds to
+    /// no link.
     pub const INNER: u32 = u32::MAX;
 
     /// Builds the graph of the links of the given kinds, in O(nodes + links).

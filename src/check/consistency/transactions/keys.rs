@@ -65,8 +65,8 @@ impl Keys {
     }
 }
 
-/// Returns a copy of the history without the accesses of failed transactions that conflict with the type of
-/// their key, or `None` if there are none.
+/// Returns a copy of the history in which the accesses of failed transactions that conflict with the type of
+/// their key are replaced by unknown reads, or `None` if there are no such accesses.
 ///
 /// A store refuses an append to a register, so such an access says nothing about the type of the key.
 pub(super) fn without_refused(history: &History) -> Option<History> {

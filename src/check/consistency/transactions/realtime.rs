@@ -7,8 +7,9 @@ use crate::consistency::history::{NEVER, NULL};
 ///
 /// To need only O(n) links, they go through a chain of helper nodes, one for each point between a response
 /// and the next invocation. A transaction links to the first helper after its response, and is linked from
-/// the last helper before its invocation. A transaction without a response precedes no other. Transactions of
-/// one process that merely touch are ordered by session links instead.
+/// the last helper before its invocation. A transaction without a response precedes no other. If a process
+/// invokes a transaction at the instant at which its previous one completes, only a session link orders the
+/// two.
 pub fn add_real_time(links: &mut Links, history: &History, committed: &Committed) {
     let mut responses: Vec<(u32, u32)> = (0..committed.len() as u32)
         .map(|number| (history.completed[committed.row(number)], number))

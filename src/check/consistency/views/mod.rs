@@ -11,11 +11,11 @@
 //! fixed point is reached. The process has a view if and only if there is then no cycle, and no read of an
 //! initial value has a write to its key in its past.
 //!
-//! The *segment* of a write is the operation of the process with which the write is added to its past.
-//! Sorting by (segment, time) orders nearly all writes correctly, and a segment with a misordered pair is
-//! sorted topologically. Each round takes O(n · processes) cheap steps, and two or three rounds are typical.
-//! A process whose reads fit into the heuristic order (see `reads_from/points.rs`) needs no saturation, and
-//! all such processes together take O(n log n).
+//! The *segment* of a write is the index of the process's operation that first brings the write into the
+//! process's past. Sorting by (segment, time) orders nearly all writes correctly, and a segment with a
+//! misordered pair is sorted topologically. Each round takes O(n · processes) cheap steps, and two or three
+//! rounds are typical. A process whose reads fit into the heuristic order (see `reads_from/points.rs`) needs
+//! no saturation, and all such processes together take O(n log n).
 use self::explain::explain;
 use self::saturate::{Saturation, View};
 use super::reads_from::order;

@@ -1,4 +1,5 @@
-//! Constructs the view of one process by saturation.
+//! Constructs the view of one process by saturation: adds the orderings that its reads force, up to a fixed
+//! point.
 use super::super::Budget;
 use super::super::reads_from::order;
 use super::super::reads_from::past::{FLAG, Observer, Past, stamp};
@@ -22,7 +23,8 @@ pub(super) struct Forced {
 
 /// The segment in which each operation was added to the past, and the forced predecessors of each write.
 pub(super) struct Entries {
-    /// The segment of each operation, starting at 1, or 0 if it is not in the past.
+    /// For each operation, its segment: the index (from 1) of the process's own operation that brought it
+    /// into the past, or 0 if it is not in the past.
     pub segment: Vec<u32>,
     /// The forced pairs, sorted.
     pub forced: Vec<Forced>,
@@ -193,8 +195,8 @@ impl Saturation<'_> {
         Some(sorted.into_iter().map(|index| ops[index as usize]).collect())
     }
 
-    /// Returns all writes and the process's own reads in stamp order, using the given order within the
-    /// `sorted` segments.
+    /// Returns all writes and the process's own reads, ordered by segment and then by position. Within the
+    /// segments listed in `sorted`, the order given there is used instead.
     fn order(&self, session: usize, sorted: &[(u32, Vec<u32>)]) -> Vec<u32> {
         let own = self.run.of_session(session);
         let mut order: Vec<(u64, u32)> = Vec::new();

@@ -83,8 +83,8 @@ fn subject<'py>(
     Ok((spec, Arc::new(core)))
 }
 
-/// Converts an initial value. A mapping has the balances of a bank, or must give every register the same
-/// value.
+/// Converts an initial value. A mapping holds the account balances if `is_bank` is set, and otherwise must
+/// give every register the same value.
 fn initial_value(given: &Bound<'_, PyAny>, is_bank: bool) -> PyResult<Value> {
     let Ok(mapping) = given.cast::<PyMapping>() else { return value_of(given) };
     let mut pairs: Vec<(Value, Value)> = vec![];

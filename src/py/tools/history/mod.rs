@@ -149,12 +149,14 @@ impl PyHistory {
         (row < self.core.len()).then(|| self.core.describe_short(row))
     }
 
-    /// Returns the name by which reasons refer to a transaction.
+    /// Returns the name of a transaction as explanations show it, such as `c3#2`, or `None` if the row is out
+    /// of range.
     fn name(&self, row: u32) -> Option<String> {
         ((row as usize) < self.core.len()).then(|| self.core.transaction_name(row))
     }
 
-    /// Returns whether any operation succeeded, and whether any observed an object.
+    /// Returns whether any operation succeeded, and whether any response revealed the state of an object.
+    /// Python uses this to detect vacuous checks.
     fn evidence(&self) -> (bool, bool) {
         let core = &self.core;
         (core.status.contains(&Outcome::Ok), (0..core.len()).any(|row| core.observes(row)))
@@ -171,8 +173,9 @@ impl PyHistory {
     /// Checks the history against a model.
     ///
     /// `spec` is a name, None, an object with `initial`, `step` and `partition` that identifies operations by
-    /// row, or a pair of the kind of a state machine and a flag for each row that is a query. `versions` is a
-    /// mapping from keys to their values in version order, or None.
+    /// row, or a pair of the kind of a state machine and a flag for each row that is a query. It may be
+    /// wrapped in a dict with the keys `spec` and `initial`. `versions` is a mapping from keys to their
+    /// values in version order, or None.
     #[expect(clippy::too_many_arguments, reason = "Python's facade gives them names and defaults")]
     fn check<'py>(
         &self,
@@ -195,7 +198,8 @@ impl PyHistory {
         if let Some(stale) = found.map_err(|error| check::refused(&error))? {
             return Ok(stale);
         }
-        // Either a read has no explanation, which every model reports first, or the memory limit was reached.
+        // Either a read returned a value that no write explains, which every model reports first, or the
+        // memory limit was reached.
         let verdict = interruptible(py, |budget| siblings::check(&self.core, Model::Eventual, budget))?;
         Err(match verdict.map_err(|error| check::refused(&error))?.flaw {
             Some(flaw) => unreadable(&format!(

@@ -98,8 +98,8 @@ fn value_of_key<'py>(values: &[Bound<'py, PyAny>], key: u32) -> Bound<'py, PyAny
     values[key as usize].clone()
 }
 
-/// Returns `process`, `kind`, `key`, `status` and the times as numeric arrays, with the lists `processes` and
-/// `kinds` that the first two index.
+/// Returns `process`, `kind`, `key`, `status`, the times, the event positions and `instants` as numeric
+/// arrays, with the lists `processes` and `kinds` that the first two index.
 pub(super) fn numbers<'py>(py: Python<'py>, it: &PyHistory) -> PyResult<Bound<'py, PyDict>> {
     let history = &*it.core;
     let columns = PyDict::new(py);

@@ -7,7 +7,7 @@ use super::Fault;
 use super::edn::{Element, Form};
 use crate::consistency::history::number;
 
-/// An invocation or a completion, borrowed from its map.
+/// An invocation or a completion. It borrows from the EDN map that it was parsed from.
 #[derive(Debug)]
 pub(super) struct Event<'f> {
     /// The process, if the event names one.
@@ -79,7 +79,7 @@ impl Stage {
 }
 
 impl<'f> Event<'f> {
-    /// Parses the map of an event. Returns `None` for events of the nemesis.
+    /// Parses the map of an event. Returns `None` for events of the nemesis (Jepsen's fault injector).
     pub fn read(form: &'f Form<'f>) -> Result<Option<Self>, Fault> {
         let Element::Map(pairs) = &form.what else {
             return Err(Fault::at(
@@ -148,7 +148,7 @@ impl<'f> Notes<'f> {
 }
 
 impl Time {
-    /// The limit of times in seconds, beyond which their nanoseconds overflow.
+    /// Upper bound on times given in seconds, so that they fit into an `i64` as nanoseconds.
     pub const MAX_SECONDS: u64 = 9_000_000_000;
 
     /// Parses a time. A number in quotes means the same as that number does in JSON.

@@ -74,7 +74,7 @@ pub enum Unfinished {
 struct Op {
     process: u32,
     kind: Kind,
-    /// The kind with exactly the name in `:f`, without resolving synonyms.
+    /// The kind interned under the literal name in `:f`, without resolving synonyms.
     word: Kind,
     given: Payload,
     returned: Payload,
@@ -84,7 +84,7 @@ struct Op {
     status: Outcome,
     question: bool,
     past: bool,
-    /// The time of the invocation, counted in events.
+    /// The logical time of the invocation: the number of events so far.
     invoked: i64,
     completed: Option<i64>,
     times: (Time, Time),
@@ -106,7 +106,8 @@ struct Drain {
 struct Payload {
     key: u32,
     value: u32,
-    /// Whether it is still undecided if `value` is a pair `[key value]`.
+    /// Whether `value` may still turn out to be a pair `[key value]`. That is decided once the whole log has
+    /// been read.
     is_undecided: bool,
 }
 
@@ -118,7 +119,7 @@ pub struct Log {
     ops: Vec<Op>,
     /// The pending operation of each process, as an index into `ops`.
     open: Vec<Option<usize>>,
-    /// The pending operation without a process.
+    /// The pending operation that names no process, as an index into `ops`.
     anonymous: Option<usize>,
     words: Vec<(String, Kind, Kind)>,
     evidence: Evidence,
@@ -127,7 +128,7 @@ pub struct Log {
     clock: Option<Time>,
     /// The byte offset of the first event whose time is in seconds.
     in_seconds: Option<usize>,
-    /// Whether some time is an integer that is too large to count seconds.
+    /// Whether some time is an integer that is too large to be a number of seconds.
     has_large_time: bool,
 }
 
@@ -300,8 +301,8 @@ impl Log {
         Ok(())
     }
 
-    /// Reserves event positions for the dequeues of a drain. Returns `true` if no other event has occurred
-    /// since its invocation.
+    /// Advances the event counter by two for each element that the drain `index` returned, to make room for
+    /// its dequeues. Returns `true` if no other event has occurred since its invocation.
     fn reserve_for_drain(&mut self, value: u32, index: usize) -> bool {
         let is_exclusive = self.events <= self.ops[index].invoked + 1;
         let longest = |value: &Value| match value {

@@ -10,7 +10,7 @@ use super::Fault;
 use crate::consistency::history::{Kind, NULL, Table};
 
 /// Evidence on whether the values of a log have the form `[key value]`. Each field is the byte offset of the
-/// first such event.
+/// first event of the kind that it describes, or `None` if there was none.
 #[derive(Debug, Default)]
 pub(super) struct Evidence {
     /// An event whose value must be keyed, such as a read invoked with `[key nil]`.

@@ -76,7 +76,8 @@ pub struct Times {
     pub invoked: Vec<f64>,
     /// The response time of each operation, or NaN if it has no response.
     pub completed: Vec<f64>,
-    /// Both columns in exact nanoseconds, if they are too large for floating point. A missing response is -1.
+    /// The invocation and response times in exact nanoseconds, if they are too large for floating point. A
+    /// missing response is -1.
     pub nanoseconds: Option<(Vec<i64>, Vec<i64>)>,
 }
 

@@ -53,7 +53,8 @@ struct Reader<'a> {
     whole: bool,
 }
 
-/// A time for display, and an integer with the same order for comparison.
+/// A time in two forms: a float for display (`shown`), and an order-preserving integer for comparison
+/// (`rank`).
 #[derive(Clone, Copy)]
 struct Time {
     shown: f64,
@@ -63,7 +64,7 @@ struct Time {
 /// The kind, key, value and result of an operation. The value is the argument, or what a read returned.
 type Call = (Kind, u32, Option<u32>, Option<u32>);
 
-/// The kinds that are meaningless without a value to store.
+/// The kinds of operations that require a value argument.
 const STORING: [Kind; 5] = [Kind::WRITE, Kind::APPEND, Kind::ENQUEUE, Kind::PUSH, Kind::BROADCAST];
 
 /// A parsed operation without its times and status.

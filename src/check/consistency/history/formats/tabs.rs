@@ -38,7 +38,8 @@ fn resembles_event(line: &str) -> bool {
     words.next().is_some_and(is_process) && words.next().is_some_and(|word| word.starts_with(':'))
 }
 
-/// Returns `true` if the event whose columns from the type on are `columns` may continue on the next lines.
+/// Returns `true` if an event may continue on the next lines, because it can carry an error text. `columns`
+/// is its line from the type column onward.
 fn may_continue(columns: &str) -> bool {
     columns.starts_with(":fail") || columns.starts_with(":info") || columns.split('\t').count() > 3
 }
@@ -82,10 +83,12 @@ pub(super) fn read(
     Ok(())
 }
 
-/// Parses up to three forms from the offset `begin` on: the type, the function and the value. They end at the
-/// first of `ends`, or at the second if the value is not complete there.
+/// Parses up to three forms, starting at the byte offset `begin`: the type, the function and the value.
+/// Parsing stops at `ends[0]` (the end of the line), or at `ends[1]` (the end of the continuation lines) if
+/// the value is incomplete on its first line.
 fn forms(text: &str, begin: usize, ends: [usize; 2]) -> Result<Vec<Form<'_>>, ParseError> {
-    // An error takes time linear in its offset, to count lines. So the attempt that may fail starts at 0.
+    // Building an error counts the lines before it. The trial parse therefore uses a slice that starts at
+    // `begin`.
     let mut attempt = Reader::new(&text[begin..ends[0]]);
     let is_longer = !text[ends[0]..ends[1]].trim().is_empty() && (0..3).any(|_| attempt.next().is_err());
     let mut reader = Reader::from(&text[..ends[usize::from(is_longer)]], begin);

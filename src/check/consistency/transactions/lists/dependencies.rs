@@ -3,8 +3,8 @@ use super::super::graph::{Dependency, Links};
 use super::versions::Versions;
 use crate::consistency::history::History;
 
-/// Readers of the last version of a key are linked directly to its unread writers if either group has at most
-/// this many members.
+/// Readers of the last known version of a key are linked directly to the writers whose writes were never read
+/// if either group has at most this many members. Otherwise the links go through helper nodes.
 const MAX_DIRECT_LINKS: usize = 4;
 
 /// Returns all `wr`, `ww` and `rw` links, and the session links if `sessions` is set. Takes O(accesses).
@@ -54,7 +54,8 @@ pub(super) fn links(history: &History, versions: &Versions, sessions: bool) -> L
     links
 }
 
-/// Adds an `rw` path from each reader of the last version to each unread writer other than itself.
+/// Adds an `rw` path from each reader of a key's last known version to each other transaction whose write to
+/// that key was never read.
 ///
 /// If both groups are large, the paths go through two chains of helper nodes: `until[i]` reaches the writers
 /// up to `i`, and `since[i]` those from `i` on.

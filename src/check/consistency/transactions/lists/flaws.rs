@@ -153,7 +153,7 @@ pub(super) fn internal(cell: &Cell<'_>, access: u32, list: &[u32], own: Range<us
     )
 }
 
-/// Reports a read that contains a later append of its own transaction.
+/// Reports a read that contains an element which its own transaction appends only later.
 pub(super) fn own_future(cell: &Cell<'_>, access: u32, later: usize) -> Flaw {
     let mut evidence = Evidence::default();
     let reads = read(cell, &mut evidence, Some(access));

@@ -8,7 +8,7 @@ use crate::consistency::history::{Access, History, NULL};
 /// The accesses of each key.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Grouped {
-    /// The keys that have a relevant access, in order of their first one.
+    /// The keys that have a write, an append or a successful read, in order of their first such access.
     pub keys: Vec<u32>,
     /// The row of each access.
     pub rows: Vec<u32>,
@@ -59,7 +59,7 @@ impl Grouped {
         self.starts.pop();
     }
 
-    /// Returns the accesses of a key in ascending order.
+    /// Returns the accesses of the key `keys[cell]`, as indices in ascending order.
     pub(super) fn members(&self, cell: usize) -> &[u32] {
         &self.members[self.starts[cell] as usize..self.starts[cell + 1] as usize]
     }

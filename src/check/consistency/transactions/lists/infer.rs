@@ -138,7 +138,7 @@ pub(super) struct Append {
     pub row: u32,
 }
 
-/// The inference state of one list.
+/// The state for inferring the version order of one key that holds a list.
 pub(super) struct Cell<'a> {
     pub history: &'a History,
     pub rows: &'a [u32],
@@ -277,7 +277,8 @@ impl Cell<'_> {
         Ok(())
     }
 
-    /// Records the version that each transaction wrote, at its first append.
+    /// Records the version that each transaction wrote. It is stored at the transaction's first append to
+    /// this key.
     fn assign_write_versions(&self, chain: &[u32], access_versions: &mut Vec<(u32, u32)>) {
         let mut appended = self.longest.iter();
         for (version, row) in chain.iter().enumerate() {

@@ -22,7 +22,7 @@ const TRANSACTION_BYTES: u64 = 160;
 /// Maximum number of violations to collect before choosing the one with the fewest operations.
 const MAX_FLAWS: usize = 4;
 
-/// The commit order of a subgraph in its local numbers, or a violation.
+/// The commit order of a subgraph, as its local transaction numbers, or a violation.
 type CommitOrder = Result<Vec<u32>, Flaw>;
 
 /// Checks a history with known versions. If the dependency graph is acyclic, every level holds, and this

@@ -30,7 +30,7 @@ pub(super) enum Found {
 /// A chosen order of two writers.
 struct Choice {
     link: Link,
-    /// If this is the second alternative, the earlier choices that made the first one fail.
+    /// If the opposite order has already failed, the indices of the earlier choices that caused that failure.
     blamed: Option<BTreeSet<usize>>,
 }
 

@@ -6,10 +6,11 @@ use distlab_sim::Outcome;
 use super::super::Committed;
 use crate::consistency::history::History;
 
-/// The version of an access that is neither an external read nor the write that represents its transaction.
+/// Sentinel version of an access that has none. Only external reads (those that observe other transactions or
+/// the initial value) and one write per transaction and key have a version.
 pub(super) const NOWHERE: u32 = u32::MAX;
-/// The version of an unread write. It follows all known versions of its key, and its order among other unread
-/// writes is unknown.
+/// Sentinel version of a write that no read observed. It follows all known versions of its key, and its order
+/// among other unread writes is unknown.
 pub(super) const UNREAD: u32 = u32::MAX - 1;
 
 /// The inference results for a range of keys, as concatenated columns.
@@ -29,8 +30,8 @@ pub(super) struct Found {
 
 /// The versions of all keys.
 ///
-/// Version 0 of a key is its initial value, and version `i` is the value that the `i`-th transaction of its
-/// chain left. A *cell* is the index of a key in `keys`.
+/// Version 0 of a key is its initial value, and version `i` is the value that its `i`-th writer left. The
+/// *chain* of a key lists these writers in order. A *cell* is the index of a key in `keys`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Versions {
     /// The committed transactions.
@@ -107,13 +108,13 @@ impl Versions {
         &self.chain[range(&self.chain_starts, cell)]
     }
 
-    /// Returns the transactions with unread writes to a key, in ascending order. They follow all writers of
-    /// its chain.
+    /// Returns the transactions with unread writes to a key, in ascending order. They follow the writers of
+    /// all its known versions.
     pub(super) fn unread(&self, cell: usize) -> &[u32] {
         &self.unread[range(&self.unread_starts, cell)]
     }
 
-    /// Returns the external reads of a transaction in program order, as (access, cell, version).
+    /// Returns the external reads of a transaction in program order, as (access, key index, version).
     pub(super) fn reads<'a>(
         &'a self,
         history: &'a History,
@@ -122,8 +123,8 @@ impl Versions {
         self.versioned_accesses(history, transaction).filter(|(access, ..)| !is_write(history, *access))
     }
 
-    /// Returns the writes of a transaction, as (access, cell, version). The version of an unread write is
-    /// greater than all others.
+    /// Returns the writes of a transaction, as (access, key index, version). The version of an unread write
+    /// is greater than all others.
     pub(super) fn writes<'a>(
         &'a self,
         history: &'a History,

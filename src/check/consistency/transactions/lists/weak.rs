@@ -9,7 +9,8 @@ use super::super::{Exhausted, Meter};
 use super::versions::Versions;
 use crate::consistency::history::{History, NULL};
 
-/// A violation: the write of `unseen` to a key had to be visible to `by`, which read an older version.
+/// A violation: the transaction `by` read a version of a key although a newer one, written by `unseen`, had
+/// to be visible to it.
 #[derive(Clone, Debug)]
 pub(super) struct Missed {
     by: u32,
@@ -251,8 +252,9 @@ pub(super) fn causal(
     Ok(None)
 }
 
-/// Returns for each transaction the vector clock entries for the sessions of one block: the number of their
-/// transactions in its causal past.
+/// Returns for each transaction its vector clock entries for the `BLOCK` sessions starting at `block`. An
+/// entry is the number of that session's transactions in its causal past. `lanes` has the (session, index) of
+/// each transaction.
 fn clocks(
     graph: &Graph,
     order: &[u32],

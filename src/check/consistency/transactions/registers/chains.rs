@@ -1,4 +1,4 @@
-//! Partitions transactions into totally ordered chains, which are the components of the vector clocks.
+//! Partitions transactions into totally ordered chains. A vector clock has one entry for each chain.
 //!
 //! If the model requires session order, the chains are the sessions. Otherwise the order within a chain must
 //! follow from the reads-from relation.
@@ -12,7 +12,7 @@ const NONE: u32 = u32::MAX;
 pub(super) enum Chains<'a> {
     /// One chain per session.
     Sessions,
-    /// The sessions, but with a new chain starting at each marked row.
+    /// The sessions, but split: a new chain starts at each row whose flag is `true`.
     Loosened(&'a [bool]),
     /// Chains in which each transaction reads from its predecessor.
     Readers,

@@ -36,7 +36,7 @@ pub(super) fn check(
     chains: Chains<'_>,
     meter: &mut Meter<'_>,
 ) -> Result<CheckResult, Exhausted> {
-    /// Maximum number of assignments to try for the stronger, causal level.
+    /// Maximum number of assignments to try for the stronger, causal level before checking the requested one.
     const MAX_CAUSAL_TRIES: usize = 100;
     if Isolation::of(model) < Isolation::Causal {
         // Most histories are causally consistent, and that level leaves far fewer candidates, so try it
@@ -73,7 +73,7 @@ fn check_within(
     };
     Ok(match result {
         CheckResult::Fails(flaw, after) => {
-            // Pruning may have depended on any edge of the chains.
+            // Pruning may have relied on any session edge, so the relevant ones are then unknown.
             CheckResult::Fails(
                 Box::new(with_ambiguity_note(history, &ambiguous_rows, *flaw)),
                 after.filter(|_| !is_pruned),

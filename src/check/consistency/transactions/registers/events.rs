@@ -1,4 +1,5 @@
-//! Models transactions as events on chains, and defines the inference rules for their order at each level.
+//! Models transactions as events on totally ordered chains (see `chains.rs`), and defines the inference rules
+//! for their order at each level. Below, `so` is session order.
 //!
 //! | level | events of a transaction | `so`, `wr` | `ww` | `rw` |
 //! |---|---|---|---|---|
@@ -55,8 +56,8 @@ impl Shape {
         events / self.width()
     }
 
-    /// Returns the number of transactions of a chain that cannot be later writers than one whose commit
-    /// follows the first `events` events of that chain.
+    /// Given that the first `events` events of a chain precede a writer's commit, returns the number of the
+    /// chain's transactions that cannot follow that writer in version order.
     fn overwritten(self, events: u32) -> u32 {
         if self == Self::Snapshot { events.div_ceil(2) } else { self.committed(events) }
     }
@@ -246,8 +247,8 @@ impl<'a> Events<'a> {
         }
     }
 
-    /// Returns the last writer of a chunk whose index in its session is in `old..new` and whose number is
-    /// below `limit`, with its write.
+    /// Returns the last writer in `chunk` (the writers of one key in one session) whose index in its session
+    /// is in `old..new` and whose number is below `limit`, as (transaction, write).
     fn latest(&self, chunk: Chunk, old: u32, new: u32, limit: u32) -> Option<(u32, u32)> {
         let first = self.txns.first[chunk.session as usize];
         let new = (first + new).min(limit);

@@ -23,7 +23,7 @@ struct Explainer<'a> {
     history: &'a History,
     events: &'a Events<'a>,
     graph: Graph<'a>,
-    /// The transactions that the proof involves. `accesses` has its accesses.
+    /// The transactions that the proof involves. `accesses` has the accesses that it involves.
     txns: Vec<u32>,
     accesses: Vec<u32>,
     visited: Vec<bool>,

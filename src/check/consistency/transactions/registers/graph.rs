@@ -31,8 +31,8 @@ pub(super) struct Edge {
     pub to: u32,
     pub why: Reason,
     pub about: u32,
-    /// The premise from which this edge was inferred, as an ordered pair of nodes. For a given edge, it is
-    /// `(from, to)`.
+    /// The premise from which this edge was inferred: the first node precedes the second. It is `(from, to)`
+    /// for an edge that was not inferred.
     pub because: (u32, u32),
 }
 

@@ -44,7 +44,8 @@ mod weak;
 enum CheckResult {
     /// A valid commit order, as rows.
     Holds(Vec<u32>),
-    /// A violation, and if known, the rows whose incoming session edges it depends on.
+    /// A violation and, if known, the rows whose session edge (from the previous transaction of the process)
+    /// it depends on.
     Fails(Box<Flaw>, Option<Vec<u32>>),
 }
 
@@ -84,8 +85,8 @@ fn algorithm(model: Model) -> &'static str {
     }
 }
 
-/// Checks a history with the given chains, searching over the sources of its ambiguous reads if there are
-/// any.
+/// Checks a history whose transactions are partitioned into totally ordered `chains`, such as sessions. If
+/// some reads match several writes, searches over their sources.
 fn check_any_sources(
     history: &History,
     from: &ReadsFrom,
@@ -101,10 +102,10 @@ fn check_any_sources(
 
 /// Checks a model that does not require session order.
 ///
-/// The strong levels are fast when there are few chains, so the check starts with the sessions as chains.
-/// That can create a false violation, but cannot hide a real one. The session edges that a violation depends
-/// on are removed, and the check is repeated. After [`MAX_ROUNDS`] rounds, it falls back to chains of reads-from
-/// edges.
+/// Vector clocks have one entry per chain (a totally ordered group of transactions), so the strong levels are
+/// fast when there are few chains. The check therefore starts with the sessions as chains. That can create a
+/// false violation, but cannot hide a real one. The session edges that a violation depends on are removed,
+/// and the check is repeated. After [`MAX_ROUNDS`] rounds, it falls back to chains of reads-from edges.
 fn without_sessions(
     history: &History,
     from: &ReadsFrom,

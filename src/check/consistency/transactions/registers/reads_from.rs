@@ -5,12 +5,13 @@ use distlab_sim::Outcome;
 use crate::consistency::history::{Access, History, NULL};
 use crate::consistency::{Error, Flaw};
 
-/// The source of a read that returned the initial value.
+/// Sentinel in `ReadsFrom::source` for a read that returned the initial value.
 pub(super) const INITIAL: u32 = u32::MAX;
-/// The source of an access that other transactions are not involved in: a write that its own transaction
-/// overwrites, an internal read, or a read that is unknown or not yet matched.
+/// Sentinel in `ReadsFrom::source` for an access that involves no other transaction: a write that its own
+/// transaction overwrites, a read of the transaction's own write, or a read that is unknown or not yet
+/// matched.
 pub(super) const NOWHERE: u32 = u32::MAX - 1;
-/// Marks the last write of a transaction to a key.
+/// Sentinel in `ReadsFrom::source` for the last write of a transaction to a key.
 pub(super) const FINAL: u32 = u32::MAX - 2;
 
 /// The reads-from relation of a history.
@@ -223,7 +224,8 @@ impl ReadsFrom {
 /// An index from values to their writes, for one key at a time.
 struct Writers {
     key: u32,
-    /// For each value, the key (plus one) for which the entry is valid, and the write with the highest rank.
+    /// For each value, the key (plus one) for which the entry is valid, and its best write. Final writes rank
+    /// above intermediate ones, and those above aborted ones.
     first: Vec<(u32, u32)>,
     /// Further readable writes, as (value, write).
     others: Vec<(u32, u32)>,

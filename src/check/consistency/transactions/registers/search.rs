@@ -15,7 +15,8 @@ use super::graph::{Edge, Reason};
 use super::saturate::Saturation;
 
 const NONE: u32 = u32::MAX;
-/// The cause of a clock change that was propagated along a chain.
+/// Sentinel in `Change::cause` for a change that came from the previous event of the same chain, not from an
+/// edge.
 const FROM_CHAIN: u32 = u32::MAX;
 
 /// The result of the search.
@@ -39,7 +40,7 @@ struct Change {
     cause: u32,
 }
 
-/// A decision level, with the sizes to which the trails are truncated when it is undone.
+/// A decision level, with the lengths to which the search's logs are truncated when it is undone.
 struct Level {
     edge: u32,
     changes: u32,
@@ -57,8 +58,8 @@ pub(super) struct Search<'a> {
     last: Vec<u32>,
     changes: Vec<Change>,
     pub edges: Vec<Edge>,
-    /// Linked adjacency lists: the latest outgoing edge of each event, and in `next` the previous one for
-    /// each edge.
+    /// Adjacency lists as linked lists: `head` has the latest outgoing edge of each event, and `next` has for
+    /// each edge the previous one with the same source.
     head: Vec<u32>,
     next: Vec<u32>,
     levels: Vec<Level>,
@@ -171,8 +172,8 @@ impl<'a> Search<'a> {
         self.clock[other as usize * self.chains + chain] > self.events.index_in_chain(one)
     }
 
-    /// Schedules a ready event that needs no decision. If there is none, returns the next decision for the
-    /// ready event with the earliest hint.
+    /// Schedules an event whose predecessors are all scheduled and that needs no decision. If there is none,
+    /// returns the next decision for the ready event with the earliest approximate time.
     fn step(&mut self) -> Step {
         let mut likeliest: Option<(u32, u32, u32)> = None;
         let mut is_done = true;

@@ -31,7 +31,8 @@ pub(super) struct Txns {
     chunk_starts: Vec<u32>,
     /// The value ID of each key in the history.
     pub key: Vec<u32>,
-    /// Whether each transaction reads from its predecessor in its session.
+    /// Whether the chains are built from reads-from edges, so that each transaction reads from its
+    /// predecessor.
     pub are_readers: bool,
 }
 
@@ -60,7 +61,7 @@ pub(super) struct Write {
 /// The writers of one key within one session.
 #[derive(Clone, Copy)]
 pub(super) struct Chunk {
-    /// The session.
+    /// The session (chain) of these writers.
     pub session: u32,
     start: u32,
     end: u32,
@@ -231,7 +232,7 @@ impl Txns {
         &self.readers[range]
     }
 
-    /// Returns one chunk for each session that writes the key.
+    /// Returns the writers of a key, as one chunk for each session that writes it.
     pub(super) fn chunks(&self, key: u32) -> &[Chunk] {
         &self.chunks[self.chunk_starts[key as usize] as usize..self.chunk_starts[key as usize + 1] as usize]
     }

@@ -240,8 +240,8 @@ pub(super) fn causal(txns: &Txns) -> Saturated {
     let Ok(order) = &known.order else { return known };
     let clocks = Clocks::new(txns, order);
     let mut edges = known.edges;
-    // A cursor for each chunk: the reading session (plus one) that last used it, and the number of writers
-    // visible to it.
+    // A cursor for each chunk (the writers of one key in one session): the reading session (plus one) that
+    // last used it, and the number of writers visible to that session.
     let mut seen = vec![(0, 0); txns.chunks_len()];
     for reader in 0..txns.len() as u32 {
         let session = txns.session[reader as usize];

@@ -13,8 +13,9 @@ mod tests;
 
 /// Returns the rows of the committed transactions in timestamp order, if that order is a valid serial execution.
 ///
-/// `timestamps` has an entry for each row. The result is `None` if a read does not return the last write, or if a
-/// successful operation is no transaction or has no timestamp. That proves nothing, since another order may be valid.
+/// `timestamps` has an entry for each row. The result is `None` if a read does not return the last write, or
+/// if a successful operation is not a transaction or has no timestamp. That proves nothing, since another
+/// order may be valid.
 ///
 /// Takes O(n log n), while a search for an order can take exponential time if written values repeat.
 pub fn serial_order(
@@ -104,8 +105,8 @@ pub struct Commit {
 
 /// Returns the violations of external consistency (Corbett et al. 2012) as pairs of indices, in ascending order.
 ///
-/// In each pair the first commit ended before the second began, but has no smaller timestamp.
-/// Takes O((n + pairs) log n).
+/// In each pair the first commit ended before the second began, but its timestamp is not smaller. Takes
+/// O((n + pairs) log n).
 pub fn misordered(commits: &[Commit], budget: &Budget<'_>) -> Result<Vec<(usize, usize)>, Exhausted> {
     // At equal times a begin sorts before an end: such commits are concurrent.
     let events =

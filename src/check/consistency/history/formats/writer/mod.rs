@@ -1,7 +1,8 @@
 //! Writes a history as a Jepsen log in EDN, one map for each event. [`jepsen`](super::jepsen) reads such logs.
 //!
-//! A key is part of the value, `[key value]`, and processes are numbered in the order of their first events. Facts for
-//! which Jepsen has no field are notes in the map `:distlab`.
+//! A key is part of the value, `[key value]`, and processes are numbered in the order of their first events.
+//! Data for which Jepsen has no field goes into the extra map `:distlab`, whose entries are called notes
+//! here.
 use distlab_sim::Outcome;
 use rustc_hash::FxHashMap;
 
@@ -16,7 +17,7 @@ use crate::consistency::transactions::Meter;
 mod tests;
 mod value;
 
-/// A row of a history with its original names and values, which a [`History`] keeps only in a normal form.
+/// An operation with its original names and values. A [`History`] stores these only in normalized form.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Operation {
     /// The name of the process.
@@ -25,17 +26,17 @@ pub struct Operation {
     pub function: Text,
     /// The kind, if it is a built-in one.
     pub kind: Option<Kind>,
-    /// The key.
+    /// The key, or `None` if the operation has none.
     pub key: Option<Datum>,
-    /// The argument.
+    /// The argument, or `None` if the operation has none.
     pub argument: Option<Datum>,
-    /// The result.
+    /// The result, or `None` if it is absent or null.
     pub result: Option<Datum>,
     /// The accesses of a transaction. They are written instead of the key, the argument and the result.
     pub accesses: Option<Vec<Access>>,
-    /// Whether it is a query, which does not change a state machine.
+    /// Whether the operation is a read-only query to a state machine.
     pub is_query: bool,
-    /// Whether it reads a snapshot of the past.
+    /// Whether the operation reads a past snapshot, and so is exempt from real-time order.
     pub reads_past: bool,
 }
 
@@ -44,20 +45,20 @@ pub struct Operation {
 pub struct Access {
     /// The name of the function, such as `r`, `w` or `append`.
     pub function: String,
-    /// The key.
+    /// The key that is read or written.
     pub key: Datum,
     /// The value that was read or written.
     pub value: Datum,
 }
 
-/// The input of the writer.
+/// A history to be written as a log, with its times and original values.
 #[derive(Clone, Copy, Debug)]
 pub struct Log<'a> {
     /// The order of the events, and the outcomes.
     pub history: &'a History,
     /// The times of the events, in seconds or exactly in nanoseconds.
     pub times: &'a Times,
-    /// The content of each row.
+    /// The original names and values of the operations, one for each row of `history`.
     pub operations: &'a [Operation],
     /// The initial value of registers.
     pub initial: Option<&'a Datum>,
@@ -69,7 +70,7 @@ pub enum Error {
     /// The operations or the times do not have one entry for each row.
     #[error("the columns of the history are not equally long")]
     UnequalColumns,
-    /// The reader would refuse an event.
+    /// An event is nested more deeply than the EDN reader accepts.
     #[error("row {row}: {TooDeep}, including the brackets of the event")]
     TooDeep {
         /// The row of the operation.
@@ -80,7 +81,7 @@ pub enum Error {
     TimeOverflow {
         /// The row of the operation.
         row: usize,
-        /// The time.
+        /// The offending time, in seconds.
         seconds: f64,
     },
     /// The writer was stopped, or exceeded its budget.
@@ -92,7 +93,7 @@ pub enum Error {
 #[derive(Clone, Copy)]
 struct Event {
     row: usize,
-    /// `None` for an invocation.
+    /// The outcome of a completion, or `None` for an invocation.
     outcome: Option<Outcome>,
     /// The number of the process in the log.
     process: usize,
@@ -175,7 +176,7 @@ impl Log<'_> {
                 notes.push(("status", &ok));
                 outcome = Some(Outcome::Fail);
             }
-            // The presence of a note shows the reader that this pair is not `[key value]`.
+            // Any note tells the parser not to infer that this two-element list is `[key value]`.
             let is_pair = matches!(shown, Datum::List(items) if items.len() == 2);
             if is_pair && op.key.is_none() && op.process == process.as_bytes() {
                 notes.push(("client", &client));
@@ -207,7 +208,8 @@ impl Log<'_> {
 }
 
 impl Operation {
-    /// Returns the `:value` of an event. An argument or result that does not fit there is added to `notes`.
+    /// Returns the `:value` of an event. An argument or result for which Jepsen's conventions have no place
+    /// is added to `notes`.
     fn value<'a>(&'a self, outcome: Option<Outcome>, notes: &mut Notes<'a>) -> &'a Datum {
         let only_returns =
             matches!(self.kind, Some(Kind::READ | Kind::DEQUEUE | Kind::POP | Kind::PEEK | Kind::HOLDER));

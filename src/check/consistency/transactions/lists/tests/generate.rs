@@ -69,7 +69,7 @@ fn plan(rng: &mut Rng, count: u64, keys: u64, unknown: u64, has_roles: bool) -> 
 
 /// Generates a history of up to `max_count` transactions. Also returns the store's version order for each key.
 pub(super) fn history(rng: &mut Rng, max_count: u64) -> (History, Vec<(u32, Vec<u32>)>) {
-    // In some histories, each transaction either only reads or appends exactly once.
+    // In some histories, each transaction is either read-only or appends exactly once.
     let has_roles = rng.percent(50);
     let keys = if has_roles { 2 } else { 1 + rng.below(3) };
     let unknown = if rng.percent(30) { 25 } else { 0 };

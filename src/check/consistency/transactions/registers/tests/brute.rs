@@ -42,7 +42,8 @@ fn txn(history: &History, row: usize) -> Option<Txn> {
     Some(it)
 }
 
-/// Returns `true` if some choice satisfies the definition of the model.
+/// Returns `true` if some commit order, subset of the indeterminate transactions and reads-from relation
+/// satisfy the definition of the model.
 pub(super) fn holds(history: &History, model: Model) -> bool {
     let rows = |status| (0..history.len()).filter(move |row| history.status[*row] == status);
     let Some(certain) = rows(Outcome::Ok).map(|row| txn(history, row)).collect::<Option<Vec<_>>>() else {
