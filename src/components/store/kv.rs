@@ -48,7 +48,7 @@ impl Kv {
             Op::Cas { key, expected, value } => {
                 let current = self.get(key);
                 if current != *expected {
-                    return Answer::Cas { success: false, current: current };
+                    return Answer::Cas { success: false, current };
                 }
                 self.set(key, value.clone());
                 Answer::Cas { success: true, current: value.clone() }

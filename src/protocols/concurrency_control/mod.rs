@@ -7,7 +7,7 @@
 //! the lecture notes.
 //!
 //! A client reads from the data servers into a private workspace, buffers its writes there, and sends its
-//! read and write sets to the coordinator. [`Control`] selects how transactions are isolated:
+//! read and write sets to the coordinator. `Control` selects how transactions are isolated:
 //! - *centralized OCC*: the coordinator searches the dependency graph for a serial order (Example 6.1);
 //! - *distributed OCC with timestamps*: each server validates its part against a timestamp order that is
 //!   fixed in advance (Example 6.3);

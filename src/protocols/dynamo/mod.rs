@@ -47,7 +47,7 @@
 //!                                                                                          |
 //!                                                  owner <--all read from the new ring-----'
 //! ```
-//! [`members`] explains how these steps keep the quorums of any two nodes intersecting.
+//! `members` explains how these steps keep the quorums of any two nodes intersecting.
 //!
 //! # Deviations from the paper
 //! - Versions use dots instead of plain vector clocks, which lose updates of clients that write through the

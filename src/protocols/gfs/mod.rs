@@ -9,7 +9,7 @@
 //!  write   client --Push--> replica --> replica --> ..., each --Pushed--> client,
 //!          client --Commit--> primary --Apply--> the others --Applied--> primary --Done--> client  4R messages, R + 5 delays
 //! ```
-//! The three roles are [`Client`], [`Server`] and [`Master`]. Another protocol that needs data locality, such
+//! The three roles are `Client`, `Server` and `Master`. Another protocol that needs data locality, such
 //! as MapReduce, can embed a server or a client with `Cx::lift`.
 //!
 //! # Invariants

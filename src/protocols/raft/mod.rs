@@ -63,7 +63,7 @@
 //! - A candidate also steps down for a leader of the *same* term. The lecture notes mention only higher
 //!   terms.
 //! - The reply to InstallSnapshot reports the number of bytes received, so that the leader can resume after a
-//!   loss. `lastIncludedTerm`, `offset`, `data` and `done` are fields of [`Chunk`]. Besides the state
+//!   loss. `lastIncludedTerm`, `offset`, `data` and `done` are fields of `Chunk`. Besides the state
 //!   machine, a snapshot contains the cluster configuration and the client sessions.
 mod client;
 mod config;

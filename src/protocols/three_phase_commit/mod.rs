@@ -6,7 +6,7 @@
 //!
 //! # Invariants
 //! Those of two-phase commit, on the same records: agreement, stability, validity, applied once, and locks.
-//! They hold if crashes are the only faults and messages arrive within the timeouts (see [`Config`]). If the
+//! They hold if crashes are the only faults and messages arrive within the timeouts (see `Config`). If the
 //! network is partitioned or slow, *agreement can be violated*, because each side runs the termination
 //! protocol on its own (lecture notes, theorem 6.4).
 //!
