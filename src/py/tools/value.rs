@@ -14,6 +14,9 @@ pub fn object<'py>(py: Python<'py>, value: &Value) -> PyResult<Bound<'py, PyAny>
             let items = items.iter().map(|it| object(py, it)).collect::<PyResult<Vec<_>>>()?;
             Ok(PyList::new(py, items)?.into_any())
         }
+        (None, Value::Text(text)) => {
+            Ok(PyString::new(py, number::description(value).unwrap_or(text)).into_any())
+        }
         (None, other) => distlab_py_convert::value::object(py, other),
     }
 }
@@ -35,7 +38,7 @@ pub(crate) fn too_deep() -> PyErr {
 
 /// Converts a Python object to a history value. `None`, Booleans, numbers, strings and lists convert
 /// directly. A dict becomes a sorted list of pairs and a set becomes a sorted list, so that equal objects
-/// give equal values. Anything else becomes its `repr`.
+/// give equal values. Anything else is identified by its `repr`.
 pub fn value_of(object: &Bound<'_, PyAny>) -> PyResult<Value> {
     nested(object, 0)
 }
@@ -65,7 +68,7 @@ fn nested(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Value> {
     } else if object.hasattr("tolist")? {
         inner(&object.call_method0("tolist")?)? // a numpy scalar or array
     } else {
-        Value::from(&*object.repr()?.to_string_lossy())
+        number::object(&object.repr()?.to_string_lossy())
     })
 }
 

@@ -179,6 +179,7 @@ impl Builder {
         if names.kinds.names().len() > Kinds::MAX_LEN {
             return Err(Malformed::TooManyKinds { limit: Kinds::MAX_LEN, got: names.kinds.names().len() });
         }
+        accesses.read_written_lists_as_values(&mut names.values);
         accesses.read_null_as_empty_list();
         names.processes = processes.into_iter().collect();
         let Columns { process, kind, key, argument, result, status, invoked, completed } = columns;

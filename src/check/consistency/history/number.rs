@@ -47,6 +47,25 @@ pub fn digits(value: &Value) -> Option<&str> {
         .filter(|it| it.starts_with(|first: char| first.is_ascii_digit() || "-i".contains(first)))
 }
 
+/// The prefix that marks text as the description of an object that is no string, such as a byte string.
+const OBJECT_MARK: &str = "\0=";
+
+/// Converts an object of which only a description is known. Objects with equal descriptions are equal.
+pub fn object(description: &str) -> Value {
+    Value::from(&*format!("{OBJECT_MARK}{description}"))
+}
+
+/// Returns the description of a marked object, or `None` for any other value.
+pub fn description(value: &Value) -> Option<&str> {
+    let Value::Text(text) = value else { return None };
+    text.strip_prefix(OBJECT_MARK)
+}
+
+/// Returns `true` for a marked number or object.
+pub(crate) fn is_marked(value: &Value) -> bool {
+    digits(value).or(description(value)).is_some()
+}
+
 /// Returns the value as an integer, if it is one that fits into 128 bits.
 pub fn as_integer(value: &Value) -> Option<i128> {
     match value {
@@ -57,6 +76,9 @@ pub fn as_integer(value: &Value) -> Option<i128> {
 
 /// Formats a value for messages. A top-level string has no quotes, unless it would look like another type.
 pub fn format(value: &Value) -> String {
+    if let Some(text) = description(value) {
+        return format(&text.into());
+    }
     match value {
         Value::Text(text) if !resembles_other_type(text) => digits(value).unwrap_or(text).to_owned(),
         other => format_nested(other),
@@ -71,6 +93,9 @@ fn resembles_other_type(text: &str) -> bool {
 
 /// Formats a value inside a list, where strings have quotes.
 fn format_nested(value: &Value) -> String {
+    if let Some(text) = description(value) {
+        return format_nested(&text.into());
+    }
     match (digits(value), value) {
         (Some(digits), _) => digits.to_owned(),
         (None, Value::List(items)) => {

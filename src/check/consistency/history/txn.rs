@@ -1,7 +1,7 @@
 //! The accesses (micro-operations) of transactions, stored as columns.
 use std::ops::Range;
 
-use super::NULL;
+use super::{NULL, Table};
 
 /// One access of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -71,6 +71,30 @@ impl Accesses {
     /// Returns the accesses of an operation, as (key, access).
     pub fn of(&self, row: usize) -> impl ExactSizeIterator<Item = (u32, Access)> + Clone + '_ {
         self.range(row).map(|i| (self.key[i], self.access[i]))
+    }
+
+    /// Replaces reads of lists by reads of values, for every key that has writes and no appends. Such a key
+    /// is a register whose values are lists.
+    pub(super) fn read_written_lists_as_values(&mut self, values: &mut Table) {
+        let is_write = |access: &Access| matches!(access, Access::Write(_));
+        if !self.access.iter().any(is_write)
+            || !self.access.iter().any(|it| matches!(it, Access::ReadList(_)))
+        {
+            return;
+        }
+        let largest = self.key.iter().copied().max().map_or(0, |it| it as usize + 1);
+        let (mut written, mut appended) = (vec![false; largest], vec![false; largest]);
+        for (key, access) in self.key.iter().zip(&self.access) {
+            written[*key as usize] |= is_write(access);
+            appended[*key as usize] |= matches!(access, Access::Append(_));
+        }
+        for at in 0..self.access.len() {
+            let (key, Access::ReadList(list)) = (self.key[at] as usize, self.access[at]) else { continue };
+            if written[key] && !appended[key] {
+                let whole = self.list(list).iter().map(|it| values.value(*it).clone()).collect();
+                self.access[at] = Access::Read(values.intern(whole));
+            }
+        }
     }
 
     /// Replaces reads of null by reads of the empty list, for every key that holds a list.

@@ -360,9 +360,9 @@ fn agree(one: &Value, other: &Value) -> bool {
 /// one item.
 fn append(held: &Value, more: &Value) -> Option<Value> {
     match (held, more) {
-        (Value::Null, Value::Text(_)) if number::digits(more).is_none() => Some(more.clone()),
+        (Value::Null, Value::Text(_)) if !number::is_marked(more) => Some(more.clone()),
         (Value::Null, item) => Some([item.clone()].into_iter().collect()),
-        (Value::Text(_), _) if [held, more].into_iter().any(|it| number::digits(it).is_some()) => None,
+        (Value::Text(_), _) if [held, more].into_iter().any(number::is_marked) => None,
         (Value::Text(held), Value::Text(more)) => Some(Value::Text([&**held, &**more].concat().into())),
         (Value::List(items), item) => Some(items.iter().chain([item]).cloned().collect()),
         _ => None,
