@@ -778,6 +778,9 @@ def encode(value: Any) -> bytes:
 def decode(encoding: bytes) -> Any:
     """Decode the result of ``encode``."""
 
+def stored_value(value: Any) -> Any:
+    """Validate a value for a key-value store, and return the copy that a read of it would return."""
+
 def save_data(kind: str, value: Any) -> bytes:
     """Encode data for a file: compressed, with a header and a checksum. ``kind`` names what it is."""
 

@@ -59,8 +59,20 @@ impl Op {
         }
     }
 
-    /// Returns the operation as a history records it at invocation, with null for a value that is yet to be
-    /// read.
+    /// Returns the accesses of a transaction as a history records them at invocation.
+    ///
+    /// `Add` and `Take` are a read and a write of unknown values. Without that write, a checker could not
+    /// explain the result of a transaction that committed but got no response.
+    pub fn planned_accesses(ops: &[Self]) -> Value {
+        let write = |op: &Self| {
+            matches!(op, Self::Add { .. } | Self::Take { .. })
+                .then(|| history_access("w", op.key(), Value::Null))
+        };
+        ops.iter().flat_map(|op| [op.planned()].into_iter().chain(write(op))).collect()
+    }
+
+    /// Returns the first access of the operation as a history records it at invocation, with null for a value
+    /// that is yet to be read.
     pub fn planned(&self) -> Value {
         match self {
             Self::Get { key } | Self::Add { key, .. } | Self::Take { key, .. } => {
@@ -355,11 +367,7 @@ fn value_after(op: &Op, current: &Value) -> Result<Value, Reason> {
             ..0 => Err(Reason::Rollback),
             left => Ok(Value::Int(left)),
         },
-        Op::Append { value, .. } => match current {
-            Value::Null => Ok([value.clone()].into_iter().collect()),
-            Value::List(items) => Ok(items.iter().chain([value]).cloned().collect()),
-            _ => Err(Reason::WrongType),
-        },
+        Op::Append { value, .. } => current.with_item(value).ok_or(Reason::WrongType),
     }
 }
 

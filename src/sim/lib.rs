@@ -6,6 +6,7 @@ mod clock;
 mod disk;
 mod distribution;
 mod error;
+pub mod extended;
 mod fault;
 mod fingerprint;
 mod ghost;
@@ -69,7 +70,7 @@ pub use rng::{Probability, Purpose, Rng};
 pub use sorted::{SharedMap, SortedMap, SortedSet};
 pub use trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
 pub use trials::{Plan, Trial, cancellable_trials, trials};
-pub use value::Value;
+pub use value::{Value, basic};
 pub use world::{
     ArmedTimer, Config, Invariants, Limits, NodeSnapshot, Pending, PendingKind, Restored, Service, World,
     WorldSnapshot,

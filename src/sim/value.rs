@@ -6,8 +6,10 @@ use distlab_data::{Deserialize, Serialize};
 use serde::de::{self, Deserializer, SeqAccess, Visitor};
 use serde::ser::Serializer;
 
-/// A user value. It covers JSON except for maps and floating-point numbers, which protocol state must not
-/// contain.
+use super::extended::{Extended, NAME};
+
+/// A user value. Its variants cover JSON except for maps and floating-point numbers. These and other data
+/// are stored as marked strings and lists: see [`extended`](crate::extended).
 ///
 /// Human-readable formats (JSON, Python) serialize it without a tag: `1`, and not `{"int": 1}`.
 ///
@@ -64,20 +66,25 @@ impl FromIterator<Value> for Value {
 
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Null => f.write_str("null"),
-            Self::Bool(it) => write!(f, "{it}"),
-            Self::Int(it) => write!(f, "{it}"),
-            Self::Text(it) => write!(f, "{it:?}"),
-            Self::List(items) => {
-                f.write_str("[")?;
-                for (i, item) in items.iter().enumerate() {
-                    write!(f, "{}{item}", if i > 0 { ", " } else { "" })?;
-                }
-                f.write_str("]")
-            }
+        match (self.extended(), self) {
+            (Some(Extended::Float(it)), _) => write!(f, "{it:?}"),
+            (Some(Extended::Encoded(bytes)), _) => write!(f, "<encoded {}>", bytes.escape_ascii()),
+            (Some(Extended::Container(kind, items)), _) => write_items(f, kind.name(), items),
+            (None, Self::Null) => f.write_str("null"),
+            (None, Self::Bool(it)) => write!(f, "{it}"),
+            (None, Self::Int(it)) => write!(f, "{it}"),
+            (None, Self::Text(it)) => write!(f, "{it:?}"),
+            (None, Self::List(items)) => write_items(f, "", items),
         }
     }
+}
+
+fn write_items(f: &mut fmt::Formatter<'_>, prefix: &str, items: &[Value]) -> fmt::Result {
+    write!(f, "{prefix}[")?;
+    for (i, item) in items.iter().enumerate() {
+        write!(f, "{}{item}", if i > 0 { ", " } else { "" })?;
+    }
+    f.write_str("]")
 }
 
 /// The tagged representation, for binary formats.
@@ -97,6 +104,8 @@ impl Serialize for Value {
                 Self::Null => serializer.serialize_none(),
                 Self::Bool(it) => serializer.serialize_bool(*it),
                 Self::Int(it) => serializer.serialize_i64(*it),
+                Self::Text(it) if self.extended().is_some() => serializer.serialize_newtype_struct(NAME, it),
+                Self::List(it) if self.extended().is_some() => serializer.serialize_newtype_struct(NAME, it),
                 Self::Text(it) => serializer.serialize_str(it),
                 Self::List(items) => serializer.collect_seq(items.iter()),
             };
@@ -115,7 +124,7 @@ impl Serialize for Value {
 impl<'de> Deserialize<'de> for Value {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         if deserializer.is_human_readable() {
-            return deserializer.deserialize_any(UntaggedVisitor);
+            return deserializer.deserialize_newtype_struct(NAME, UntaggedVisitor { is_basic: false });
         }
         Ok(match Tagged::deserialize(deserializer)? {
             Tagged::Null => Self::Null,
@@ -127,7 +136,53 @@ impl<'de> Deserialize<'de> for Value {
     }
 }
 
-struct UntaggedVisitor;
+/// A serde adapter for `#[serde(with = "...")]` that accepts only the types of the variants of [`Value`], and
+/// reads a tuple as a list. It is for commands, which a history splits into their parts.
+pub mod basic {
+    use super::{Arc, Deserialize, Deserializer, Serialize, Serializer, UntaggedVisitor, Value};
+
+    /// A value that was deserialized without extended types.
+    #[derive(Debug)]
+    pub struct Read<T>(pub T);
+
+    /// A reference that is serialized like its target.
+    #[derive(Debug)]
+    pub struct Write<'a, T>(pub &'a T);
+
+    impl<'de> Deserialize<'de> for Read<Value> {
+        fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+            if deserializer.is_human_readable() {
+                return deserializer.deserialize_any(UntaggedVisitor { is_basic: true }).map(Self);
+            }
+            Value::deserialize(deserializer).map(Self)
+        }
+    }
+
+    impl<'de> Deserialize<'de> for Read<Arc<[Value]>> {
+        fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+            Ok(Self(Vec::<Read<Value>>::deserialize(deserializer)?.into_iter().map(|it| it.0).collect()))
+        }
+    }
+
+    impl<T: Serialize> Serialize for Write<'_, T> {
+        fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            self.0.serialize(serializer)
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+struct UntaggedVisitor {
+    /// Whether extended values are refused.
+    is_basic: bool,
+}
+
+impl<'de> de::DeserializeSeed<'de> for UntaggedVisitor {
+    type Value = Value;
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
+        if self.is_basic { deserializer.deserialize_any(self) } else { Value::deserialize(deserializer) }
+    }
+}
 
 impl<'de> Visitor<'de> for UntaggedVisitor {
     type Value = Value;
@@ -143,6 +198,16 @@ impl<'de> Visitor<'de> for UntaggedVisitor {
     fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
         deserializer.deserialize_any(self)
     }
+    fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
+        deserializer.deserialize_any(self)
+    }
+    /// Reads an extended value, which the bindings pass in its serialized form.
+    fn visit_bytes<E: de::Error>(self, it: &[u8]) -> Result<Value, E> {
+        if self.is_basic {
+            return Err(E::invalid_type(de::Unexpected::Bytes(it), &self));
+        }
+        distlab_data::read(it).map_err(E::custom)
+    }
     fn visit_bool<E: de::Error>(self, it: bool) -> Result<Value, E> {
         Ok(Value::Bool(it))
     }
@@ -157,7 +222,7 @@ impl<'de> Visitor<'de> for UntaggedVisitor {
     }
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
         let mut list = Vec::with_capacity(items.size_hint().unwrap_or(0).min(4096));
-        while let Some(item) = items.next_element()? {
+        while let Some(item) = items.next_element_seed(self)? {
             list.push(item);
         }
         Ok(Value::List(list.into()))

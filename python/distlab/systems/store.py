@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Unpack
 
 from .. import units
-from .._core import decode, machine_class, state_machine
+from .._core import decode, machine_class, state_machine, stored_value
 from ..cluster import Cluster, Op
 from ..cluster.journal import journaled
 from ..cluster.workload import Commands, Load, for_machine
@@ -45,10 +45,12 @@ class StoreClient:
 
     def _start_kind(self, kind: str, **fields: Any) -> Op:
         """Start an operation whose fields have the same names as the calling method's parameters."""
+        if "value" in fields:
+            fields["value"] = stored_value(fields["value"])  # a copy, since a replay repeats the call
         return self._start({kind: fields}, "", f".{kind}")
 
     def put(self, key: str, value: Any) -> Op:
-        """Write a value: None, a bool, an int, a str, or a list of these."""
+        """Write a value, which is any data, such as a number, a dict, bytes or a dataclass."""
         return self._start_kind("put", key=key, value=value)
 
     def get(self, key: str) -> Op:
@@ -61,7 +63,7 @@ class StoreClient:
             return self._start_kind("cas", key=key, expected=expect, value=value)
 
     def append(self, key: str, value: Any) -> Op:
-        """Append a value to a list or a string."""
+        """Append a value to a list or a tuple, or a string to a string."""
         return self._start_kind("append", key=key, value=value)
 
     def delete(self, key: str) -> Op:

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from .. import units
 from .._aliases import aliases, with_defaults
-from .._core import nanoseconds
+from .._core import nanoseconds, stored_value
 from .._saved import savable
 from ..cluster import Cluster, Op
 from ..cluster.journal import journaled
@@ -63,7 +63,7 @@ PROVOKED: Mapping[str, MutantScenario] = {
 MAX_CONFLICTS = 5_000_000
 """The maximum number of conflicting pairs of accesses (same key, at least one write) for :func:`validate`."""
 
-_OPERATIONS = {"get": (), "put": ("value",), "add": ("by",), "take": ("by",), "append": ("value",)}
+_OPERATIONS = {"get": (), "put": ("value",), "delete": (), "add": ("by",), "take": ("by",), "append": ("value",)}
 
 
 class Transaction(Op):
@@ -125,8 +125,9 @@ class TransactionClient:
         Parameters
         ----------
         ops : iterable of tuple
-            ``("get", key)``, ``("put", key, value)``, ``("add", key, amount)``, ``("take", key, amount)`` (subtracts,
-            and aborts the transaction if the result is below 0), ``("append", key, element)``.
+            ``("get", key)``, ``("put", key, value)``, ``("delete", key)``, ``("add", key, amount)``,
+            ``("take", key, amount)`` (subtracts, and aborts the transaction if the result is below 0),
+            ``("append", key, element)``. Values and elements are any data; ``add`` and ``take`` work on integers.
 
         Returns
         -------
@@ -356,9 +357,9 @@ class Transactions(Cluster):
         return found
 
     def values(self) -> dict[str, Any]:
-        """Return the current value of every key, read from the disks of the servers."""
+        """Return the current value of every key that has one, read from the disks of the servers."""
         found = {key: item["value"] for server in self._servers for key, item in self._disk(server)["items"].items()}
-        return dict(sorted(found.items()))
+        return {key: found[key] for key in sorted(found) if found[key] is not None}
 
     def aborts(self) -> dict[str, int]:
         """Count the aborted attempts, by ``reason``."""
@@ -450,7 +451,8 @@ def _deadlock(deadlock: str, victim: str, timeout: Any) -> Any:
 
 def _operation(op: Any) -> dict[str, Any]:
     allowed = (
-        '("get", key), ("put", key, value), ("add", key, amount), ("take", key, amount) or ("append", key, element)'
+        '("get", key), ("put", key, value), ("delete", key), ("add", key, amount), ("take", key, amount) '
+        'or ("append", key, element)'
     )
     if isinstance(op, str) or not isinstance(op, Sequence) or not op or not isinstance(op[0], str):
         raise ParameterTypeError("ops", op, allowed)
@@ -460,6 +462,11 @@ def _operation(op: Any) -> dict[str, Any]:
     names = ("key", *_OPERATIONS[kind])
     if len(rest) != len(names) or not isinstance(rest[0], str):
         raise ParameterError("ops", op, allowed)
+    if kind == "delete":  # a key that holds None is the same as a missing one
+        return {"put": {"key": rest[0], "value": None}}
+    if names[-1] == "value":
+        with units.called("ops", "value"):
+            rest[1] = stored_value(rest[1])  # a copy, since a replay repeats the call
     if names[-1] == "by":
         units.whole(rest[1], "ops", "an integer as the amount", least=-(2**63), most=2**63 - 1)
     return {kind: dict(zip(names, rest, strict=True))}

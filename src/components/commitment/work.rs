@@ -101,7 +101,7 @@ pub fn stage(values: &Values, ops: &[Op]) -> Option<Staged> {
         let new = match op {
             Op::Get { .. } => None,
             Op::Put { value, .. } => Some(value.clone()),
-            Op::Append { value, .. } => Some(appended(&current, value)?),
+            Op::Append { value, .. } => Some(current.with_item(value)?),
             Op::Add { by, least, .. } => Some(sum(&current, *by, *least)?),
             Op::Refuse => return None,
         };
@@ -114,14 +114,6 @@ pub fn stage(values: &Values, ops: &[Op]) -> Option<Staged> {
     }
     staged.answers = answers.into();
     Some(staged)
-}
-
-fn appended(current: &Value, item: &Value) -> Option<Value> {
-    match current {
-        Value::Null => Some([item.clone()].into_iter().collect()),
-        Value::List(items) => Some(items.iter().chain([item]).cloned().collect()),
-        _ => None,
-    }
 }
 
 fn sum(current: &Value, by: i64, least: Option<i64>) -> Option<Value> {

@@ -47,7 +47,7 @@ impl Kv {
             Op::Swap { key, value } => Answer::Value(self.set(key, value.clone())),
             Op::Cas { key, expected, value } => {
                 let current = self.get(key);
-                if current != *expected {
+                if current != *expected && current.canonical() != expected.canonical() {
                     return Answer::Cas { success: false, current };
                 }
                 self.set(key, value.clone());
@@ -79,12 +79,12 @@ impl Kv {
 
 /// Returns `current` with `more` appended, or `None` if their types do not allow it.
 fn append(current: Value, more: &Value) -> Option<Value> {
-    match (current, more) {
-        (Value::Null, Value::Text(_)) => Some(more.clone()),
-        (Value::Null, item) => Some([item.clone()].into_iter().collect()),
-        (Value::Text(current), Value::Text(more)) => Some(Value::Text([&*current, &**more].concat().into())),
-        (Value::List(items), item) => Some(items.iter().chain([item]).cloned().collect()),
-        _ => None,
+    match (current.as_text(), more.as_text()) {
+        (None, Some(_)) if current == Value::Null => Some(more.clone()),
+        (Some(start), Some(end)) => {
+            Some(Value::from(&*[start, end].concat())).filter(|it| it.as_text().is_some())
+        }
+        _ => current.with_item(more),
     }
 }
 

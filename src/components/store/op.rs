@@ -30,7 +30,7 @@ pub enum Op {
     Cas {
         /// The key.
         key: Arc<str>,
-        /// The value that the key must have.
+        /// The value that the key must have. They are compared in their [canonical](Value::canonical) form.
         expected: Value,
         /// The new value.
         value: Value,
@@ -112,11 +112,13 @@ pub enum Op {
     /// commands, and lists for which that would be ambiguous, as a single argument (see [`Op::recalled`]).
     Apply {
         /// The command.
+        #[serde(with = "distlab_sim::basic")]
         command: Value,
     },
     /// A read-only query for a user-defined state machine.
     Query {
         /// The query.
+        #[serde(with = "distlab_sim::basic")]
         command: Value,
     },
     /// A transaction record of a Spanner tablet's log.

@@ -35,6 +35,7 @@
 mod clock;
 mod dots;
 mod list;
+mod merge;
 mod old_names;
 mod seen;
 mod siblings;
@@ -50,6 +51,7 @@ pub use clock::{Clock, Entry};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Reading, Value};
 pub use dots::{Actor, Dot};
+pub use merge::union;
 pub use seen::{DotSet, Run};
 pub use siblings::{Change, Siblings, distinct};
 use smallvec::SmallVec;

@@ -15,7 +15,7 @@ use distlab_py_convert::errors::class::{MachineError, ParameterTypeError, Serial
 use distlab_py_convert::fault;
 use distlab_py_convert::plain::{self, Class, Plain, order};
 use distlab_py_convert::value::object;
-use distlab_sim::{Bytes, Value};
+use distlab_sim::{Bytes, Value, basic};
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -84,7 +84,7 @@ impl PyMachine {
         let question = object(py, question)?;
         let answer =
             watchdog::call(self.object.bind(py), intern!(py, "query"), (&question,).into_pyobject(py)?)?;
-        let answer = from_python(&answer, None, "query()")?;
+        let basic::Read::<Value>(answer) = from_python(&answer, None, "query()")?;
         let after = self.encode_uncached(py)?;
         if before == after {
             return Ok(answer);
@@ -106,7 +106,7 @@ impl Behavior for PyMachine {
                 watchdog::call(object, intern!(py, "apply"), (command,).into_pyobject(py)?)?
             };
             order::attributes(object)?.map_or(Ok(()), |own| order::sort_sets(&own, false))?;
-            from_python(&answer, None, "apply()")
+            from_python(&answer, None, "apply()").map(|basic::Read::<Value>(it)| it)
         })
     }
 

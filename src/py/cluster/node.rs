@@ -122,8 +122,8 @@ impl PyNode {
     fn facts(&self, py: Python<'_>) -> PyResult<Status> {
         let facts =
             py.import(intern!(py, INSPECT))?.call_method1(intern!(py, "facts_of"), (&self.object,))?;
-        let facts: Vec<(String, Value)> = from_python(&facts, None, "status()")?;
-        facts.into_iter().map(|(name, value)| Ok((interned(name)?, value))).collect()
+        let facts: Vec<(String, distlab_sim::basic::Read<Value>)> = from_python(&facts, None, "status()")?;
+        facts.into_iter().map(|(name, value)| Ok((interned(name)?, value.0))).collect()
     }
 
     /// Returns a deep copy of the object's attributes.

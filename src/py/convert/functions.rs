@@ -39,6 +39,12 @@ fn decode<'py>(py: Python<'py>, encoding: &[u8]) -> PyResult<Bound<'py, PyAny>> 
     Plain::from_bytes(encoding)?.decode(py)
 }
 
+/// Validates a value for a key-value store, and returns the copy that a read of it would return.
+#[pyfunction]
+fn stored_value<'py>(value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+    crate::value::object(value.py(), &crate::bridge::from_python(value, None, "value")?)
+}
+
 /// Serializes a value in the format of saved files. `kind` is a single word that names the kind of object.
 #[pyfunction]
 fn save_data<'py>(kind: &str, value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyBytes>> {
@@ -98,6 +104,7 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(signed_nanoseconds, m)?)?;
     m.add_function(wrap_pyfunction!(encode, m)?)?;
     m.add_function(wrap_pyfunction!(decode, m)?)?;
+    m.add_function(wrap_pyfunction!(stored_value, m)?)?;
     m.add_function(wrap_pyfunction!(save_data, m)?)?;
     m.add_function(wrap_pyfunction!(load_data, m)?)?;
     m.add_function(wrap_pyfunction!(later_version, m)?)?;

@@ -51,7 +51,7 @@ pub struct Workload {
     #[serde(default)]
     pub first_value: i64,
     /// The custom commands, used in round-robin order if the mix contains commands.
-    #[serde(default)]
+    #[serde(default, with = "crate::basic")]
     pub commands: Arc<[Value]>,
 }
 

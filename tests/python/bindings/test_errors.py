@@ -127,5 +127,5 @@ def test_a_long_value_is_shortened() -> None:
 
 @pytest.mark.parametrize("value", [{}, [{}], [1, {}]])
 def test_an_empty_dict_is_refused_by_its_name(value: object) -> None:
-    with pytest.raises(distlab.ParameterTypeError, match=r"^value\S*: expected None, a bool.* got"):
-        distlab.Raft(3).client("ann").put("x", value)
+    with pytest.raises(distlab.ParameterTypeError, match=r"^command\S*: expected None, a bool.* got"):
+        distlab.Raft(3).client("ann").apply(value)

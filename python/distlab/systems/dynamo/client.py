@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Literal
 
 from ... import units
+from ..._core import stored_value
 from ...cluster import Op
 from ...errors import ParameterError, ParameterTypeError
 from .versions import VersionContext
@@ -91,7 +92,7 @@ class DynamoClient:
         key : str
             The key.
         value : object
-            A bool, an int, a str, or a list of these and None.
+            Any data other than None, such as a number, a dict, bytes or a dataclass.
         context : VersionContext or DynamoOp, optional
             The versions that the write replaces: an earlier operation, or its ``context``. By default, the versions of
             the key that this client has read or written. With None, the write replaces nothing and adds a sibling.
@@ -106,7 +107,7 @@ class DynamoClient:
         """
         if value is None:
             raise ParameterError("value", value, "a value other than None; use delete() to remove a key")
-        return self._write(key, value, context, options)
+        return self._write(key, stored_value(value), context, options)  # a copy, since a replay repeats the call
 
     def delete(
         self, key: str, *, context: VersionContext | DynamoOp | Literal["last"] | None = "last", **options: Any
@@ -122,9 +123,10 @@ class DynamoClient:
         key : str
             The key.
         merge : {"union", "latest"} or callable
-            ``"union"``: one list with the items of all versions, each once. ``"latest"``: the value that was written
-            last; the others are lost. Or a function that is given the list of values and returns a value. For the last
-            two the cluster runs until the versions are read.
+            ``"union"``: one list with the items of all versions, each once. Sets give a set. Dicts give a dict with all
+            their keys; where they differ, it has the largest number, or the union of other values. ``"latest"``: the
+            value that was written last; the others are lost. Or a function that is given the list of values and returns
+            a value. For the last two the cluster runs until the versions are read.
         **options
             As for :meth:`put`.
 

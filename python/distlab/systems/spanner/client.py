@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from copy import deepcopy
-from numbers import Integral
 from typing import TYPE_CHECKING, Any
 
-import numpy as np
-
 from ... import units
-from ..._core import nanoseconds
+from ..._core import nanoseconds, stored_value
 from ...cluster import Op
 from ...errors import ManualModeError, ParameterError, TransactionAborted, TransactionPending
 from ...units import Duration
@@ -105,7 +102,7 @@ class SpannerRead(Op):
     Attributes
     ----------
     result : list or None
-        The values, in the order of the keys. A key that was never written has None.
+        The values, in the order of the keys. A key that was never written, or is deleted, has None.
     stamp : float or None
         The timestamp of the read, in seconds: the values are those of that time.
     reason : str or None
@@ -206,15 +203,16 @@ class SpannerSteps:
         return value
 
     def put(self, key: str, value: Any) -> None:
-        """Write a key when the transaction commits.
-
-        The value is None, a bool, a 64-bit integer, a string, or a list of these.
-        """
+        """Write a key when the transaction commits. The value is any data, such as a float, a dict or a dataclass."""
         self._cluster._check_key(key, "key")
         self._check_open()
-        stored = _stored_value(value)
+        stored = stored_value(value)
         self._ops.append(_operation(("put", key, stored)))
         self._written[key] = stored
+
+    def delete(self, key: str) -> None:
+        """Delete a key when the transaction commits. It then reads as None; snapshot reads still find old versions."""
+        self.put(key, None)
 
     def commit(self) -> SpannerTransaction:
         """Commit. Runs the cluster until the outcome is known, for a minute at most.
@@ -267,20 +265,6 @@ def name_of(txn: Any) -> str:
     return f"{client}.{count}" if incarnation == 1 else f"{client}.{incarnation}.{count}"
 
 
-def _stored_value(value: Any) -> Any:
-    """Validate a value, and convert it to the plain form in which a group stores it."""
-    allowed = "None, True or False, an integer of 64 bits, text, or a list of these"
-    if isinstance(value, np.generic | np.ndarray):
-        value = value.tolist()
-    if isinstance(value, list | tuple):
-        return [_stored_value(it) for it in value]
-    if value is None or isinstance(value, bool):
-        return value
-    if isinstance(value, Integral):
-        return units.whole(value, "value", allowed, least=-(2**63), most=2**63 - 1)
-    return units.text(value, "value", allowed)
-
-
 class SpannerClient:
     """A client node, which runs transactions and retries those that abort. :meth:`Spanner.client` creates it."""
 
@@ -294,8 +278,9 @@ class SpannerClient:
         Parameters
         ----------
         ops : iterable of tuple
-            ``("get", key)``, ``("put", key, value)``, ``("add", key, amount)``, ``("take", key, amount)`` (subtracts,
-            and aborts the transaction if the result is below 0), ``("append", key, element)``.
+            ``("get", key)``, ``("put", key, value)``, ``("delete", key)``, ``("add", key, amount)``,
+            ``("take", key, amount)`` (subtracts, and aborts the transaction if the result is below 0),
+            ``("append", key, element)``. Values and elements are any data; ``add`` and ``take`` work on integers.
 
         Returns
         -------

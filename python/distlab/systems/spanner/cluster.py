@@ -54,7 +54,7 @@ MAX_REPLICAS = 100_000
 
 @savable
 class KeyVersion(NamedTuple):
-    """A version of a key: the ``value`` that was committed at the timestamp ``stamp``, in seconds."""
+    """A version of a key: the ``value`` (None for a delete) committed at the timestamp ``stamp``, in seconds."""
 
     stamp: float
     value: Any

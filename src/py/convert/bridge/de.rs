@@ -8,9 +8,10 @@ use pyo3::types::{PyBool, PyByteArray, PyBytes, PyDict, PyFloat, PyList, PyMappi
 
 use super::error::{self, PathStep};
 use super::names::{self, Names};
-use super::{CONTENT, NODE_ID, PLAIN};
+use super::{CONTENT, NODE_ID, PLAIN, VALUE};
 use crate::content;
-use crate::plain::Plain;
+use crate::plain::{ALLOWED, MAX_DEPTH, Plain};
+use crate::value::{self, Invalid};
 
 type Object<'py> = Bound<'py, PyAny>;
 
@@ -207,6 +208,21 @@ impl<'a, 'py> Values<'a, 'py> {
         Ok(Item::Variant(Cow::Owned(name), true))
     }
 
+    /// Converts the current object to a user value, and returns its serialized form.
+    fn user_value(&mut self) -> Result<Item<'static>, Error> {
+        match value::from_object(&self.at, 0) {
+            Ok(value) => Ok(Item::Bytes(Cow::Owned(distlab_data::write(&value)?))),
+            Err(Invalid::Type(part)) => {
+                self.at = part;
+                Err(Error::wrong_type(ALLOWED))
+            }
+            Err(Invalid::TooDeep) => {
+                Err(Error::wrong_value(format!("a value that is nested at most {MAX_DEPTH} levels deep")))
+            }
+            Err(Invalid::Raised(error)) => Err(self.raised(error)),
+        }
+    }
+
     fn anything(&mut self) -> Result<Item<'static>, Error> {
         let it = self.at.clone();
         Ok(if it.is_none() {
@@ -307,6 +323,14 @@ impl Source<'static> for Values<'_, '_> {
             }
             let id = names.find(&self.at).map_err(|error| self.raised(error))?;
             self.ready = Some(Item::Whole(id.0.into()));
+        }
+        if name == VALUE {
+            self.advance()?;
+            if value::is_basic(&self.at) {
+                self.first = Some(self.at.clone());
+            } else {
+                self.ready = Some(self.user_value()?);
+            }
         }
         if name == CONTENT {
             self.advance()?;

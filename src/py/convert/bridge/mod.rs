@@ -15,6 +15,7 @@ mod ser;
 use distlab_components::content::NAME as CONTENT;
 pub use distlab_data::Selection;
 use distlab_data::side_table;
+use distlab_sim::extended::NAME as VALUE;
 pub use error::Error;
 pub use names::Names;
 use pyo3::prelude::*;

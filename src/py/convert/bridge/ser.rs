@@ -2,7 +2,7 @@
 use std::cell::Cell;
 
 use distlab_data::{NameTable, Scratch, Selection, Token, Tokens, side_table};
-use distlab_sim::NodeId;
+use distlab_sim::{NodeId, Value};
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyFloat, PyList, PyString, PyTuple};
 use serde::Serialize;
@@ -10,14 +10,14 @@ use serde::Serialize;
 use super::error::{self, Error};
 use super::names::Names;
 use super::parts::{self, not_a_list, unknown_field};
-use super::{CONTENT, NODE_ID, PLAIN};
+use super::{CONTENT, NODE_ID, PLAIN, VALUE};
 use crate::content;
 use crate::plain::Plain;
 
 type Object<'py> = Bound<'py, PyAny>;
 
 /// The types that get a special Python form. Their index is the number in `Token::Marked`.
-const MARKS: &[&str] = &[NODE_ID, PLAIN, CONTENT];
+const MARKS: &[&str] = &[NODE_ID, PLAIN, CONTENT, VALUE];
 
 /// The per-thread state that is reused between conversions.
 #[derive(Default)]
@@ -100,6 +100,7 @@ impl<'py> Builder<'_, 'py> {
                 };
                 content::fetch(py, number)?.ok_or_else(|| Error::new("no such content"))?
             }
+            Token::Marked(3) => parts::pick(parts, &crate::value::object(py, &self.user_value()?)?)?,
             Token::Marked(_) => {
                 let Token::Bytes(bytes) = self.tokens.token()? else {
                     return Err(Error::new("expected an encoded Python value"));
@@ -110,6 +111,20 @@ impl<'py> Builder<'_, 'py> {
             Token::Absent | Token::Again(_) => {
                 return Err(Error::new("unexpected placeholder or back-reference"));
             }
+        })
+    }
+
+    /// Reads the tokens of a [`Value`].
+    fn user_value(&mut self) -> Result<Value, Error> {
+        Ok(match self.tokens.token()? {
+            Token::Null => Value::Null,
+            Token::Bool(it) => it.into(),
+            Token::Whole(it) => Value::Int(it as i64),
+            Token::Negative(it) => it.into(),
+            Token::Text(it) => it.into(),
+            Token::List(length) => (0..length).map(|_| self.user_value()).collect::<Result<_, _>>()?,
+            Token::Marked(3) => self.user_value()?,
+            _ => return Err(Error::new("expected a user value")),
         })
     }
 

@@ -20,6 +20,7 @@ use pyo3::prelude::*;
 pub use read::{DecodeError, new_object};
 use serde::de::{self, Deserializer, EnumAccess, VariantAccess, Visitor};
 use serde::{Deserialize, Serialize, Serializer};
+pub(crate) use write::ALLOWED;
 pub use write::encode_object;
 
 /// The serde type name by which the `bridge` module recognizes a [`Plain`].
@@ -27,10 +28,15 @@ pub const PLAIN: &str = "distlab::Plain";
 
 /// The maximum nesting depth. It is far above that of any real message, and low enough to prevent a stack
 /// overflow.
-const MAX_DEPTH: u32 = 100;
+pub(crate) const MAX_DEPTH: u32 = 100;
 
 /// The maximum length of one encoded value, in bytes.
 const MAX_BYTES: usize = 64 << 20;
+
+/// Returns `true` if `class` is a dataclass, a named tuple or an enumeration.
+pub(crate) fn is_data_class(class: &Bound<'_, pyo3::types::PyType>) -> PyResult<bool> {
+    Ok(classes::of(class)?.is_some())
+}
 
 /// An encoded Python value. `None` is the empty encoding.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

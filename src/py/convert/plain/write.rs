@@ -13,7 +13,7 @@ use super::{MAX_BYTES, MAX_DEPTH, Plain, order};
 use crate::content;
 use crate::errors::class::SerializationError;
 
-const ALLOWED: &str = "None, bool, int, float, str, bytes, distlab.Content, list, tuple, dict, set or frozenset, or a \
+pub(crate) const ALLOWED: &str = "None, bool, int, float, str, bytes, distlab.Content, list, tuple, dict, set or frozenset, or a \
      dataclass, named tuple or Enum member, of such values";
 
 /// The reason why a value cannot be encoded, and the path to the offending part.

@@ -255,7 +255,7 @@ def test_errors_name_the_invalid_parameter(system):
         ({"db0": "get x"}, dl.ParameterTypeError, r"work\['db0'\]"),
         ({"db0": [("steal", "x")]}, dl.ParameterError, r"work\['db0'\]\[0\]"),
         ({"db0": [("get", "x"), ("put", "x")]}, dl.ParameterError, r"work\['db0'\]\[1\]"),
-        ({"db0": [("put", "x", 1.5)]}, dl.DistlabError, "integer"),
+        ({"db0": [("put", "x", 1j)]}, dl.ParameterTypeError, "dataclass"),
         ({"db0": [], "db1": [("add", "x", 1.5)]}, dl.ParameterTypeError, r"^work\['db1'\]\[0\]\.add\.by: "),
     ]:
         with pytest.raises(error, match=text):

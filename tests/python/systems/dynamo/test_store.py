@@ -151,7 +151,7 @@ def use_a_context_of_another_key() -> None:
         (lambda: dl.Dynamo(4, gossip=None).leave("n0"), dl.ParameterError, "gossip: "),
         (lambda: dl.Dynamo(3).view("x"), dl.UnknownNode, "x"),
         (lambda: dl.Dynamo(3).client("a").put("x", None), dl.ParameterError, "value: "),
-        (lambda: dl.Dynamo(3).client("a").put("x", 1.5), dl.DistlabError, "1.5"),
+        (lambda: dl.Dynamo(3).client("a").put("x", 1j), dl.ParameterTypeError, "1j"),
         (lambda: dl.Dynamo(3).client("a").get("x", w=1), dl.DistlabError, "w: "),
         (lambda: dl.Dynamo(3).client("a").update("x", "mix"), dl.ParameterError, "merge: "),
         (use_a_context_of_another_key, dl.ParameterError, "context: "),

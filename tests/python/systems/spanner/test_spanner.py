@@ -330,8 +330,8 @@ def test_a_failed_transaction_keeps_no_locks() -> None:
     ann, bob = bank.client("ann"), bank.client("bob")
     txn = ann.begin()
     txn.get("A")
-    for value in (1.5, 2**63, {"a": 1}, [1, None, b"x"]):
-        with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match="value: expected None, True or False"):
+    for value in (1j, {"a": object()}, [1, None, range(2)]):
+        with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match="^value.*: expected None, bool"):
             txn.put("A", value)
     txn.rollback()
     assert bank.run_for("10ms").locks("g0") == []
@@ -506,7 +506,7 @@ def test_invalid_calls_are_rejected() -> None:
     for ask, problem in [
         (lambda: ann.transaction([]), "ops: expected at least one operation"),
         (lambda: ann.transaction([("put", "A", 1)]), "ops: expected a key that belongs to a group: from 'B' on"),
-        (lambda: ann.transaction([("put", "B", 1.5)]), "ops"),
+        (lambda: ann.transaction([("put", "B", 1j)]), "ops"),
         (lambda: ann.transaction([("push", "B", 1)]), "ops"),
         (lambda: ann.read("A"), "keys: expected a key that belongs to a group"),
         (lambda: ann.read([]), "keys"),
