@@ -14,6 +14,8 @@ from .. import units
 from .._aliases import aliases, with_defaults
 from .._core import nanoseconds, stored_value
 from .._saved import savable
+from ..checkers._history_columns import INFO, OK
+from ..checkers.history import History
 from ..cluster import Cluster, Op
 from ..cluster.journal import journaled
 from ..cluster.network import Disk, Network
@@ -339,6 +341,29 @@ class Transactions(Cluster):
 
     def _consistency_model(self) -> str | None:
         return None if self._config["control"] == "nothing" else self.tolerance.consistent
+
+    @property
+    def history(self) -> History:
+        """The history of all transactions."""
+        raw = self._records()
+        return self._with_replay(History._of(raw, np.arange(len(raw["kind"])) >= self._asked_before, self._spec))
+
+    def _records(self) -> Mapping[str, Any]:
+        """Return the raw history, without the unknown writes that no committed transaction can have read yet.
+
+        They make no difference to a checker, and files of released versions open with the history that they had.
+        """
+        raw = self._world.history()
+        last_commit = raw["replied_index"][raw["outcome"] == OK].max(initial=-1)
+        for row in np.flatnonzero((raw["outcome"] == INFO) & (raw["called_index"] > last_commit)).tolist():
+            if raw["kinds"][raw["kind"][row]] == "txn":
+                accesses, kept = iter(raw["argument"][row]), []
+                for op in self._world.op(row)["call"][self._protocol]["run"]["ops"]:
+                    kept.append(next(accesses))
+                    if "add" in op or "take" in op:
+                        next(accesses)
+                raw["argument"][row] = kept
+        return raw
 
     def value(self, key: str) -> Any:
         """Return the value of a key on the disk of its server; None if there is none."""

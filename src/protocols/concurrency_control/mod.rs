@@ -126,7 +126,7 @@ impl Protocol for Node {
             Some(Reply::Committed { accesses, .. } | Reply::Aborted { accesses, .. }) => accesses.clone(),
             _ => Value::Null,
         };
-        let argument = ops.iter().map(Op::planned).collect();
+        let argument = Op::planned_accesses(ops);
         Operation { kind: "txn".into(), argument, result, ..Operation::default() }
     }
     fn outcome(reply: &Reply) -> Outcome {

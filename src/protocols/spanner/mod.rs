@@ -186,7 +186,7 @@ impl Protocol for Node {
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         let (kind, argument) = match call {
-            Call::Run { ops } | Call::Commit { ops, .. } => ("txn", ops.iter().map(Op::planned).collect()),
+            Call::Run { ops } | Call::Commit { ops, .. } => ("txn", Op::planned_accesses(ops)),
             Call::Read { keys } => ("txn", history_reads(keys, &[])),
             Call::Snapshot { keys, .. } => ("snapshot", history_reads(keys, &[])),
             Call::Begin => ("begin", Value::Null),

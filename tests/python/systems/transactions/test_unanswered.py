@@ -16,14 +16,26 @@ def on_participants(ops):
 SYSTEMS = {
     "TwoPhaseCommit": (dl.TwoPhaseCommit, on_participants),
     "ThreePhaseCommit": (dl.ThreePhaseCommit, on_participants),
+    "Transactions": (dl.Transactions, list),
+    "Spanner": (dl.Spanner, list),
 }
 
 
 @pytest.mark.parametrize(("system", "work"), SYSTEMS.values(), ids=SYSTEMS)
 def test_a_read_of_an_unanswered_add_is_consistent(system, work):
+    check_unanswered(system, work, ("add", "x", 5))
+
+
+@pytest.mark.parametrize("system", [dl.Transactions, dl.Spanner])
+def test_a_read_of_an_unanswered_take_is_consistent(system):
+    check_unanswered(system, list, ("take", "x", -5))
+
+
+def check_unanswered(system, work, operation):
+    """Crash a client whose operation has turned 10 into 15, just before it gets the response, and read the result."""
     cluster = system(seed=1).run_for("2s")
     assert cluster.run_until(cluster.client("ann").transaction(work([("put", "x", 10)])))
-    add = cluster.run_for("1s").client("bob").transaction(work([("add", "x", 5)]))
+    add = cluster.run_for("1s").client("bob").transaction(work([operation]))
     while True:  # stop just before the response arrives
         ahead = cluster.fork()
         ahead.step()
