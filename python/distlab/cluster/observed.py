@@ -256,6 +256,11 @@ class Observed(Journal):
         """The history: all operations so far."""
         return self._with_replay(History._of(self._world.history(self._asked_before), spec=self._spec))
 
+    def _records(self) -> Mapping[str, Any]:
+        """Return the raw history. A system overrides this if an operation's entry depends on other operations."""
+        raw: Mapping[str, Any] = self._world.history()
+        return raw
+
     def _with_replay(self, history: History, code: str = "cluster.history") -> History:
         """Attach the run's record to a history, so that a failed check can print code that reproduces it.
 

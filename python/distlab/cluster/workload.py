@@ -342,7 +342,7 @@ class Load:
     @property
     def history(self) -> History:
         """The history of its operations."""
-        raw = self._cluster._world.history()
+        raw = self._cluster._records()
         history = History._of(raw, raw["load"] == self.number, self._cluster._spec)
         return self._cluster._with_replay(history, f"dl.Load(cluster, {self.number}).history")
 

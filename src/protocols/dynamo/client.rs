@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use distlab_components::answered::Session;
-use distlab_components::versions::{Context, Dot, Siblings, distinct};
+use distlab_components::versions::{Context, Dot, DotSet, Rule, Siblings, Version, union};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, Ghost, NodeId, OpId, Span, Status, Value};
 use smallvec::{SmallVec, smallvec};
@@ -289,6 +289,7 @@ impl Client {
             Answer::Put { dot, stamp, made: Ghost(made) } => {
                 let new = ask.version(dot, stamp, made);
                 let context = (!manner.brief).then(|| Arc::new(new.context()));
+                let versions = self.for_history(std::slice::from_ref(&new));
                 with_key_state(&mut self.known, &ask.place, |known| {
                     if std::mem::take(&mut known.is_unread) {
                         known.fastest = from;
@@ -296,7 +297,7 @@ impl Client {
                     known.siblings.add(new);
                 });
                 let (value, replaced) = (ask.what.value().cloned(), ask.what.replaced());
-                Reply::Put { dot, request: ask.request(), value, replaced, context, node: from }
+                Reply::Put { dot, request: ask.request(), value, replaced, context, node: from, versions }
             }
             // A node that timed out earlier may still have executed the write.
             Answer::Unavailable { reached, spread } => {
@@ -331,7 +332,18 @@ impl Client {
         let exists = !siblings.is_deleted() && !siblings.is_empty();
         let values = if exists { context.values.to_vec() } else { Vec::new() };
         let context = (!manner.brief).then(|| Arc::new(context));
-        self.finish(cx, lane, op, Reply::Got { values, context, node: from });
+        let versions = self.for_history(siblings.versions());
+        self.finish(cx, lane, op, Reply::Got { values, context, node: from, versions });
+    }
+
+    /// Returns the versions that a reply reports. With dots, contexts already say what a write replaces.
+    /// Causal histories are left out, because they grow with every lost update.
+    fn for_history(&self, versions: &[Arc<Version>]) -> Ghost<Vec<Version>> {
+        if self.config.versions == Rule::Dotted {
+            return Ghost::default();
+        }
+        let brief = |it: &Arc<Version>| Version { seen: DotSet::default(), ..Version::clone(it) };
+        Ghost(versions.iter().map(brief).collect())
     }
 
     fn finish(&mut self, cx: &mut Cx<'_, Node>, lane: u32, op: OpId, reply: Reply) {
@@ -351,13 +363,4 @@ fn context(siblings: &Siblings) -> Context {
 
 fn unavailable(ask: &ClientRequest, reached: u32, spread: bool) -> Reply {
     Reply::Unavailable { reached, spread: spread && ask.what.writes(), replaced: ask.what.replaced() }
-}
-
-/// Returns the distinct items of all values as one list. Values that are lists are flattened.
-fn union(values: &[Value]) -> Value {
-    let items = values.iter().flat_map(|value| match value {
-        Value::List(items) => &items[..],
-        _ => std::slice::from_ref(value),
-    });
-    distinct(items).collect()
 }

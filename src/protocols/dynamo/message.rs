@@ -415,7 +415,7 @@ pub enum Call {
     Update {
         /// The key to update.
         key: Arc<str>,
-        /// The value to write. `None` writes the union of all siblings as a list, if there are any.
+        /// The value to write. `None` writes the union of all siblings, if there are any.
         #[serde(default)]
         value: Option<Value>,
         /// The options for this operation.
@@ -465,6 +465,9 @@ pub enum Reply {
         context: Option<Arc<Context>>,
         /// The coordinator of the read.
         node: NodeId,
+        /// The versions that were read, without `seen`, if they have vector clocks or timestamps.
+        #[serde(default)]
+        versions: Ghost<Vec<Version>>,
     },
     /// The acknowledgement of a write.
     Put {
@@ -481,6 +484,10 @@ pub enum Reply {
         context: Option<Arc<Context>>,
         /// The coordinator of the write.
         node: NodeId,
+        /// The new version, without `seen`, if it has a vector clock or a timestamp. It then also replaces
+        /// versions that are not in `replaced`.
+        #[serde(default)]
+        versions: Ghost<Vec<Version>>,
     },
     /// The quorum was not reached.
     Unavailable {

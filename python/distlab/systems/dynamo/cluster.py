@@ -26,6 +26,7 @@ from ..store import ClientCluster
 from .client import DynamoClient
 from .convergence import read_until_settled
 from .mutants import MUTANTS, PROVOKED
+from .replacement import with_replaced
 from .versions import Version, has_write, name_of, short_version, version_of
 
 __all__ = ["Dynamo"]
@@ -550,11 +551,18 @@ class Dynamo(ClientCluster):
     def history(self) -> History:
         """The history of all reads, writes and deletes.
 
-        The result of a read is the list of values that it returned. The result of a write is the list of values that it
-        replaced.
+        The result of a read is the list of values that it returned. The result of a write lists the values that it
+        replaced directly: those in its context, and the latest ones that its timestamp or vector clock supersedes. A
+        write that is lost to an earlier one, as when a clock is ahead, does not count as replaced.
         """
-        raw = self._world.history()
+        raw = self._records()
         return self._with_replay(History._of(raw, self._client_operations(raw), self._spec))
+
+    def _records(self) -> Mapping[str, Any]:
+        """Return the raw history, in which each write lists all values that it replaced directly."""
+        raw, config = self._world.history(), self._client_config
+        reply_of = None if config["versions"] == "dotted" else self._reply_of
+        return with_replaced(raw, reply_of, config["grace"])
 
     def _client_operations(self, raw: Mapping[str, Any]) -> Any:
         """Return a mask of the client operations in a raw history."""
@@ -593,7 +601,7 @@ class Dynamo(ClientCluster):
             records = [*disk["copies"].items(), *((key, it["record"]) for key, it in disk["hints"].items())]
             for key, record in records:
                 held.setdefault(key, []).extend(record["siblings"])
-        raw = self._world.history()
+        raw = self._records()
         chosen = self._client_operations(raw)
         puts: dict[int, Any] = {}
         deletes: dict[str, list[Any]] = {}
