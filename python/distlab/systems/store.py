@@ -54,7 +54,7 @@ class StoreClient:
         return self._start_kind("put", key=key, value=value)
 
     def get(self, key: str) -> Op:
-        """Read a value; None if the key was never written."""
+        """Read a value. The result is None if the key was never written, or was deleted."""
         return self._start_kind("get", key=key)
 
     def cas(self, key: str, expect: Any, value: Any) -> Op:
@@ -75,7 +75,7 @@ class StoreClient:
         return self._start_kind("swap", key=key, value=value)
 
     def scan(self, key: str, count: int) -> Op:
-        """Read up to ``count`` keys in order, from ``key`` on."""
+        """Read up to ``count`` keys and their values in ascending order, starting at ``key``."""
         return self._start_kind("scan", key=key, count=count)
 
     def add(self, amount: int = 1) -> Op:
@@ -95,7 +95,7 @@ class StoreClient:
         return self._start_kind("acquire", key=key, owner=self.name if owner is None else owner)
 
     def release(self, key: str, owner: Any = None) -> Op:
-        """Release a lock; the status is "fail" if another owner holds it."""
+        """Release a lock; the status is "fail" if the lock is free or another owner holds it."""
         return self._start_kind("release", key=key, owner=self.name if owner is None else owner)
 
     def holder(self, key: str) -> Op:
@@ -111,7 +111,7 @@ class StoreClient:
         return self._start_kind("dequeue", key=key)
 
     def peek(self, key: str) -> Op:
-        """Read the first value of a queue without removing it."""
+        """Read the first value of a queue without removing it; None if the queue is empty."""
         return self._start_kind("peek", key=key)
 
     def apply(self, command: Any) -> Op:

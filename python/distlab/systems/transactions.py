@@ -60,7 +60,7 @@ PROVOKED: Mapping[str, MutantScenario] = {
     "vote_before_sync": MutantScenario({"control": "2pl", **_SYNCS}),
     "commit_on_first_vote": MutantScenario({"control": "2pl"}),
 }
-"""The scenarios that expose the mutants which the default configuration does not."""
+"""Scenarios for the mutants that the default configuration does not expose."""
 
 MAX_CONFLICTS = 5_000_000
 """The maximum number of conflicting pairs of accesses (same key, at least one write) for :func:`validate`."""

@@ -100,7 +100,7 @@ pub enum Record {
         /// The file's id.
         file: u64,
     },
-    /// Preloads files that consist of full chunks.
+    /// Preloads files that consist of full chunks, to set up a simulation without writing them.
     Install {
         /// The path of each file, and its number of chunks.
         files: Vec<(Arc<str>, u64)>,
@@ -316,7 +316,7 @@ impl Names {
         Ok(found)
     }
 
-    /// Checks whether `verb` would succeed in the current namespace.
+    /// Checks whether `verb` would succeed in the current namespace, and otherwise returns the reason.
     pub fn check(&self, verb: &Verb) -> Result<(), Reason> {
         let can_create = |path: &str| match () {
             () if self.exists(path) => Err(Reason::Exists),

@@ -19,8 +19,8 @@ pub(super) struct Key {
 /// Number of bytes of the string that `head` holds.
 const PREFIX_LEN: usize = 7;
 
-/// Packs the first 7 bytes of `text` and its length (capped at 8) into an integer. This identifies a string
-/// of up to 7 bytes.
+/// Packs the first 7 bytes of `text` and its length (capped at 8) into an integer. For strings of up to 7
+/// bytes, equal integers mean equal strings.
 #[inline]
 fn head(text: &str) -> u64 {
     let (bytes, length) = (text.as_bytes(), text.len());

@@ -101,7 +101,7 @@ pub enum Op {
         /// The queue.
         key: Arc<str>,
     },
-    /// Reads the first value of a queue.
+    /// Returns the first value of a queue without removing it, or null if the queue is empty.
     Peek {
         /// The queue.
         key: Arc<str>,
@@ -351,8 +351,8 @@ impl Answer {
         }
     }
 
-    /// Returns whether the operation took effect. A compare-and-set that found another value counts as
-    /// failed.
+    /// Returns the outcome for a history: `Ok`, `Fail` for a refusal or a compare-and-set that found another
+    /// value, or `Info` (unknown) if the session has expired.
     pub fn outcome(&self) -> Outcome {
         match self {
             Self::Refused(Refusal::SessionExpired) => Outcome::Info,

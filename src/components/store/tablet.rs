@@ -1,7 +1,7 @@
 //! The replicated state of a Spanner group: a multi-version key-value store with its prepared and finished
 //! transactions.
 //!
-//! Notes, section 2.13, definition 13.2; Corbett et al. (2012), sections 2.1 and 4.1.3.
+//! Lecture notes, section 2.13, definition 13.2; Corbett et al. (2012), sections 2.1 and 4.1.3.
 //!
 //! ```text
 //!   nothing --Prepare--> prepared --Commit--> committed: its writes are versions of their keys
@@ -174,7 +174,7 @@ pub struct Tablet {
     /// Outgoing moves that the destination has not acknowledged, by timestamp.
     #[serde(default)]
     leaving: SortedMap<Stamp, Arc<Move>>,
-    /// Whether it is known that no two prepared transactions write the same key.
+    /// Optimization hint: `true` only if no two prepared transactions write the same key.
     #[serde(skip)]
     disjoint: Ghost<bool>,
 }
@@ -367,7 +367,8 @@ impl Tablet {
         }
     }
 
-    /// Returns the version of `key` that was current at time `at`.
+    /// Returns the version of `key` that was current at time `at`, or a null value with timestamp 0 if there
+    /// is none.
     pub fn get(&self, key: &str, at: Stamp) -> Version {
         let Some(known) = self.versions.get(key) else { return Version::default() };
         let newer = known.partition_point(|it| it.stamp <= at);
@@ -415,7 +416,7 @@ impl Tablet {
     }
 }
 
-/// Returns the initial horizon, under which all versions are readable.
+/// Returns the sentinel for "no garbage collection horizon": all versions are readable.
 const fn no_horizon() -> Stamp {
     Stamp::MIN
 }

@@ -5,18 +5,19 @@ use std::hash::{Hash, Hasher};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::NodeId;
 
-/// An issuer of dots. A node that forgets which dots it has issued continues as a new actor, so that it never
-/// reuses one.
+/// An issuer of dots: a node, qualified by its disk and epoch. A node that forgets which dots it has issued
+/// continues as a new actor, so that it never reuses one.
 ///
 /// Clients sort before servers, so that the few request IDs in a set of dots are found at its start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Actor {
     /// The node that issues the dots.
     pub node: NodeId,
-    /// For a server, the incarnation in which its disk was last blank. For a client, its incarnation.
+    /// For a server, the incarnation in which it last started with an empty disk. For a client, its
+    /// incarnation.
     pub disk: u32,
-    /// The epoch on that disk, from 1. It is incremented when the server forgets issued dots. 0 marks a
-    /// client.
+    /// The epoch on that disk, from 1. It is incremented when the server forgets issued dots. The sentinel 0
+    /// marks a client.
     pub turn: u32,
 }
 

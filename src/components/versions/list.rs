@@ -1,4 +1,5 @@
-//! The siblings of a key, sorted by request, so that a write finds the versions of its client by binary search.
+//! The siblings of a key, sorted by request ID, so that a write finds the versions of its client by binary
+//! search.
 //!
 //! Clients that write without reading (blind writers) have one version each, and each replaces only its own.
 use std::ops::Range;
@@ -15,7 +16,7 @@ pub(super) struct List {
     /// Whether every version has a [blind writer](Version::blind_writer), which had seen no other client's
     /// request.
     all_blind: bool,
-    /// The greatest dot, if one actor issued all of them.
+    /// The greatest dot if one actor issued the dots of all versions, and otherwise `None`.
     latest: Option<Dot>,
     versions: SmallVec<[Arc<Version>; 16]>,
 }
@@ -58,13 +59,14 @@ impl List {
         &self.versions
     }
 
-    /// Returns the greatest dot, if one actor issued all of them.
+    /// Returns the greatest dot if one actor issued the dots of all versions, and otherwise `None`.
     #[inline]
     pub fn latest(&self) -> Option<Dot> {
         self.latest
     }
 
-    /// Returns a range that includes every version that a client requested, or whose writer had seen one of its requests.
+    /// Returns an index range that includes every version that `client` wrote, or whose writer had seen a
+    /// write of `client`.
     pub fn involving(&self, client: NodeId) -> Range<usize> {
         if !self.all_blind {
             return 0..self.versions.len();

@@ -96,8 +96,8 @@ impl Version {
         }
     }
 
-    /// Returns `true` if this version supersedes a different write, and that write can be dropped without
-    /// forgetting its dot.
+    /// Returns `true` if this version supersedes the different write `other`, and `other` can be dropped
+    /// without forgetting that its dot was issued.
     fn can_swap_with(&self, other: &Self) -> bool {
         self.dot != other.dot && !self.is_duplicate_of(other) && self.replaces(other) && self.may_drop(other)
     }
@@ -108,7 +108,7 @@ impl Version {
     pub fn has_seen(&self, other: &Self) -> bool {
         match other.request {
             Some(request) => self.seen.has(request),
-            // An actor issues a count above all of its counts that the writer has seen.
+            // A version cannot have seen a later dot of its own actor, so skip the lookup then.
             None => {
                 let is_later = self.dot.actor != other.dot.actor || self.dot.count > other.dot.count;
                 is_later && self.seen.has(other.dot)
@@ -160,8 +160,8 @@ impl Version {
         self.seen.with(self.request, self.dot)
     }
 
-    /// Returns the client that wrote this version, if it had seen no other client's requests. Such a version
-    /// cannot supersede another client's version.
+    /// Returns the client that wrote this version, if it had seen no other client's writes (a *blind
+    /// writer*). Such a version cannot supersede another client's version.
     #[inline]
     fn blind_writer(&self) -> Option<NodeId> {
         let client =
@@ -208,8 +208,8 @@ pub enum Rule {
 }
 
 impl Rule {
-    /// Creates the version for a write of `value` with `context`, accepted by `actor`, which stores the
-    /// versions `held`. Only [`Rule::Timestamp`] uses `now`.
+    /// Creates the version for a write of `value` with `context`. `actor` is the node that accepts the write,
+    /// and `held` the versions that it stores. Only [`Rule::Timestamp`] uses `now`.
     pub fn version(
         self,
         held: &Siblings,

@@ -1,4 +1,4 @@
-//! Sets of dots, stored as sorted runs.
+//! Sets of dots (write IDs), stored as sorted *runs*: ranges of consecutive counts of one actor.
 //!
 //! Fast path: a [`Tail`] buffers the latest writes of a client, so that the runs are not copied for each
 //! write. Without it, the default workload of `dl.Dynamo()` executes 7 % more instructions, and 16 clients
@@ -30,10 +30,10 @@ pub struct DotSet {
     /// The runs that are not in `tail`, or `None` if there are none.
     older: Option<Arc<[Run]>>,
     tail: Option<Tail>,
-    /// The whole set, in place of `older` and `tail`.
+    /// The whole set as a trie, if it has many runs. `older` and `tail` are then `None`.
     trie: Option<Arc<Trie>>,
-    /// The sum of the weights of all dots. It is cached because sets are hashed far more often than they
-    /// change.
+    /// An order-independent hash: the sum of the hashes (*weights*) of all dots. It is cached because sets
+    /// are hashed far more often than they change.
     hash: u64,
 }
 
@@ -148,12 +148,12 @@ impl Run {
     fn begin(&self) -> Dot {
         Dot { actor: self.actor, count: self.first }
     }
-    /// Returns the difference of the hashes of the run's two ends, so that its weight equals the sum of the
-    /// weights of its dots.
+    /// Returns the run's contribution to the set's hash. It is the difference of the hashes of the run's two
+    /// ends, so it equals the sum of the contributions of the run's single dots.
     #[inline]
     fn weight(&self) -> u64 {
-        // The trailing 0 mixes the count once more. The last word is multiplied only once, so without it the
-        // differences would collide.
+        // The trailing 0 adds a round of mixing. The hasher multiplies its last word only once, so without it
+        // the differences would collide.
         let up_to = |count| Fingerprint::of(&(Dot { actor: self.actor, count }, 0));
         up_to(self.last).wrapping_sub(up_to(self.first.wrapping_sub(1)))
     }

@@ -162,7 +162,8 @@ impl Siblings {
         Context { seen, clock, values }
     }
 
-    /// Iterates over the versions, each with `true` if `others` holds the very same allocation. Takes linear time.
+    /// Iterates over the versions, each paired with `true` if `others` holds the same `Arc`. Takes linear
+    /// time.
     pub fn shared_with<'a>(&'a self, others: &'a Self) -> impl Iterator<Item = (&'a Arc<Version>, bool)> {
         let mut others = others.versions().iter().peekable();
         self.versions().iter().map(move |own| {
@@ -188,7 +189,7 @@ impl Siblings {
     }
 
     fn last_seen(&self, actor: Actor) -> u32 {
-        // An actor's own dot is above all of its counts that the writer had seen.
+        // The dot of a version exceeds all counts of the same actor that its writer had seen.
         let last = |it: &Arc<Version>| if it.dot.actor == actor { it.dot.count } else { it.seen.last(actor) };
         self.versions().iter().map(last).max().unwrap_or(0)
     }

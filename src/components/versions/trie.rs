@@ -24,7 +24,8 @@ struct Root {
 /// The counts within a [`Span`].
 #[derive(Clone)]
 enum Counts {
-    /// At height 0, one bit for each count. Above that, only [`NONE`] and [`ALL`] occur.
+    /// A leaf. At height 0 it is a bitmap with one bit for each count. Above that, it is [`NONE`] (an empty
+    /// span) or [`ALL`] (a full span).
     Bits(u64),
     /// The lower and the upper half.
     Halves(Arc<[Counts; 2]>),
@@ -33,7 +34,7 @@ enum Counts {
 const NONE: u64 = 0;
 const ALL: u64 = u64::MAX;
 
-/// The `64 << height` counts from `first` on.
+/// The range of `64 << height` counts that starts at `first`.
 #[derive(Clone, Copy)]
 struct Span {
     first: u32,
@@ -95,7 +96,8 @@ impl Counts {
         }
     }
 
-    /// Visits the first and last count of each run, in ascending order. A run may come in pieces.
+    /// Visits the first and last count of each run, in ascending order. A run that spans several leaves is
+    /// visited in parts.
     fn each_run(&self, span: Span, visit: &mut dyn FnMut(u32, u32)) {
         match *self {
             Self::Bits(ALL) => visit(span.first, span.last()),
@@ -208,7 +210,7 @@ impl Trie {
         span.last() - bits.leading_zeros()
     }
 
-    /// Visits the runs in order. A run may come in pieces.
+    /// Visits the runs in order. A run that spans several leaves is visited in parts.
     pub fn each_run(&self, visit: &mut dyn FnMut(Run)) {
         self.0.iter().for_each(|it| it.each_run(visit));
     }

@@ -42,7 +42,8 @@ pub struct Client {
     /// The cached state of each key.
     #[serde(default)]
     known: ShardedMap<KeyState>,
-    /// The client's lanes. Each lane runs one operation at a time.
+    /// The client's lanes: slots for concurrent operations, each with its own sequence numbers and one
+    /// operation at a time.
     #[serde(default)]
     lanes: SmallVec<[Lane; 1]>,
     /// A stack of the lanes that have no operation in flight.
@@ -82,8 +83,8 @@ struct PendingOp {
     manner: RequestOptions,
     /// The node to which the request was last sent.
     node: NodeId,
-    /// For an update, the write that follows the read: a given value, or `Some(None)` for the union of all
-    /// siblings.
+    /// For an update, the value to write after the read, or `Some(None)` for the union of all siblings.
+    /// `None` for other operations.
     then: Option<Option<Value>>,
 }
 
@@ -178,7 +179,8 @@ impl Client {
         vec![("role", "client".into()), ("outstanding", outstanding.into())]
     }
 
-    /// Returns `true` if the client has received the acknowledgement of a write, or has read it.
+    /// Returns `true` if the client has read the write with the ID `name`, or has received its
+    /// acknowledgement.
     pub(super) fn knows_of(&self, place: &RingKey, name: Dot) -> bool {
         self.known.get(place).is_some_and(|it| it.siblings.has_seen(name))
     }

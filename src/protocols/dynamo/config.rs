@@ -7,7 +7,7 @@ use distlab_sim::Time;
 
 use super::ring::Ring;
 
-/// The configuration that all nodes of a cluster share.
+/// The configuration that all nodes of a cluster share. Times are in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
@@ -134,7 +134,7 @@ pub enum Coordinator {
 pub enum Mutant {
     /// Removes a tombstone after the grace period, even if other nodes do not have it yet.
     ReapEarly,
-    /// Keeps its actor ID after forgetting issued dots, and so reuses dots.
+    /// Keeps its actor ID after forgetting which dots (write IDs) it has issued, and so reuses them.
     SameActor,
     /// Counts a node twice toward W if it stores both a replica and a hint.
     CountTwice,

@@ -15,10 +15,10 @@ use super::sharded_map::ShardedMap;
 pub struct Disk {
     /// The incarnation number: the number of times that the node has started.
     pub lives: u32,
-    /// The incarnation in which the disk was last blank.
+    /// The incarnation in which the node last started with an empty disk.
     pub blank: u32,
-    /// The epoch in which the node issues dots for new keys. It is incremented whenever the node forgets
-    /// issued dots.
+    /// The epoch in which the node issues dots (write IDs) for new keys. It is incremented whenever the node
+    /// forgets issued dots.
     pub turn: u32,
     /// The node's membership information.
     pub facts: Facts,
@@ -37,8 +37,9 @@ pub struct Disk {
 pub struct Record {
     /// The epoch in which the node issues dots for this key.
     pub turn: u32,
-    /// The highest count that the node has issued, or 0 if `siblings` shows it. With last write wins, the
-    /// node's own version can disappear without a trace.
+    /// The highest dot count that the node has issued for this key, or 0 if that can be derived from
+    /// `siblings`. It is needed because with last write wins, the node's own version can disappear without a
+    /// trace.
     #[serde(default)]
     pub named: u32,
     /// The stored versions.
@@ -108,8 +109,7 @@ impl Write {
         }
     }
 
-    /// Treats this write as an undo record, and returns the replica that it would restore from the replica
-    /// `now`.
+    /// Treats this write as an undo record, and returns the replica that results from applying it to `now`.
     pub fn before(&self, now: Option<&Record>) -> Option<Record> {
         let mut back = match self {
             Self::Record(_, before) => return before.clone(),

@@ -23,7 +23,7 @@ use super::message::RequestKind;
 use super::server::Request;
 use super::{Node, Ring, RingKey, Server};
 
-/// The history that the invariant checks need.
+/// Checks Dynamo's invariants. Its fields hold the history that the checks need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     /// The value that was written under each key and dot.
@@ -208,8 +208,9 @@ impl Monitor {
         }
     }
 
-    /// A response waits for its coordinator's disk. If a crash has undone a write to the key there, the response counts only if the
-    /// client has received it.
+    /// Stops tracking an acknowledgement that a crash may have kept from being sent. A response leaves only
+    /// after its coordinator's disk has synced, so if a crash undid a write to the key there, the response
+    /// counts only if the client has received it.
     fn forget_unsent_response(&mut self, view: &View<'_, Node>, crashed: NodeId, place: &RingKey) {
         let Some((name, _)) = self.told.get(place) else { return };
         let received = match (view.get)(name.actor.node).and_then(|it| it.state) {
@@ -221,7 +222,8 @@ impl Monitor {
         }
     }
 
-    /// A write that a crash has undone never left its node, so its dot is free again.
+    /// Frees the dots of writes that a crash has undone. Such a write never left its node, so its dot may be
+    /// reissued.
     fn release_dots(&mut self, view: &View<'_, Node>, node: NodeId, place: &RingKey) {
         let first = Dot { actor: Actor { node, disk: 0, turn: 1 }, count: 0 };
         let names = self.named.range((place.clone(), first)..).map(|it| it.0);

@@ -99,7 +99,8 @@ fn lost(facts: &Facts) -> SortedSet<NodeId> {
     changes.filter(|it| it.lost).map(|it| it.member.node).collect()
 }
 
-/// Returns the number of the change that `node` has reached, and its last step in that change.
+/// Returns the number of the change that `node` has reached, and its last step in that change; `(0, 0)` if
+/// none is known.
 pub fn progress(facts: &Facts, node: NodeId) -> (u32, u32) {
     match facts.get(&Topic::Progress(node)) {
         Some(Fact::Progress(number, step)) => (*number, *step),

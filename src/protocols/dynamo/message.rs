@@ -18,9 +18,10 @@ use crate::gossip;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Ask")]
 pub struct ClientRequest {
-    /// The client, lane and sequence number that identify the request.
+    /// The client, its lane (a slot for one concurrent operation) and the sequence number that identify the
+    /// request.
     pub session: Session,
-    /// The key.
+    /// The key, with its position on the ring.
     pub place: RingKey,
     /// The operation to execute.
     pub what: RequestKind,
@@ -239,7 +240,7 @@ pub enum Msg {
     Ask(Arc<ClientRequest>),
     /// The response to a client's request.
     Told {
-        /// The client's lane that sent the request.
+        /// The client's lane (its slot for one concurrent operation) that sent the request.
         lane: u32,
         /// The sequence number of the request on that lane.
         seq: u64,
@@ -323,7 +324,7 @@ pub enum Msg {
     Bury(Arc<Packet>),
     /// The sender's agreement to [`Msg::Bury`].
     Buried(Arc<Packet>),
-    /// An instruction to remove a tombstone, sent when all members have agreed.
+    /// An instruction to remove a tombstone, sent to the owners when all members have agreed.
     Forget(Arc<Packet>),
     /// A request for the data that the sender will own after a membership change.
     Fetch {
@@ -351,7 +352,8 @@ pub enum Timer {
     Retry(u32),
     /// The server checks for requests that have timed out.
     Wait,
-    /// All client requests that the server may have received before its restart have timed out.
+    /// The server has been up for longer than a client's timeout, so a request can no longer be a duplicate
+    /// of one from before its restart.
     Sure,
     /// The node pings the nodes that it considers unreachable.
     Probe,
@@ -461,9 +463,9 @@ pub enum Reply {
     Got {
         /// The values of all siblings. Null stands for a deletion that is concurrent with a write.
         values: Vec<Value>,
-        /// The context with which a write overwrites these values.
+        /// The context with which a write overwrites these values; `None` if the `brief` option was set.
         context: Option<Arc<Context>>,
-        /// The coordinator of the read.
+        /// The node that responded: the coordinator, or the member that forwarded the request to it.
         node: NodeId,
         /// The versions that were read, without `seen`, if they have vector clocks or timestamps.
         #[serde(default)]
@@ -480,9 +482,9 @@ pub enum Reply {
         value: Option<Value>,
         /// The overwritten values, with null if the key had no value.
         replaced: SmallVec<[Value; 1]>,
-        /// The context with which a write overwrites exactly this write.
+        /// The context with which a later write overwrites this write; `None` if the `brief` option was set.
         context: Option<Arc<Context>>,
-        /// The coordinator of the write.
+        /// The node that responded: the coordinator, or the member that forwarded the request to it.
         node: NodeId,
         /// The new version, without `seen`, if it has a vector clock or a timestamp. It then also replaces
         /// versions that are not in `replaced`.

@@ -24,7 +24,8 @@
 //! | 6 | `TombstonesKept` | a tombstone is removed only if no member has an older version in a replica or hint |
 //! | 7 | `RingsMeet` | every server writes to each ring that another server reads from |
 //!
-//! They hold because:
+//! They hold because of these rules. Each names the invariant that it protects, and the code that enforces
+//! it:
 //! - A context lists exactly the versions that were read, and a write replaces only those (1:
 //!   `components/versions`).
 //! - A retried write is recognized by its request ID, whichever node accepted it (1: `components/versions`).

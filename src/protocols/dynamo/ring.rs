@@ -315,7 +315,8 @@ impl Ring {
         owners.iter().copied().chain(others)
     }
 
-    /// Returns the ring after one more step. All nodes that share this ring share the result, too.
+    /// Returns the ring after one more join or removal, or `None` if that is invalid. All nodes that share
+    /// this ring share the result, too.
     pub(super) fn after(&self, step: Step) -> Option<Arc<Self>> {
         let build = || {
             let (mut plan, mut members, mut ring) =

@@ -27,7 +27,7 @@ const TRUETIME: Part<Node, truetime::Node> = Part {
 };
 
 impl Clock {
-    /// Returns `TT.now()`, or `None` if the clock is not synchronized yet or has been evicted.
+    /// Returns `TT.now()`, or `None` if the clock is not synchronized yet or has been evicted as faulty.
     pub fn now(&self, reading: Reading) -> Option<Interval> {
         match self {
             Self::Bounded(epsilon) => Interval::around(reading, *epsilon).ok(),

@@ -14,7 +14,7 @@ const SECOND: Time = 1_000 * MILLISECOND;
 /// The maximum clock drift that leader leases allow for, in parts per million.
 const DRIFT_PPM: u32 = 200;
 
-/// The configuration of a cluster. Only `groups` is required.
+/// The configuration of a cluster. Only `groups` is required. Times are in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
@@ -45,17 +45,18 @@ pub struct Config {
     /// A client's retransmission timeout, or `None` to never retransmit.
     #[serde(default = "retry")]
     pub retry: Option<Span>,
-    /// The interval at which leaders check for stalled transactions, or `None` to never check.
+    /// The interval between sweeps, in which leaders check for stalled transactions; `None` to never check.
     #[serde(default = "sweep")]
     pub sweep: Option<Span>,
-    /// The number of sweeps without a message from its client after which a transaction is aborted.
+    /// The number of sweeps (see `sweep`) without a message from its client after which a transaction is
+    /// aborted.
     #[serde(default = "patience")]
     pub patience: u32,
     /// The maximum number of attempts for each transaction, or `None` for no limit.
     #[serde(default)]
     pub attempts: Option<u32>,
     /// The range of the delay before a client retries an aborted transaction. The maximum doubles with each
-    /// further attempt.
+    /// further attempt, up to 6 times.
     #[serde(default = "backoff")]
     pub backoff: Span,
     /// The deliberate bug that nodes have, if any. Mutants test the checkers.

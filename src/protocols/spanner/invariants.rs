@@ -23,7 +23,7 @@ use super::{Disk, Node, Write};
 use crate::raft;
 use crate::spanner::server::Group;
 
-/// The history that the invariant checks need.
+/// Checks Spanner's invariants. Its fields hold the history that the checks need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Monitor {
     groups: SortedMap<u32, Log>,
@@ -90,8 +90,8 @@ impl distlab_sim::Monitor<Node> for Monitor {
                     self.check_raft(*group, view, step, report);
                     let applied = self.replicas.get(&(step.node, *group)).map_or(0, |it| it.applied);
                     self.check_log(step.node, *group, it, node.disk, report);
-                    // The model checker merges equal states, whose change records may differ, so check all
-                    // locks there.
+                    // The model checker merges equal states, whose records of recent lock changes may differ,
+                    // so check all locks under it.
                     let tracked = step.kind == StepKind::Handler && view.now.is_some();
                     match tracked
                         .then(|| changed_transactions(it, node.disk.groups.get(group)?, applied))
@@ -289,7 +289,7 @@ fn check_order(txn: Txn, end: End, open: &SortedMap<Txn, Stamp>, report: &mut Ve
 }
 
 /// Returns the transactions that lost locks in the leader's last step, or that have a record after index
-/// `applied`.
+/// `applied`. Returns `None` if they cannot be determined.
 fn changed_transactions(it: &Group, disk: &raft::Disk, applied: u64) -> Option<Vec<Txn>> {
     let Some(state) = &it.office else { return Some(Vec::new()) };
     let mut txns: Vec<Txn> = state.table.recent()?.released.iter().map(|it| it.txn).collect();

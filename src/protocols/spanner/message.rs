@@ -26,8 +26,8 @@ pub struct Ticket {
 }
 
 impl Ticket {
-    /// Returns why the locks were lost, given the current `term`. Within one term, locks are lost by
-    /// wounding.
+    /// Returns why the locks were lost: `Wounded` if the leader's `term` is unchanged, and `Lost` after a
+    /// leader change.
     pub(super) fn loss_reason(self, term: u64) -> Reason {
         if self.term == term { Reason::Wounded } else { Reason::Lost }
     }
@@ -241,7 +241,7 @@ pub enum Timer {
     Raft(u32, raft::Timer),
     /// A TrueTime timer.
     Time(truetime::Timer),
-    /// Checks whether the timestamp that the group with this number is waiting for has passed.
+    /// The timestamp that this group's replica is waiting for should have passed.
     Passed(u32),
     /// The group's leader advances the safe time.
     Promise(u32),
@@ -251,7 +251,7 @@ pub enum Timer {
     Sweep,
     /// The client retransmits unanswered requests, and sends keepalives.
     Retry,
-    /// The backoff of the attempt with this number has ended.
+    /// The backoff before the transaction attempt with this sequence number has ended.
     Backoff(u64),
 }
 

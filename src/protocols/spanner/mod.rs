@@ -17,7 +17,8 @@
 //! 4. *PreparedLocked*: a prepared transaction holds all its locks, also after a leader change.
 //! 5. *DecidedOnce*: a transaction has the same outcome in all groups.
 //!
-//! Raft's invariants are checked for each group too. The invariants hold because:
+//! Raft's invariants are checked for each group too. The invariants hold because of these rules, each with
+//! the invariants that it protects and the code that enforces it:
 //! - A new timestamp exceeds all that the leader has assigned or logged, and is at least every prepare
 //!   timestamp (1, 2: `rules.rs`).
 //! - A commit is acknowledged, and its locks are released, only when it is logged and its timestamp has

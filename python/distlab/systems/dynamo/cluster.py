@@ -44,7 +44,7 @@ MAX_TOKENS = 2**22
 MAX_LEAVES = 2**24
 """The maximum number of leaves in the Merkle trees of all nodes together. Each takes about 70 bytes."""
 MAX_SHOWN_KEYS = 4
-"""The maximum number of keys that a node's portrait lists. With more keys, it lists none."""
+"""The maximum number of keys that the interactive views list for a node. With more keys, they list none."""
 
 
 REQUESTS = ("ask", "told", "pass", "passed", "store", "stored", "read", "holds")
@@ -252,7 +252,7 @@ class Dynamo(ClientCluster):
         config = self._client_config
         if config["probe"] is None:
             narrow(self, idle=(), consistent=None)
-        hand_off = 100 * units.SECOND // config["hint_rate"]  # the 20 keys of the default load, for several owners
+        hand_off = 100 * units.SECOND // config["hint_rate"]  # time to hand off the default workload's 20 keys
         allow_recovery(self, 10 * (config["probe"] or 0) + 50 * config["timeout"] + hand_off)
 
     _members: list[str]
@@ -532,13 +532,13 @@ class Dynamo(ClientCluster):
         return "siblings"
 
     def _consistency_model(self) -> str | None:
-        """Return the guaranteed consistency model. It needs read repair, and vector clocks that are not truncated."""
+        """Return the guaranteed consistency model; None without read repair, or with truncated vector clocks."""
         rule = self._client_config["versions"]
         truncates = isinstance(rule, Mapping) and rule["vector"]["limit"] is not None
         return None if truncates or self._client_config["repair"] == "off" else self.tolerance.consistent
 
     def _final_history(self) -> History:
-        """Return the history plus final reads by all clients. A first round repairs replicas; later ones must agree."""
+        """Return the history with its reads replaced by final reads of all keys, which must agree after repair."""
         config, copy = self._client_config, self.fork()
         pause = max(2 * units.SECOND, 2 * (config["probe"] or 0), 10 * config["timeout"])
         since = read_until_settled(copy, sorted({it.key for it in self.history}), units.seconds(pause))

@@ -1,7 +1,7 @@
 """Completes a Dynamo history with the writes that each write replaces although they are not in its context.
 
 A client knows only its context. But a timestamp replaces all lower ones, and a vector clock all that it dominates. A
-checker that is not told so takes a read of the newest value for stale.
+checker without this information would report a read of the newest value as stale.
 
 A write counts as replaced only if it was invoked before the replacing write was acknowledged or read. One that was
 invoked later and still loses, as when a clock is ahead, has vanished, and reads that miss it are stale.
@@ -37,7 +37,7 @@ class _Write:
     clock: dict[tuple[int, ...], int]
     """The vector clock; empty with timestamps."""
     visible: int
-    """The position among all events of its acknowledgement, or of the first read of it if that is earlier."""
+    """The event index of its acknowledgement, or of the first read that returned it if that is earlier."""
 
 
 def with_replaced(raw: Mapping[str, Any], reply_of: ReplyOf | None, grace: int | None) -> Mapping[str, Any]:
@@ -72,7 +72,7 @@ def _extended(values: list[Any], more: Sequence[Any]) -> list[Any]:
 
 
 def _after_reaping(raw: Mapping[str, Any], rows: list[int], kinds: list[str], grace: int) -> list[int]:
-    """Return the writes of a key that may have found a tombstone removed. No read can return it as their sibling."""
+    """Return the writes of a key that may follow the removal of a tombstone, which so cannot be their sibling."""
     deleted = [int(raw["replied_ns"][row]) for row in rows if kinds[row] == "delete" and raw["outcome"][row] == OK]
     if not deleted:
         return []
@@ -99,7 +99,7 @@ def _versions(
 
 
 def _may_have_written(raw: Mapping[str, Any], row: int, kind: str, version: Mapping[str, Any]) -> bool:
-    """Return whether an unacknowledged write may have created a version. That of a merge has an unknown value."""
+    """Return whether an unacknowledged write may have created ``version``. A merge matches any value."""
     if raw["nodes"][raw["node"][row]] != version["request"]["actor"]["node"]:
         return False
     if kind == "delete" or version["value"] is None:
@@ -110,7 +110,7 @@ def _may_have_written(raw: Mapping[str, Any], row: int, kind: str, version: Mapp
 def _writes(
     raw: Mapping[str, Any], versions: Iterable[tuple[int, Mapping[str, Any], int]], nodes: Mapping[str, int]
 ) -> list[_Write]:
-    """Return the writes in order of invocation. A retried write that two nodes stamped has the greater stamp."""
+    """Return the writes in order of invocation. A retried write with two timestamps or clocks gets the greater."""
 
     def actor(of: Mapping[str, Any]) -> tuple[int, ...]:
         return nodes[of["actor"]["node"]], of["actor"]["disk"], of["actor"]["turn"]

@@ -100,7 +100,7 @@ def version_of(data: Mapping[str, Any]) -> Version:
 
 
 def name_of(write: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the ID of a version or an acknowledged write: its request ID if it has one, otherwise its dot."""
+    """Return the ID of a write: its request ID if it has one, otherwise its dot (an actor and a counter)."""
     name: Mapping[str, Any] = write["request"] or write["dot"]
     return name
 

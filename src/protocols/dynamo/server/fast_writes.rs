@@ -1,9 +1,9 @@
 //! The fast path for writes, taken while there is one ring and all owners are reachable.
 //!
-//! Every owner that is no longer awaited has the write, so little state is needed. If an owner times out or
-//! refuses the write, the request continues as a general [write](super::writes). Without this path, the
-//! default workload of `dl.Dynamo()` executes 7 % more instructions, and 16 clients that only write 15 %
-//! more.
+//! An owner that is not in `Request::waits` has stored the write, so little state is needed. If an owner
+//! times out or refuses the write, the request continues as a general [write](super::writes). Without this
+//! path, the default workload of `dl.Dynamo()` executes 7 % more instructions, and 16 clients that only write
+//! 15 % more.
 use distlab_sim::Hashed;
 
 use super::writes::{PendingWrite, Placements};

@@ -76,8 +76,8 @@ impl Server {
         self.config.timeout.saturating_mul(2)
     }
 
-    /// Returns the interval between two batches of hints, which is long enough for the rate limit to allow
-    /// one hint.
+    /// Returns the interval between two batches of hints, in nanoseconds. It is long enough for the rate
+    /// limit to allow at least one hint.
     fn handoff_interval(&self) -> u64 {
         self.handoff_timeout().max(1_000_000_000 / u64::from(self.config.hint_rate.max(1)))
     }
@@ -132,7 +132,8 @@ impl Server {
         // A future owner may have finished fetching before these versions arrived, so it needs a hint.
         let new = |it: &NodeId| *it != cx.id && !now.contains(it);
         let late: Vec<NodeId> = next.into_iter().flatten().filter(new).collect();
-        // The limit does not apply: nodes with full stores would refuse each other's hints, and the change would never end.
+        // Ignore the hint limit. Otherwise nodes with full stores would refuse each other's hints, and the
+        // membership change would never end.
         self.accept_replica(cx, packet)
             && (late.is_empty() || self.keep_hint_within(cx, packet, &late, usize::MAX))
     }

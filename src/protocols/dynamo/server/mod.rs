@@ -57,7 +57,8 @@ pub struct Server {
     /// The value of `count` when [`Timer::Wait`] was armed, or `None` if that timer is not armed.
     #[serde(default)]
     waits: Option<u64>,
-    /// The last accepted write of each client lane, used to ignore duplicates.
+    /// The last accepted write of each lane (slot for concurrent operations) of each client, used to ignore
+    /// duplicates.
     #[serde(default)]
     taken: Answered<()>,
     /// Whether the server restarted so recently that a request may be a duplicate of one that it executed
@@ -84,7 +85,8 @@ pub struct Server {
     /// The data transfer for the current membership change, if any.
     #[serde(default)]
     fetching: Option<Fetching>,
-    /// The value of `count` when the server last switched the rings that it uses.
+    /// The value of `count` when the server last switched the rings that it uses. Requests up to this number
+    /// may still use the earlier rings.
     #[serde(default)]
     since: u64,
     /// The last write that the server acknowledged: its key, request ID and W. Only the invariant monitor
@@ -355,8 +357,8 @@ impl Server {
         self.on_replica_changed(cx, place, count);
     }
 
-    /// Starts a new epoch if `turn` is the current one. Call this after dropping versions with dots from
-    /// epoch `turn`, so that those dots are never reissued.
+    /// Starts a new epoch, and so a new actor ID, if `turn` is the current epoch. Call this after dropping
+    /// versions with dots from epoch `turn`, so that those dots are never reissued.
     fn advance_epoch(&self, cx: &mut Cx<'_, Node>, turn: u32) {
         let Disk { lives, blank, turn: now, .. } = *cx.disk();
         if turn == now && !self.breaks(Mutant::SameActor) {

@@ -30,7 +30,8 @@ impl PendingRead {
         all
     }
 
-    /// Returns the first node that answered after the coordinator.
+    /// Returns the node whose response arrived first, skipping the first entry of `answers`, which is
+    /// normally the coordinator's own.
     fn fastest(&self, coordinator: NodeId) -> NodeId {
         self.answers.get(1).or(self.answers.first()).map_or(coordinator, |it| it.0)
     }

@@ -168,7 +168,7 @@ impl Server {
                 let owners = ring.owners(ring.part(place.hash)).iter().copied();
                 let (missing, others): (Vec<NodeId>, Vec<NodeId>) = owners.partition(|it| lost.contains(it));
                 if !missing.is_empty() {
-                    // A lost owner will never receive the key, so this may be one of few replicas.
+                    // A lost owner will never receive the key, so pass this copy to the other owners.
                     if others.is_empty() {
                         continue;
                     }

@@ -96,8 +96,8 @@ impl Server {
         self.start_write(cx, asker, ask, writing, involved);
     }
 
-    /// Assigns a dot to a write, unless it already has one. Returns the versions to store and the response
-    /// for the client.
+    /// Assigns a dot (a write ID) to a write, unless it already has one. Returns the versions to store and
+    /// the response for the client.
     pub(super) fn prepare_write(
         &self,
         cx: &Cx<'_, Node>,
@@ -122,7 +122,8 @@ impl Server {
     }
 
     /// Returns the existing dot, stamp and versions for a duplicate or late write. It must not get a second
-    /// dot here, because a node's earlier write must never have seen one of its later writes.
+    /// dot on this node, because a version must never have seen a write with a higher count from the same
+    /// node.
     fn existing_version(
         &self,
         held: [Option<&Record>; 2],

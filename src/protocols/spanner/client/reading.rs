@@ -19,7 +19,7 @@ pub(super) struct PendingRead {
     op: OpId,
     keys: Keys,
     parts: Vec<Part>,
-    /// The number of retry rounds without a response.
+    /// The number of times that the retry timer has fired since the last response.
     quiet: u32,
 }
 
@@ -29,7 +29,7 @@ struct Part {
     group: u32,
     query: Arc<Query>,
     seen: Option<Arc<QueryResponse>>,
-    /// The number of retransmissions. Each goes to the next replica.
+    /// The number of retransmissions. For a snapshot read, each goes to the next replica.
     passed: u32,
 }
 
@@ -107,7 +107,8 @@ impl Client {
         }
     }
 
-    /// Returns the replica in the client's zone, or the one `passed` positions after it in the group.
+    /// Returns the replica in the client's zone (or else the first replica), or the one `passed` positions
+    /// after it in the group.
     fn nearest(&self, group: u32, passed: u32) -> Option<NodeId> {
         let replicas = self.config.replicas(group);
         let is_near = |it: &NodeId| self.config.zones.contains(&(*it, self.zone));

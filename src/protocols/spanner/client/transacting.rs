@@ -42,7 +42,7 @@ pub struct Work {
     step: u32,
     /// The tokens for the transaction's read locks, by group.
     tickets: SortedMap<u32, Ticket>,
-    /// The number of retry rounds without a response.
+    /// The number of times that the retry timer has fired since the last response.
     quiet: u32,
     phase: Phase,
 }
@@ -127,8 +127,8 @@ impl Client {
         cx.reply(op, Reply::Done);
     }
 
-    /// Assigns the next call to an idle interactive transaction and returns it. Otherwise replies with an
-    /// error and returns `None`.
+    /// Attaches the user's next call to an idle interactive transaction, and returns the transaction.
+    /// Otherwise replies with an error and returns `None`.
     fn next_step(
         &mut self,
         cx: &mut Cx<'_, Node>,

@@ -51,9 +51,9 @@ pub struct LeaderState {
     pub(super) proposals: SortedMap<u64, Proposal>,
     /// The counter for ticket and proposal numbers.
     pub(super) count: u64,
-    /// Whether a round that confirms leadership is in flight.
+    /// Whether a Raft heartbeat round that confirms leadership (ReadIndex) is in flight.
     pub(super) confirming: bool,
-    /// The timestamp of the `Promise` record that is being replicated, if any.
+    /// The timestamp of the `Promise` record (which advances the safe time) that is being replicated, if any.
     pub(super) promising: Option<Stamp>,
     /// The target of a leadership transfer in progress, and the call that requested it.
     pub(super) leaving: Option<(NodeId, OpId)>,
@@ -87,7 +87,8 @@ pub struct TxnState {
     pub owner: Owner,
     /// The number in the ticket for its read locks.
     pub ticket: u64,
-    /// The number of sweeps since the last message from its client.
+    /// The number of sweeps (periodic checks for stalled transactions) since the last message from its
+    /// client.
     pub quiet: u32,
     /// The transaction's stage.
     pub stage: Stage,
@@ -144,7 +145,7 @@ pub struct Votes {
     pub ready: SortedMap<u32, (NodeId, Stamp)>,
     /// The reason of a no vote, if there was one.
     pub refused: Option<Reason>,
-    /// The number of sweeps since the first vote.
+    /// The number of sweeps (periodic checks for stalled transactions) since the first vote.
     pub quiet: u32,
 }
 
@@ -327,7 +328,7 @@ impl Group {
             if !turn.has_passed(stamp) {
                 return self.wake_at(turn, stamp);
             }
-            // An entry may be left over from a read of the transaction, and must not end its commit wait.
+            // An entry left over from an earlier read of this transaction must not end its commit wait.
             let is_stale = matches!(self.tablet().outcome(txn), Some(End::Committed(it)) if stamp < it);
             let Some(state) = &mut self.office else { return };
             state.passing.pop_first();

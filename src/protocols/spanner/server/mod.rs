@@ -1,8 +1,8 @@
 //! The server: hosts replicas of several groups, each with its own Raft instance and, on the leader,
 //! transaction state.
 //!
-//! Each input for a group is handled in one [`GroupCx`]. Replies from Raft are queued and processed before the
-//! turn ends, so that handlers never call each other recursively.
+//! Each input for a group is handled in one *turn*, whose context is a [`GroupCx`]. Replies from Raft are
+//! queued and processed before the turn ends, so that handlers never call each other recursively.
 mod committing;
 mod leader;
 mod locking;
@@ -87,8 +87,8 @@ struct GroupCx<'t, 'c> {
     progressed: bool,
 }
 
-/// Up to this many waiting reads are retried after every turn. More are retried only after a turn that has
-/// made progress.
+/// If at most this many reads are waiting, they are retried after every input to the group. If there are
+/// more, they are retried only after an input that may have unblocked one.
 const MAX_POLLED_READS: usize = 16;
 
 impl GroupCx<'_, '_> {
@@ -378,8 +378,8 @@ impl Group {
         );
     }
 
-    /// Ends a turn: processes Raft's replies, leader changes, range moves and waiting reads, until no reply
-    /// is left.
+    /// Finishes handling an input: processes Raft's replies, leader changes, range moves and waiting reads,
+    /// until no reply is left.
     fn settle(&mut self, turn: &mut GroupCx<'_, '_>) {
         loop {
             while let Some((op, reply)) = turn.replies.pop_front() {

@@ -18,8 +18,8 @@ use crate::raft;
 use crate::spanner::config::Mutant;
 use crate::spanner::message::{Msg, Query, QueryResponse, Timer};
 
-/// The distance in nanoseconds, beyond the clock uncertainty, by which a read may be in the future and still
-/// be served at once.
+/// The maximum time in nanoseconds, in addition to the clock uncertainty, by which a read's timestamp may be
+/// in the future and still be served at once.
 const MAX_READ_AHEAD: Time = 100_000_000;
 
 /// The result of trying to serve a read.
@@ -184,8 +184,8 @@ impl Group {
         true
     }
 
-    /// Returns `true` if the leader's lease covers the timestamp `at`. `ahead` converts local clock readings
-    /// to TrueTime.
+    /// Returns `true` if the leader's lease covers the timestamp `at`. `ahead` is the offset from the local
+    /// clock to `TT.now().earliest`.
     fn is_leased(&self, turn: &GroupCx<'_, '_>, at: Stamp, ahead: Reading) -> bool {
         let Some(disk) = turn.cx.disk().groups.get(&turn.group) else { return false };
         let until = self.server().lease_until(turn.cx.id, disk);
@@ -208,8 +208,8 @@ impl Group {
         }
     }
 
-    /// Handles a follower's request to advance the safe time. If the log already has, only sends the commit
-    /// index.
+    /// Handles a follower's request to advance the safe time to `stamp`. If the log has already reached it,
+    /// only sends the commit index.
     pub(super) fn on_behind(&mut self, turn: &mut GroupCx<'_, '_>, stamp: Stamp) {
         let Some(now) = turn.now() else { return };
         let highest = self.tablet().highest();
@@ -236,8 +236,8 @@ impl Group {
         }
     }
 
-    /// Proposes a record that advances the safe time to `stamp`, and garbage collects the versions that are
-    /// no longer retained.
+    /// Proposes a record that advances the safe time to at least `stamp`, and garbage collects the versions
+    /// that are no longer retained. `wanted` tells whether a follower is waiting for it.
     fn promise(&mut self, turn: &mut GroupCx<'_, '_>, stamp: Stamp, wanted: bool) {
         let Some(state) = &mut self.office else { return };
         let stamp = stamp.max(state.last.saturating_add(1));
