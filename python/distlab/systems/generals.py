@@ -95,7 +95,6 @@ class Generals(Cluster):
     lie : {"any", "flip", "split"} or mapping
         The Byzantine behavior of the traitors. They send a random order (``"any"``), the opposite of the correct one
         (``"flip"``), or attack to even-numbered generals and retreat to the others (``"split"``).
-
         A mapping says what each traitor tells each lieutenant: ``{"g0": {"g1": "attack", "g2": "retreat"}}``. None
         stands for no message. In place of a lieutenant, a route selects a single message: ``("g0", "g2", "g3", "g1")``
         is what ``g3`` tells ``g1`` that ``g2`` has heard from ``g0``. Messages that are not listed are truthful, and a

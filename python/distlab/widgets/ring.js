@@ -634,7 +634,7 @@ class Ring {
     this.write(this.fit(`≤ ${log.first - 1}`, w - 2, TINY), left + w / 2, middle + 0.5, look.ink, "center", TINY);
   }
 
-  /** Marks a leader's match index on each other log: the index up to which that log is known to match its own. */
+  /** Marks a node's match index on each other log: the index up to which that log is known to match its own. */
   drawReached({ left, top, pitch, from, columns, box }) {
     const { g, look, recording } = this;
     recording.ring.forEach((owner) => {

@@ -104,7 +104,7 @@ impl Node {
             self.desk.keepers.push(id);
         }
         let Some(NestedCallId { number, life, .. }) = self.number_of(cx, &work, &nested_call) else {
-            let error = format!("{} asked something else when it was run again", work.method);
+            let error = format!("{} made a different nested call when it was run again", work.method);
             return self.finish(cx, id, work, None, Kind::Unknown, Err(error.into()));
         };
         work.told.truncate(nested_call.place as usize);

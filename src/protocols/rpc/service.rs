@@ -221,11 +221,11 @@ fn run_custom(machine: &mut Custom, name: &str, params: &[Json], told: &[NestedR
             MethodResult::Stuck(error.clone())
         }
         _ => {
-            let Json::List(asked) = json(1) else { return MethodResult::Refused("no answer".into()) };
+            let Json::List(asked) = json(1) else { return MethodResult::Refused("invalid result".into()) };
             let [Json::Int(place), Json::Text(method), Json::List(params), deadline, attempt, uses] =
                 &asked[..]
             else {
-                return MethodResult::Refused("no question".into());
+                return MethodResult::Refused("invalid nested call".into());
             };
             let nested_call = NestedCall {
                 place: *place as u32,

@@ -213,7 +213,7 @@ def test_bad_requests_for_memory():
         memory.free("B")
     with pytest.raises(dl.ParameterError, match="size: expected a whole number of units"):
         memory.allocate("B", 0)
-    with pytest.raises(dl.ParameterTypeError, match="size: expected an integer"):
+    with pytest.raises(dl.ParameterTypeError, match="size: expected a whole number"):
         memory.allocate("B", 1.5)
     with pytest.raises(dl.ParameterError, match="fit: expected one of first, best, worst, next"):
         ContiguousMemory(4, fit="buddy")

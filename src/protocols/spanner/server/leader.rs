@@ -237,7 +237,7 @@ impl Group {
                 }
                 if let Some(giving) = old.and_then(|it| it.giving) {
                     let reason =
-                        "the leader was deposed, and its successor may still commit the transaction".into();
+                        "the leader was deposed, and its successor may still complete the move".into();
                     turn.cx.reply_at_once(giving.op, Reply::Refused { reason });
                 }
                 if serves {

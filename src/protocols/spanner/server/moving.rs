@@ -69,7 +69,7 @@ impl Group {
         let moved = self.tablet().moves().iter().flat_map(edges).flatten();
         let edges: SortedSet<Arc<str>> = turn.config.ranges.keys().cloned().chain(moved).collect();
         let reason = match &self.office {
-            _ if turn.config.ranges.is_empty() => Some("keys are spread by their names: there are no ranges"),
+            _ if turn.config.ranges.is_empty() => Some("keys are hash-partitioned, so there are no ranges"),
             _ if to as usize >= turn.config.groups.len() => Some("there is no such group"),
             None => Some("it does not lead the group"),
             Some(state) if state.leaving.is_some() => Some("it is transferring leadership"),
