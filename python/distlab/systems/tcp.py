@@ -368,10 +368,7 @@ class Tcp(Cluster):
             "granularity": units.positive(granularity, "granularity"),
         }
         defaults = _FIGURE_PROGRAMS if counts == "segments" else (_CLIENT, _SERVER)
-        programs = {"a": defaults[0] if a is None else a, "b": defaults[1] if b is None else b}
-        if (a is None) != (b is None):
-            raise ParameterError("b" if b is None else "a", None, "a program for both hosts, or for neither")
-        steps = {name: _steps(it, name) for name, it in programs.items()}
+        steps = _programs(a, b, defaults)
         options.setdefault("trace", self._default_trace)
         first = _initial_sequence_numbers(isn)
         hosts = {
@@ -591,6 +588,13 @@ def _initial_sequence_numbers(isn: Any) -> dict[str, int]:
     if len(isn) != 2:
         raise ParameterError("isn", isn, allowed)
     return {name: units.whole(it, "isn", allowed, most=2**32 - 1) for name, it in zip("ab", isn, strict=True)}
+
+
+def _programs(a: Program | None, b: Program | None, defaults: tuple[Any, Any]) -> dict[str, list[Any]]:
+    """Return the steps of both hosts by name: those of the given programs, or of ``defaults`` if none is given."""
+    if (a is None) != (b is None):
+        raise ParameterError("b" if b is None else "a", None, "a program for both hosts, or for neither")
+    return {"a": _steps(defaults[0] if a is None else a, "a"), "b": _steps(defaults[1] if b is None else b, "b")}
 
 
 def _steps(program: Any, name: str) -> list[Any]:

@@ -340,12 +340,12 @@ impl Client {
 
     /// Returns the versions that a reply reports. With dots, contexts already say what a write replaces.
     /// Causal histories are left out, because they grow with every lost update.
-    fn for_history(&self, versions: &[Arc<Version>]) -> Ghost<Vec<Version>> {
+    fn for_history(&self, versions: &[Arc<Version>]) -> Ghost<Option<Arc<Vec<Version>>>> {
         if self.config.versions == Rule::Dotted {
             return Ghost::default();
         }
         let brief = |it: &Arc<Version>| Version { seen: DotSet::default(), ..Version::clone(it) };
-        Ghost(versions.iter().map(brief).collect())
+        Ghost(Some(Arc::new(versions.iter().map(brief).collect())))
     }
 
     fn finish(&mut self, cx: &mut Cx<'_, Node>, lane: u32, op: OpId, reply: Reply) {

@@ -469,7 +469,7 @@ pub enum Reply {
         node: NodeId,
         /// The versions that were read, without `seen`, if they have vector clocks or timestamps.
         #[serde(default)]
-        versions: Ghost<Vec<Version>>,
+        versions: Ghost<Option<Arc<Vec<Version>>>>,
     },
     /// The acknowledgement of a write.
     Put {
@@ -489,7 +489,7 @@ pub enum Reply {
         /// The new version, without `seen`, if it has a vector clock or a timestamp. It then also replaces
         /// versions that are not in `replaced`.
         #[serde(default)]
-        versions: Ghost<Vec<Version>>,
+        versions: Ghost<Option<Arc<Vec<Version>>>>,
     },
     /// The quorum was not reached.
     Unavailable {

@@ -84,7 +84,7 @@ def _versions(
     raw: Mapping[str, Any], rows: list[int], kinds: list[str], reply_of: ReplyOf
 ) -> Iterator[tuple[int, Mapping[str, Any], int]]:
     """Yield each version in a reply for one key: the row of its write, the version, and the row of the reply."""
-    versions = [(row, it) for row in rows for it in reply_of(row)[1].get("versions", ())]
+    versions = [(row, it) for row in rows for it in reply_of(row)[1].get("versions") or ()]
     writer = {repr(it["request"]): row for row, it in versions if kinds[row] != "read"}
     unanswered = [row for row in rows if kinds[row] != "read" and raw["outcome"][row] != OK]
     for row, version in versions:
