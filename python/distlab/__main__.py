@@ -119,6 +119,18 @@ def _longest_outage(load: dl.Load, begin: float, end: float) -> float:
     return float(np.diff(np.concatenate([[begin], np.sort(inside), [end]])).max())
 
 
+def _emat_plot(seed: int) -> Any:
+    """Plot the effective memory access time against the TLB hit rate, by formula and for simulated MMUs."""
+    addresses = dl.memory.generators.zipf(20_000, pages=1_000, seed=seed) << 12
+    replays = [
+        dl.memory.Mmu(geometry, tlb=dl.memory.Tlb(entries, 4), t=5, m=100, S=0).replay(addresses)
+        for geometry in ("32-bit-two-level", "sv39", "x86-64")
+        for entries in (8, 32, 128, 512, 2048)
+    ]
+    title = "Virtual memory: TLBs with 8 to 2,048 entries"
+    return dl.memory.emat.plot(against="h", t=5, m=100, n=[2, 3, 4], simulated=replays, title=title)
+
+
 def draw(raft: dl.Raft, load: dl.Load, out: Path) -> list[Path]:
     """Write the plots into a folder, and return their paths."""
     faults = dl.plot.fault_intervals(raft.trace, until=raft.now)
@@ -129,6 +141,7 @@ def draw(raft: dl.Raft, load: dl.Load, out: Path) -> list[Path]:
         "latency_cdf": dl.plot.latency_cdf(load, by="kind", scale="logit", seed=raft.seed),
         "throughput": dl.plot.throughput(load, faults=faults, seed=raft.seed),
         "election": dl.plot.spacetime(raft.trace, (elected - 0.012, elected + 0.006), nodes=raft.nodes, seed=raft.seed),
+        "emat": _emat_plot(raft.seed),
     }
     out.mkdir(parents=True, exist_ok=True)
     paths = [out / f"{name}.png" for name in plots]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from datetime import timedelta
-from typing import Any, Final, Literal, NamedTuple, TypeAlias, get_args, overload
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias, get_args, overload
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -13,6 +13,9 @@ from .._room import fits
 from .._saved import savable
 from ..errors import ParameterTypeError
 from . import _arguments as arguments
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["Emat", "EmatParts", "emat"]
 
@@ -55,6 +58,19 @@ class EmatParts(NamedTuple):
     walk: float | _Floats
     data: float | _Floats
     fault: float | _Floats
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the parts, stacked: see :func:`distlab.plot.emat_breakdown`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> [float(bar.get_width()) for bar in dl.memory.emat.parts(h=0.75, t=5, m=100, n=3).plot().patches]
+        [100.0, 5.0, 75.0]
+        """
+        from .. import plot
+
+        return plot.emat_breakdown(self, ax, **options)
 
 
 class Emat:
@@ -246,6 +262,21 @@ class Emat:
         columns, shape = _columns(_with_defaults(terms | {term: _DEFAULTS[term]}), target)
         targets = columns.pop()
         return _shaped(emat_solve(_form(form), columns, _rows(shape), term, targets), shape)
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the mean access time against one term: see :func:`distlab.plot.emat_curve`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.memory.emat.plot(h=[0.8, 0.9, 1.0], t=5, m=100, n=3).lines[0].get_ydata().round().tolist()
+        [165.0, 135.0, 105.0]
+        >>> dl.memory.emat.plot(against="n", h=0.9, t=5, m=100, parts=True).get_xlabel()
+        'page table levels n'
+        """
+        from .. import plot
+
+        return plot.emat_curve(ax, **options)
 
     def __repr__(self) -> str:
         return "distlab.memory.emat"

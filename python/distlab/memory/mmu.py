@@ -338,7 +338,7 @@ class Mmu:
             process = self.current_process if owners is None else int(owners[at])
             kind = arguments.KINDS[0 if kinds is None else int(np.asarray(kinds)[at])]
             raise fault_error(reason, int(column[at]), process, kind, None, at)
-        return Replay(Counters(**data["counters"]), data["time_ns"], codes, times)
+        return Replay(Counters(**data["counters"]), data["time_ns"], codes, times)._with_times(self._config["times"])
 
     def schedule(
         self,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, fields
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -153,6 +153,66 @@ class Replay(Savable):
     total_ns: float
     outcomes: NDArray[np.uint8] | None = None
     latencies_ns: NDArray[np.float64] | None = None
+
+    # The machine's times, set by _with_times. Not a field, so that the constructor and dataclasses.fields omit them.
+    _times: ClassVar[dict[str, Any] | None] = None
+
+    def _with_times(self, times: dict[str, Any]) -> Replay:
+        object.__setattr__(self, "_times", times)
+        return self
+
+    def _terms(self) -> dict[str, float]:
+        """Return the arguments with which :func:`emat` gives the measured time."""
+        if self._times is None:
+            raise ParameterError("replay", self, "a result of Mmu.replay that has the machine's times: replay again")
+        return emat_terms(self.counters, self._times)
+
+    def _breakdown(self) -> dict[str, float]:
+        """Return the nanoseconds per access of each kind of cost, from the counters; only the total without times."""
+        count, times = self.counters, self._times
+        if times is None:
+            return {"total": self.emat_ns}
+        lookups = count.itlb_hits + count.itlb_misses + count.dtlb_hits + count.dtlb_misses
+        totals = {
+            "data": (count.accesses - count.protection_faults - count.unmapped_faults) * times["memory"],
+            "tlb": lookups * times["tlb"] + (count.second_tlb_hits + count.second_tlb_misses) * times["second_tlb"],
+            "walk": count.walk_references * times["memory"]
+            + (count.walk_cache_hits + count.walk_cache_misses) * times["walk_cache"],
+            "fault": count.minor_faults * times["minor_fault"]
+            + _total_time(times["fault"], count.major_faults, count.fault_ns)
+            + _total_time(times["write_back"], count.dirty_write_backs, count.write_back_ns),
+            "switch": count.context_switches * times["context_switch"],
+        }
+        return {name: total / count.accesses for name, total in totals.items()}
+
+    def plot(self, ax: Axes | None = None, *, against: str | None = None, **options: Any) -> Axes:
+        """Plot the measured access time beside the formula, as a breakdown or as a point on a curve.
+
+        Parameters
+        ----------
+        ax : matplotlib.axes.Axes, optional
+            The axes to draw on; by default a new figure.
+        against : str, optional
+            A term of :func:`emat`, such as ``"h"``, ``"fault_rate"`` or ``"n"``. The formula is drawn against it, with
+            the other terms as measured. By default the parts of the time are drawn as bars.
+        **options
+            As for :func:`distlab.plot.emat_breakdown`, or with ``against`` for :func:`distlab.plot.emat_curve`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> replay = dl.memory.Mmu(frames=8, S="1us").replay(range(0, 1 << 16, 256))
+        >>> [line.get_label() for line in replay.plot(against="h").lines]
+        ['formula', 'simulated MMU']
+        """
+        from .. import plot
+
+        if against is None:
+            return plot.emat_breakdown(self, ax, **options)
+        terms: dict[str, Any] = self._terms()
+        if "fault_rate" in options:
+            del terms["p"]
+        return plot.emat_curve(ax, against=against, **(terms | {"simulated": self} | options))
 
     @property
     def emat_ns(self) -> float:

@@ -26,6 +26,7 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 - :func:`dynamo_efficiency`: the load balance of Dynamo's placement strategies, against published results;
 - :func:`miss_ratio_curves`, :func:`tlb_reach`, :func:`emat_surface`, :func:`reference_pattern`, :func:`page_walk`,
   :func:`mmu_comparison`, :func:`timetable`: page replacement, TLBs, address translation and access times;
+- :func:`emat_curve`, :func:`emat_breakdown`: the effective memory access time, by formula and as simulated;
 - :func:`segments`, :func:`call_stack`: the segments of a TCP connection, and the layers of a remote procedure call;
 - :func:`congestion_window`: the congestion window of a TCP sender, over time or by round;
 - :func:`phi`, :func:`suspicions`: the suspicion level of a failure detector, and suspicions between nodes over time;
@@ -41,6 +42,7 @@ from ._clocks import clock_error, truetime
 from ._cluster import cluster_ring
 from ._congestion import congestion_window
 from ._elections import RAFT_FIGURE_16_RANDOMNESS, RAFT_FIGURE_16_TIMEOUT, election_figure
+from ._emat import emat_breakdown, emat_curve
 from ._exploration import TooManyStates, behavior, exploration, state_graph
 from ._failures import phi, suspicions
 from ._goroutines import goroutines, interleaving, tasks
@@ -79,6 +81,8 @@ __all__ = [
     "congestion_window",
     "dynamo_efficiency",
     "election_figure",
+    "emat_breakdown",
+    "emat_curve",
     "emat_surface",
     "exploration",
     "fault_intervals",
