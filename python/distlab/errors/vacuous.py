@@ -1,4 +1,4 @@
-"""The warning for a check that had nothing to check."""
+"""The warning for a check that had nothing to check, or a plot that had nothing to draw."""
 
 from __future__ import annotations
 
@@ -21,6 +21,8 @@ class VacuousWarning(DistlabError, RuntimeWarning):
 
     The result gives the same reason in its attribute ``vacuous``. To make such checks fail, turn the warning into an
     error: ``warnings.simplefilter("error", dl.VacuousWarning)``.
+
+    A plot that has nothing to draw issues this warning too, and writes the reason on its axes.
 
     Examples
     --------
