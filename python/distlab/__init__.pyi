@@ -5,6 +5,7 @@ from . import hashing as hashing
 from . import mapreduce as mapreduce
 from . import memory as memory
 from . import plot as plot
+from . import queueing as queueing
 from . import widgets as widgets
 from ._core import Context as Context
 from ._core import View as View

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -191,3 +192,51 @@ def distribution(value: Any, parameter: str) -> Any:
 def plain_numbers(values: Any) -> Any:
     """Return the values of a numpy array as Python numbers, and anything else unchanged."""
     return values.tolist() if hasattr(values, "tolist") else values
+
+
+def moments(value: Any, parameter: str) -> tuple[float, float]:
+    """Return the mean (s) and the mean square (s²) of a distribution or a duration. Both can be infinite."""
+    mean, square = _moments_ns(distribution(value, parameter))
+    return mean / units.SECOND, square / units.SECOND**2
+
+
+def _moments_ns(data: Mapping[str, Any]) -> tuple[float, float]:
+    match data:
+        case {"constant": value}:
+            return value, value**2
+        case {"uniform": {"min": low, "max": high}}:
+            return (low + high) / 2, (low**2 + low * high + high**2) / 3
+        case {"exponential": {"mean": mean}}:
+            return mean, 2 * mean**2
+        case {"normal": {"mean": mean, "sd": sd}}:
+            return _truncated_normal(mean, sd)
+        case {"log_normal": {"median": median, "sigma": sigma}}:
+            return _scaled(median, sigma * sigma / 2), _scaled(median**2, 2 * sigma * sigma)
+        case {"pareto": {"scale": scale, "shape": shape}}:
+            mean, square = (scale**k * (shape / (shape - k)) if shape > k else math.inf for k in (1, 2))
+            return mean, square
+        case {"weibull": {"scale": scale, "shape": shape}}:
+            mean, square = (_scaled(scale**k, math.lgamma(1 + min(k / shape, 1e6))) for k in (1, 2))
+            return mean, square
+        case {"empirical": samples}:
+            return sum(samples) / len(samples), sum(it**2 for it in samples) / len(samples)
+        case {"shifted": {"offset": offset, "of": inner}}:
+            mean, square = _moments_ns(inner)
+            return offset + mean, square + (offset * (2 * mean + offset) if offset else 0)
+    total = sum(weight for weight, _ in data["mixture"])
+    parts = [(weight / total, *_moments_ns(part)) for weight, part in data["mixture"] if weight]
+    return sum(share * mean for share, mean, _ in parts), sum(share * square for share, _, square in parts)
+
+
+def _truncated_normal(mean: float, sd: float) -> tuple[float, float]:
+    """Return the moments of a normal distribution without its negative values."""
+    if not sd:
+        return mean, mean**2
+    cut = mean / sd
+    mills = math.exp(-cut * cut / 2) / math.sqrt(2 * math.pi) / (math.erfc(-cut / math.sqrt(2)) / 2)
+    return mean + sd * mills, mean**2 + sd**2 + mean * sd * mills
+
+
+def _scaled(scale: float, exponent: float) -> float:
+    """Return ``scale * exp(exponent)``, or infinity if that overflows."""
+    return scale * math.exp(exponent) if exponent < 700 else math.inf

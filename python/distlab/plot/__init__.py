@@ -19,6 +19,7 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
   counterexample;
 - :func:`ring`, :func:`ring_change`, :func:`vnode_balance`, :func:`comparison`: the placement of keys on servers, and
   its balance;
+- :func:`prediction`: the results of a queueing formula;
 - :func:`chunk_layout`: the placement of GFS chunks on chunkservers;
 - :func:`job_tasks`, :func:`job_rates`: the tasks of a MapReduce job by machine, and its data rates;
 - :func:`speed_up`: the speedup of a shared-memory program by number of machines;
@@ -57,6 +58,7 @@ from ._memory import emat_surface, miss_ratio_curves, reference_pattern, tlb_rea
 from ._mmu_comparison import mmu_comparison
 from ._page_walk import page_walk
 from ._plan import plan
+from ._queueing import prediction
 from ._records import FaultInterval, fault_intervals, role_changes
 from ._spacetime import TooManyArrows, spacetime
 from ._speed_up import speed_up
@@ -103,6 +105,7 @@ __all__ = [
     "page_walk",
     "phi",
     "plan",
+    "prediction",
     "reference_pattern",
     "ring",
     "ring_change",

@@ -10,6 +10,7 @@ NAMESPACES = (
     "memory.generators",
     "memory.paging",
     "plot",
+    "queueing",
     "specs",
     "widgets",
 )

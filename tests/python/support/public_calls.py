@@ -22,6 +22,7 @@ MODULES = {
     "mapreduce": dl.mapreduce,
     "memory": dl.memory,
     "plot": dl.plot,
+    "queueing": dl.queueing,
     "raft": dl.raft,
     "spanner": dl.spanner,
     "specs": dl.specs,
