@@ -10,8 +10,8 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from ..errors import ParameterError, ParameterTypeError
-from ..memory.access_time import _DEFAULTS, _TIMES, EmatParts, Form, _numbers, emat
-from ..memory.replayed import Replay
+from ..memory import EmatParts, Replay, emat
+from ..memory.access_time import _DEFAULTS, _TIMES, Form, _numbers
 from ..units import choice, flag, text
 from . import _arguments as given
 from . import _style as style
