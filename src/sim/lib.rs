@@ -21,6 +21,7 @@ mod metrics;
 mod nemesis;
 mod network;
 mod node;
+mod node_load;
 mod old_names;
 mod operation;
 mod pair_set;
@@ -59,6 +60,7 @@ pub use metrics::{Kinds, Metrics};
 pub use nemesis::{FaultKind, Hazard, Nemesis, Scope};
 pub use network::{Network, Places};
 pub use node::Node;
+pub use node_load::{LoadReport, NodeLoad, Usage};
 pub use operation::{Access, Operation, Outcome, Request, Verb};
 pub use protocol::{
     Backend, Broken, Choice, Cx, Data, EachWrite, Effect, Input, Label, Monitor, NodeId, NodeView, OpId,

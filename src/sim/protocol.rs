@@ -15,6 +15,7 @@ use super::distribution::Distribution;
 use super::ghost::When;
 use super::json::Json;
 use super::lie;
+use super::node_load::LoadReport;
 use super::operation::{Operation, Outcome, Request};
 use super::random_duration::RandomDuration;
 use super::value::Value;
@@ -444,6 +445,8 @@ pub trait Backend<P: Protocol> {
     fn instant(&self) -> When {
         When::default()
     }
+    /// Records a fact about the node's load. A backend that does not measure load ignores it.
+    fn report_load(&mut self, _report: LoadReport) {}
 }
 
 /// The context of a handler: its only access to the clock, the disk, the network, timers and randomness.
@@ -603,6 +606,23 @@ impl<'a, P: Protocol> Cx<'a, P> {
         }
     }
 
+    /// Counts one client request in this node's [load](crate::World::node_load). Calls are counted without
+    /// this.
+    pub fn count_request(&mut self) {
+        self.backend.report_load(LoadReport::Request);
+    }
+    /// Counts a message as a client request if calls have been made at its sender and none at this node. Use
+    /// this instead of [`count_request`](Self::count_request) if the kinds of messages are unknown.
+    pub fn count_if_from_client(&mut self, from: NodeId) {
+        self.backend.report_load(LoadReport::Message(from));
+    }
+    /// Reports the state of a queue that the protocol keeps, for this node's
+    /// [load](crate::World::node_load): `length` requests are waiting or in service, and `busy` of its
+    /// `workers` are in use. The values hold until the next report or a crash.
+    pub fn report_queue(&mut self, length: u32, busy: u32, workers: u32) {
+        self.backend.report_load(LoadReport::Queue { length, busy, workers });
+    }
+
     /// Returns an opaque timestamp of the current step, for traces and checkers. The node cannot read its
     /// value.
     pub fn instant(&self) -> When {
@@ -716,6 +736,9 @@ impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend
     }
     fn instant(&self) -> When {
         self.outer.instant()
+    }
+    fn report_load(&mut self, report: LoadReport) {
+        self.outer.report_load(report);
     }
 }
 

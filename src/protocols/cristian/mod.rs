@@ -139,6 +139,7 @@ impl Protocol for Node {
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         match msg {
             Msg::Ask { sent } => {
+                cx.count_request();
                 let time = self.clock.time(cx.now());
                 cx.send(from, Msg::Tell { sent, time });
             }

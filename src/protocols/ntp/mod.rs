@@ -134,6 +134,7 @@ impl Protocol for Node {
         let now = cx.now();
         match msg {
             Msg::Request { sent } => {
+                cx.count_request();
                 let upstream = self.system.map(|it| it.upstream);
                 let (root_delay, root_dispersion) = (self.root_delay(), self.root_dispersion(now));
                 let (at, stratum) = (self.clock.time(now), self.stratum());

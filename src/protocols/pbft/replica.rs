@@ -164,6 +164,9 @@ impl Replica {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Request { .. } | Msg::ReadOnly { .. }) {
+            cx.count_request();
+        }
         match msg {
             Msg::Request { request } => return self.on_request(cx, from, request),
             Msg::ReadOnly { request } => return self.on_read_only(cx, &request),

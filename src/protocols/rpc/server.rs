@@ -122,6 +122,7 @@ impl Node {
         if cx.disk().service.is_none() {
             return cx.note("request to a client", 0);
         }
+        cx.count_request();
         cx.remark("request arrives", head.name(from));
         let semantics = self.config.semantics;
         let older = head.life != cx.disk().life && !self.config.breaks(Mutant::IgnoreLives);

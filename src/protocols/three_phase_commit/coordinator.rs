@@ -74,6 +74,9 @@ impl Coordinator {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Client(two_phase::Msg::Start { .. })) {
+            cx.count_request();
+        }
         match msg {
             Msg::Client(two_phase::Msg::Start { txn, participants, .. }) => {
                 self.on_transaction(cx, txn, participants);

@@ -71,6 +71,9 @@ impl Participant {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Client(two_phase::Msg::Work { .. })) {
+            cx.count_request();
+        }
         match msg {
             Msg::Client(two_phase::Msg::Work { txn, ops }) => self.on_work(cx, txn, ops),
             Msg::CanCommit { txn, participants } => self.on_can_commit(cx, from, txn, participants),

@@ -128,6 +128,7 @@ impl Protocol for Node {
         *self.changed = None;
         match msg {
             Msg::Ask { sent } => {
+                cx.count_request();
                 if let Some(now) = self.now(cx.now()) {
                     let time = middle(now);
                     cx.send(from, Msg::Tell { sent, time, epsilon: now.epsilon() });

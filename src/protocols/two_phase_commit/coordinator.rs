@@ -64,6 +64,9 @@ impl Coordinator {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Start { .. }) {
+            cx.count_request();
+        }
         match msg {
             Msg::Start { txn, epoch, participants } => self.on_transaction(cx, txn, epoch, participants),
             Msg::Vote { txn, yes, answers } => self.on_vote(cx, from, txn, yes, answers),

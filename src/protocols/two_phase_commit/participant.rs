@@ -59,6 +59,9 @@ impl Participant {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Work { .. }) {
+            cx.count_request();
+        }
         match msg {
             Msg::Work { txn, ops } => self.on_work(cx, txn, ops),
             Msg::Prepare { txn, participants } => self.on_prepare(cx, from, txn, participants),

@@ -245,6 +245,22 @@ impl Context {
         with_cx(|cx| cx.note(label, number))
     }
 
+    /// Report the state of a queue that this node keeps, for ``Cluster.node_load``: ``length`` requests are
+    /// waiting or in service, and ``busy`` of its ``workers`` (1 by default) are in use. By default, as many
+    /// are in use as possible. The values hold until the next report or a crash.
+    #[pyo3(signature = (length, *, busy = None, workers = None))]
+    fn report_queue(
+        &self,
+        length: &Bound<'_, PyAny>,
+        busy: Option<&Bound<'_, PyAny>>,
+        workers: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<()> {
+        let length = count(length, "length", u32::MAX)?;
+        let workers = workers.map_or(Ok(1), |it| count(it, "workers", u32::MAX))?;
+        let busy = busy.map_or(Ok(length.min(workers)), |it| count(it, "busy", workers))?;
+        with_cx(|cx| cx.report_queue(length, busy, workers))
+    }
+
     /// Return the context itself. A context that a node stores is not part of its state, so copies share it.
     fn __deepcopy__<'py>(slf: &Bound<'py, Self>, _memo: &Bound<'py, PyAny>) -> Bound<'py, Self> {
         slf.clone()
@@ -255,6 +271,18 @@ impl Context {
             Ok(id) => format!("<Context of {:?}>", id.bind(py).to_string_lossy()),
             Err(_) => "<Context, outside its handler>".into(),
         }
+    }
+}
+
+/// Reads an integer from 0 to `most`.
+fn count(value: &Bound<'_, PyAny>, parameter: &str, most: u32) -> PyResult<u32> {
+    let is_integer = !value.is_instance_of::<PyBool>();
+    match value.extract::<u32>() {
+        Ok(count) if is_integer && count <= most => Ok(count),
+        _ if is_integer && value.hasattr(intern!(value.py(), "__index__"))? => {
+            Err(bad_value(parameter, value, format!("an integer from 0 to {most}")))
+        }
+        _ => Err(bad_type(parameter, value, "an integer")),
     }
 }
 

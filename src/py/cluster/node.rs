@@ -238,6 +238,7 @@ impl Protocol for PyNode {
     }
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Plain) {
+        cx.count_if_from_client(from);
         if !self.handlers.on_message {
             return self.missing_handler(cx, "message", "on_message");
         }

@@ -5,6 +5,7 @@ use crate::error::Error;
 use crate::fault::Fault;
 use crate::label::label;
 use crate::node::Omission;
+use crate::node_load::Levels;
 use crate::protocol::{NodeId, Protocol, StepKind, Storage, Time};
 use crate::rng::Probability;
 use crate::trace::{NO_NODE, RowKind};
@@ -215,6 +216,7 @@ impl<P: Protocol> World<P> {
         let node = &mut self.nodes[id.index()];
         let was_down = node.machine.down;
         let ran = node.go_down(self.core.now);
+        *self.core.node_load.levels(id, self.core.now) = Levels::default();
         if !was_down {
             self.notify_watchers(id);
         }
@@ -247,8 +249,14 @@ impl<P: Protocol> World<P> {
     fn resume(&mut self, id: NodeId) -> Result<(), Error> {
         let machine = &mut self.nodes[id.index()].machine;
         machine.paused = false;
+        self.core.node_load.levels(id, self.core.now).held = 0;
         for (index, input) in std::mem::take(&mut machine.waiting).into_iter().enumerate() {
-            let event = Event::Served { node: id, incarnation: machine.incarnation, input: input.into() };
+            let event = Event::Served {
+                node: id,
+                incarnation: machine.incarnation,
+                input: input.into(),
+                in_processor: false,
+            };
             let number = self.core.queue.push(self.core.now, event);
             if index == 0 && !self.manual {
                 machine.resumed = (self.core.now, number);

@@ -148,6 +148,11 @@ impl<P: Protocol> World<P> {
                 self.core.metrics.lost += 1;
                 self.core.record(RowKind::Drop, to, from, id, || "lost");
             }
+            Event::Served { node, incarnation, in_processor: true, .. }
+                if self.is_current(node, incarnation) =>
+            {
+                self.core.node_load.leave_processor(node, self.core.now);
+            }
             _ => {}
         }
         Ok(())
@@ -281,17 +286,22 @@ impl<P: Protocol> World<P> {
             |(_, id, event): (Time, u64, &Event<P>)| matches!(event, Event::Served { .. }).then_some(id);
         let waiting: Vec<u64> = self.core.queue.in_order().into_iter().filter_map(served).collect();
         for id in waiting {
-            let Some((at, Event::Served { node, incarnation, input })) = self.core.queue.remove(id) else {
+            let Some((at, Event::Served { node, incarnation, input, in_processor })) =
+                self.core.queue.remove(id)
+            else {
                 continue;
             };
             if !self.is_current(node, incarnation) {
                 continue;
             }
+            if in_processor {
+                self.core.node_load.leave_processor(node, self.core.now);
+            }
             let event = match *input {
                 Input::Message(from, msg) if from != node => Event::Arrive { from, to: node, msg, lasted: 0 },
                 Input::Message(_, msg) => Event::Loopback { node, incarnation, msg },
                 Input::Call(op, _) => Event::Call { node, op },
-                input => Event::Served { node, incarnation, input: input.into() },
+                input => Event::Served { node, incarnation, input: input.into(), in_processor: false },
             };
             self.core.queue.push_numbered(at, id, event);
         }

@@ -41,6 +41,7 @@ use super::links::{Links, ScriptedFate};
 use super::metrics::Metrics;
 use super::network::Network;
 use super::node::Node;
+use super::node_load::{NodeLoad, Recorder};
 use super::protocol::{Input, NodeId, OpId, Protocol, Storage, Time};
 use super::queue::{MAX_PENDING, Queue};
 use super::trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
@@ -136,7 +137,14 @@ enum Event<P: Protocol> {
     Loopback { node: NodeId, incarnation: u32, msg: P::Msg },
     /// The service time of an input ends. The input is boxed, because this variant is rare and would
     /// otherwise enlarge all events.
-    Served { node: NodeId, incarnation: u32, input: Box<Input<P>> },
+    Served {
+        node: NodeId,
+        incarnation: u32,
+        input: Box<Input<P>>,
+        /// Whether the input counts towards the processor's queue. One that was held during a pause does not.
+        #[serde(default)]
+        in_processor: bool,
+    },
     /// A timer may be due, unless it was postponed or cancelled.
     Timer { node: NodeId, timer: P::Timer },
     /// A disk sync completes. It is ignored if the node has lost power since, which `boot` detects.
@@ -189,6 +197,8 @@ struct Core<P: Protocol> {
     /// longer wait for them.
     #[serde(default)]
     abandoned: SortedSet<OpId>,
+    #[serde(default)]
+    node_load: Recorder,
 }
 
 /// A deterministic discrete-event simulation of nodes that run protocol `P`.
@@ -240,8 +250,9 @@ impl<P: Protocol> World<P> {
             lasted: 0,
             watchers: Watchers::default(),
             abandoned: SortedSet::new(),
+            node_load: Recorder::default(),
         };
-        Self {
+        let mut world = Self {
             seed,
             manual,
             service,
@@ -254,7 +265,9 @@ impl<P: Protocol> World<P> {
             last_node: None,
             at_this_instant: 0,
             struck: Vec::new(),
-        }
+        };
+        world.record_node_load();
+        world
     }
 
     /// Adds a node and returns its id. Its start is scheduled for the current time.
@@ -279,6 +292,7 @@ impl<P: Protocol> World<P> {
         let mut node = Node::new(name.to_owned(), node, id, self.seed);
         node.machine.first_start = Some(self.core.queue.push(self.core.now, Event::Start { node: id }));
         self.nodes.push(node);
+        self.record_node_load();
         id
     }
 
@@ -396,6 +410,17 @@ impl<P: Protocol> World<P> {
     /// Returns the event counters.
     pub fn metrics(&self) -> &Metrics {
         &self.core.metrics
+    }
+    /// Returns the load of each node over time. It is recorded at every trace level.
+    pub fn node_load(&self) -> NodeLoad {
+        let has_service = self.service.is_some() || !self.services.is_empty();
+        let has_sizes = self.core.links.network.needs_sizes();
+        self.core.node_load.read(self.nodes.len(), self.core.now, has_service, has_sizes)
+    }
+    /// Records the load of all nodes from now on. This changes only a world that was saved by a version that
+    /// did not record load, where recording would otherwise begin with the next message or call.
+    pub fn record_node_load(&mut self) {
+        self.core.node_load.cover(self.nodes.len(), self.core.now);
     }
     /// Returns the recorded trace.
     pub fn trace(&self) -> &Trace {

@@ -6,6 +6,7 @@ use crate::ghost::When;
 use crate::label::label;
 use crate::links::Fate;
 use crate::node::Machine;
+use crate::node_load::LoadReport;
 use crate::protocol::{Backend, Choice, Effect, Label, NodeId, OpId, Order, Protocol, Span, Work};
 use crate::random_duration::RandomDuration;
 use crate::rng::Rng;
@@ -106,6 +107,19 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
     fn instant(&self) -> When {
         When::new(self.core.now, self.core.history.events(), self.core.metrics.events)
     }
+
+    fn report_load(&mut self, report: LoadReport) {
+        self.core.node_load.report(self.id, self.core.now, report);
+    }
+}
+
+/// Returns the size of a message in bytes, from [`Protocol::weight`] or by serializing it.
+#[inline(never)]
+pub(super) fn size_of_message<P: Protocol>(msg: &P::Msg) -> u64 {
+    P::weight(msg).unwrap_or_else(|| {
+        let counter = postcard::ser_flavors::Size::default();
+        postcard::serialize_with_flavor(msg, counter).expect("messages are serializable") as u64
+    })
 }
 
 fn choose(rng: &mut Rng, choice: Choice) -> u32 {
@@ -214,6 +228,7 @@ impl<P: Protocol> Core<P> {
             return;
         }
         self.metrics.sent += 1;
+        self.node_load.usage(from, self.now).sent += 1;
         let kind = if self.trace.full() || self.links.network.count_kinds { label(&msg) } else { "" };
         if self.links.network.count_kinds {
             self.metrics.kinds.count(kind);
@@ -244,7 +259,7 @@ impl<P: Protocol> Core<P> {
         machine: &mut Machine<P>,
     ) {
         let kind = if self.trace.full() { label(&msg) } else { "" };
-        let size = if self.links.network.needs_sizes() { self.measure(&msg) } else { 0 };
+        let size = if self.links.network.needs_sizes() { self.measure(from, &msg) } else { 0 };
         if self.links.network.has_shared_bandwidth() || sender != from {
             return self.start_transfer((sender, to), from, msg, size, left, machine);
         }
@@ -286,14 +301,11 @@ impl<P: Protocol> Core<P> {
         }
     }
 
-    /// Returns the size of a message in bytes, from [`Protocol::weight`] or by serializing it, and adds it to
-    /// the metrics.
-    fn measure(&mut self, msg: &P::Msg) -> u64 {
-        let size = P::weight(msg).unwrap_or_else(|| {
-            let counter = postcard::ser_flavors::Size::default();
-            postcard::serialize_with_flavor(msg, counter).expect("messages are serializable") as u64
-        });
+    /// Returns the size of a message in bytes, and adds it to the metrics and to the load of its sender.
+    fn measure(&mut self, from: NodeId, msg: &P::Msg) -> u64 {
+        let size = size_of_message::<P>(msg);
         self.metrics.bytes += size;
+        self.node_load.usage(from, self.now).bytes_sent += size;
         size
     }
 

@@ -6,6 +6,7 @@ use crate::disk::HeldOutput;
 use crate::error::Error;
 use crate::label::label;
 use crate::links::Channels;
+use crate::node_load::Levels;
 use crate::protocol::{Input, NodeId, Protocol, Span};
 use crate::trace::RowKind;
 use crate::transfer::Transits;
@@ -37,7 +38,7 @@ impl<P: Protocol> World<P> {
         }
         let in_order = self.core.queue.in_order();
         for (_, _, event) in &in_order {
-            if let Event::Served { node, incarnation, input } = event
+            if let Event::Served { node, incarnation, input, .. } = event
                 && self.is_current(*node, *incarnation)
             {
                 collect_message(*node, input);
@@ -117,6 +118,7 @@ impl<P: Protocol> World<P> {
             machine.waiting.clear();
             machine.processor.free_at = self.core.now;
             let id = NodeId(index as u32);
+            *self.core.node_load.levels(id, self.core.now) = Levels::default();
             let mut port = Port { id, core: &mut self.core, machine, count, effects: 0 };
             timers.into_iter().for_each(|(timer, span)| port.set_timer(timer, span));
         }

@@ -2,7 +2,7 @@
 use std::cell::Cell;
 use std::hash::Hash;
 
-use super::port::Port;
+use super::port::{Port, size_of_message};
 use super::transit::Route;
 use super::{Event, World};
 use crate::error::Error;
@@ -114,8 +114,11 @@ impl<P: Protocol> World<P> {
                     self.dispatch(node, Input::Message(node, msg))?;
                 }
             }
-            Event::Served { node, incarnation, input } => {
+            Event::Served { node, incarnation, input, in_processor } => {
                 if self.is_current(node, incarnation) {
+                    if in_processor {
+                        self.core.node_load.leave_processor(node, self.core.now);
+                    }
                     self.restore_transfer_time(node, number);
                     self.dispatch(node, *input)?;
                 }
@@ -175,6 +178,11 @@ impl<P: Protocol> World<P> {
             return Ok(());
         }
         self.core.metrics.delivered += 1;
+        let usage = self.core.node_load.usage(to, self.core.now);
+        usage.received += 1;
+        if self.core.links.network.needs_sizes() {
+            usage.bytes_received = usage.bytes_received.saturating_add(size_of_message::<P>(&msg));
+        }
         self.core.record(RowKind::Deliver, to, sender, number, || label(&msg));
         self.serve(to, Input::Message(sender, msg), lasted)
     }
@@ -245,6 +253,9 @@ impl<P: Protocol> World<P> {
         let node = &mut self.nodes[id.index()];
         let Some(state) = &mut node.state else { return Ok(()) };
         if node.machine.paused {
+            if matches!(input, Input::Call(..)) || matches!(input, Input::Message(from, _) if from != id) {
+                self.core.node_load.levels(id, self.core.now).held += 1;
+            }
             node.machine.waiting.push_back(input);
             return Ok(());
         }
@@ -258,6 +269,9 @@ impl<P: Protocol> World<P> {
         }
         self.core.metrics.events += 1;
         self.last_node = Some(id);
+        if let Input::Call(..) = input {
+            self.core.node_load.count_call(id, self.core.now);
+        }
         let mut both = HasherPair(self.fingerprint, node.fingerprint);
         (self.core.now, id, &input).hash(&mut both);
         HasherPair(self.fingerprint, node.fingerprint) = both;
@@ -289,7 +303,8 @@ impl<P: Protocol> World<P> {
     #[cold]
     fn queue_behind_backlog(&mut self, node: NodeId, input: Input<P>) {
         let incarnation = self.nodes[node.index()].machine.incarnation;
-        self.core.queue.push(self.core.now, Event::Served { node, incarnation, input: input.into() });
+        let event = Event::Served { node, incarnation, input: input.into(), in_processor: false };
+        self.core.queue.push(self.core.now, event);
     }
 
     /// Returns an error if the world has exceeded one of its resource limits.

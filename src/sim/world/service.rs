@@ -76,7 +76,13 @@ impl<P: Protocol> World<P> {
             return self.dispatch(id, input);
         }
         processor.free_at = processor.free_at.max(now).saturating_add(service);
-        let event = Event::Served { node: id, incarnation: machine.incarnation, input: input.into() };
+        self.core.node_load.levels(id, now).in_processor += 1;
+        let event = Event::Served {
+            node: id,
+            incarnation: machine.incarnation,
+            input: input.into(),
+            in_processor: true,
+        };
         let number = self.core.queue.push(processor.free_at, event);
         if lasted > 0 {
             processor.lasted.push_back((number, lasted));

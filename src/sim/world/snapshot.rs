@@ -127,7 +127,7 @@ impl<P: Protocol> World<P> {
             Event::Loopback { node, incarnation, msg } if self.is_current(*node, *incarnation) => {
                 snapshot.messages.push((*node, *node, msg.clone()));
             }
-            Event::Served { node, incarnation, input } if self.is_current(*node, *incarnation) => {
+            Event::Served { node, incarnation, input, .. } if self.is_current(*node, *incarnation) => {
                 self.add_waiting(*node, input, snapshot)?;
             }
             Event::Call { node, op } => snapshot.calls.push((*node, *op)),

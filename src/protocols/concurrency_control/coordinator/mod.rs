@@ -93,6 +93,9 @@ impl Coordinator {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Commit { .. }) {
+            cx.count_request();
+        }
         match msg {
             Msg::Commit { txn, body } => self.on_commit(cx, txn, body),
             Msg::Vote { serial, vote } => self.on_vote(cx, from, serial, vote),

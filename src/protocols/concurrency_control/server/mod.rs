@@ -82,6 +82,9 @@ impl Server {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Access { .. }) {
+            cx.count_request();
+        }
         self.table.track();
         match msg {
             Msg::Access { txn, step, key, need } => {

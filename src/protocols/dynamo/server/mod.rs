@@ -159,6 +159,9 @@ impl Server {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Ask(_) | Msg::Pass { .. }) {
+            cx.count_request();
+        }
         if self.accept_sender(cx, from, &msg) {
             self.handle(cx, from, msg);
         }

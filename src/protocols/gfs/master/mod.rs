@@ -235,6 +235,9 @@ impl Master {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Lookup(_) | Msg::Ask(_)) {
+            cx.count_request();
+        }
         self.changed.clear();
         self.handle(cx, from, msg);
     }

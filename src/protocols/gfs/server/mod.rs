@@ -123,6 +123,9 @@ impl Server {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Commit(_) | Msg::Read(_)) {
+            cx.count_request();
+        }
         self.touched.clear();
         match &msg {
             Msg::Commit(commit) => self.touched.push(commit.handle),

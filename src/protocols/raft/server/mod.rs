@@ -188,6 +188,9 @@ impl Server {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Request { .. } | Msg::Query { .. } | Msg::SessionQuery { .. }) {
+            cx.count_request();
+        }
         if matches!(msg, Msg::RequestVote { .. }) && self.ignores_vote_requests() {
             return cx.note("candidate disregarded", cx.disk().term);
         }

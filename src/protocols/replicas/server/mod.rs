@@ -123,6 +123,9 @@ impl Server {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Request { .. } | Msg::Query { .. }) {
+            cx.count_request();
+        }
         if let Some(epoch) = msg.epoch()
             && !self.accepts_epoch(cx, epoch)
         {

@@ -125,6 +125,9 @@ impl Server {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+        if matches!(msg, Msg::Lock { .. } | Msg::Commit { .. } | Msg::Query { .. }) {
+            cx.count_request();
+        }
         if let Msg::Time(msg) = msg {
             return self.clock.on_message(cx, from, msg);
         }

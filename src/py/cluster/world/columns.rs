@@ -1,11 +1,11 @@
-//! Converts traces, histories and trial results to numpy columns.
+//! Converts traces, histories, node load and trial results to numpy columns.
 
 use distlab_py_convert::bridge::{Names, to_python};
 use distlab_py_convert::plain::Plain;
 use distlab_py_convert::value::object;
 use distlab_sim::{
-    History, NO_LOAD, NO_NODE, NodeId, Op, Operation, Outcome, Protocol, Row, RowKind, SortedMap,
-    TimeEstimate, Trial,
+    History, NO_LOAD, NO_NODE, NodeId, NodeLoad, Op, Operation, Outcome, Protocol, Row, RowKind, SortedMap,
+    TimeEstimate, Trial, Usage,
 };
 use numpy::PyArray1;
 use pyo3::prelude::*;
@@ -61,6 +61,29 @@ pub fn clocks<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Bound<'py, PyDict
     columns.set_item("time_ns", PyArray1::from_vec(py, estimates.iter().map(|it| it.time).collect()))?;
     columns.set_item("within_ns", PyArray1::from_vec(py, estimates.iter().map(within).collect()))?;
     columns.set_item("up", PyArray1::from_vec(py, nodes.iter().map(|it| it.is_up()).collect()))?;
+    Ok(columns)
+}
+
+/// Returns the load of all nodes as columns, with a row for each node and bin.
+pub fn node_load<'py>(py: Python<'py>, load: &NodeLoad) -> PyResult<Bound<'py, PyDict>> {
+    let columns = PyDict::new(py);
+    let count = |name: &str, of: fn(&Usage) -> u64| {
+        let column = load.usage.iter().map(|it| i64::try_from(of(it)).unwrap_or(i64::MAX));
+        columns.set_item(name, PyArray1::from_vec(py, column.collect()))
+    };
+    count("requests", |it| it.requests)?;
+    count("received", |it| it.received)?;
+    count("sent", |it| it.sent)?;
+    count("bytes_received", |it| it.bytes_received)?;
+    count("bytes_sent", |it| it.bytes_sent)?;
+    columns
+        .set_item("queued_ns", PyArray1::from_vec(py, load.usage.iter().map(|it| it.queued_ns).collect()))?;
+    columns.set_item("busy_ns", PyArray1::from_vec(py, load.usage.iter().map(|it| it.busy_ns).collect()))?;
+    columns.set_item("width_ns", load.width)?;
+    columns.set_item("bins", load.bins)?;
+    columns.set_item("since_ns", load.since)?;
+    columns.set_item("has_service", load.has_service)?;
+    columns.set_item("has_sizes", load.has_sizes)?;
     Ok(columns)
 }
 

@@ -481,6 +481,11 @@ impl PyWorld {
         to_python(py, None, self.0.open()?.world.metrics())
     }
 
+    fn node_load<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        let load = self.0.open()?.world.node_load();
+        columns::node_load(py, &load)
+    }
+
     fn set_trace(&self, level: &Object<'_>) -> PyResult<()> {
         let level = from_python(level, None, "level")?;
         self.0.open()?.world.set_trace(level);
@@ -618,10 +623,11 @@ impl PyWorld {
     #[staticmethod]
     #[pyo3(signature = (saved, nodes = Vec::new()))]
     fn open<'py>(py: Python<'py>, saved: &[u8], nodes: Vec<Object<'py>>) -> PyResult<(Self, Object<'py>)> {
-        let (world, notes) = give(&nodes, || {
+        let (mut world, notes) = give(&nodes, || {
             let (world, notes) = save::load(saved)?;
             Ok((world, notes.decode(py)?))
         })?;
+        world.record_node_load();
         let mut env = HandlerEnv::new(py)?;
         world.nodes().iter().for_each(|node| env.names.push(py, node.name()));
         let calls_out = world.nodes().iter().any(|node| node.state().unwrap_or(node.spawned()).calls_out());
