@@ -65,6 +65,20 @@ class TraceColumns(TypedDict):
     level: Literal["off", "summary", "full"]
 
 @type_check_only
+class TimelineColumns(TypedDict):
+    """The starts, roles and faults of a run; ``faults`` has an entry for each change that is a fault."""
+
+    time_ns: NDArray[np.int64]
+    row: NDArray[np.int64]
+    kind: NDArray[np.int64]
+    node: NDArray[np.int64]
+    role: NDArray[np.int64]
+    term: NDArray[np.int64]
+    faults: list[Any]
+    roles: list[str]
+    dropped: int
+
+@type_check_only
 class OutcomeColumns(TypedDict):
     """The node, workload, times and outcome of each operation, in the order of submission."""
 
@@ -454,6 +468,12 @@ class World:
 
     def clear_trace(self) -> None:
         """Delete the trace so far."""
+
+    def restate_timeline(self) -> None:
+        """Record the present state of the nodes and links, after the trace was off or cleared."""
+
+    def timeline(self) -> TimelineColumns:
+        """Return the starts, roles and faults that the trace has recorded."""
 
     def trace(self, start: int = 0) -> TraceColumns:
         """Return the trace, from the ``start``-th row that is still kept."""

@@ -207,6 +207,10 @@ macro_rules! protocols {
                     _ => false,
                 }
             }
+            #[inline]
+            fn role_changes(&self) -> distlab_sim::RoleChanges {
+                match self { $(Self::$Variant(node) => node.role_changes(),)* }
+            }
             fn watches(&self) -> bool {
                 match self { $(Self::$Variant(node) => node.watches(),)* }
             }

@@ -32,6 +32,7 @@ mod queue;
 mod random_duration;
 mod rng;
 pub mod sorted;
+mod timeline;
 mod timers;
 mod trace;
 mod transfer;
@@ -70,6 +71,7 @@ pub use protocol::{
 pub use random_duration::RandomDuration;
 pub use rng::{Probability, Purpose, Rng};
 pub use sorted::{SharedMap, SortedMap, SortedSet};
+pub use timeline::{Change, ChangeKind, RoleChanges, Timeline};
 pub use trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
 pub use trials::{Plan, Trial, cancellable_trials, trials};
 pub use value::{Value, basic};

@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::fmt::Debug;
 use std::hash::Hash;
+use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use serde::de::DeserializeOwned;
@@ -18,6 +19,7 @@ use super::lie;
 use super::node_load::LoadReport;
 use super::operation::{Operation, Outcome, Request};
 use super::random_duration::RandomDuration;
+use super::timeline::RoleChanges;
 use super::value::Value;
 
 /// The trait bound for all state, messages, timers and requests. Such values can be cloned (to fork a run),
@@ -214,6 +216,14 @@ pub trait Protocol: Data {
     /// cheap.
     fn status(&self, _disk: &Self::Disk) -> Status {
         Status::new()
+    }
+    /// Returns the node's role and term for the trace's timeline: by default those in its status.
+    fn traced_role(&self, disk: &Self::Disk) -> Option<(Arc<str>, i64)> {
+        super::timeline::role_in(self.status(disk))
+    }
+    /// Returns the inputs after which [`traced_role`](Self::traced_role) may differ.
+    fn role_changes(&self) -> RoleChanges {
+        RoleChanges::AtStart
     }
     /// Returns `true` if the node may [watch](Cx::watch) other nodes. The model checker then tracks
     /// incarnation numbers.

@@ -1,10 +1,12 @@
 //! The event trace: a bounded ring buffer with one 40-byte row per event.
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 
 use super::protocol::{Label, NodeId, Time};
 use crate::SortedMap;
+use crate::timeline::{Change, ChangeKind, Timeline};
 
 /// The amount of detail that a trace records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -117,6 +119,8 @@ pub struct Trace {
     dropped: u64,
     labels: Vec<Label>,
     numbers: SortedMap<Label, u32>,
+    #[serde(default)]
+    timeline: Timeline,
 }
 
 impl Trace {
@@ -128,6 +132,7 @@ impl Trace {
             dropped: 0,
             labels: Vec::new(),
             numbers: SortedMap::new(),
+            timeline: Timeline::default(),
         }
     }
 
@@ -136,7 +141,10 @@ impl Trace {
         self.level
     }
 
-    pub(super) fn set_level(&mut self, level: TraceLevel) {
+    pub(super) fn set_level(&mut self, level: TraceLevel, now: Time) {
+        if level == TraceLevel::Off {
+            self.record_change(Change::new(now, ChangeKind::Suspend));
+        }
         self.level = level;
     }
 
@@ -165,6 +173,34 @@ impl Trace {
         &self.labels
     }
 
+    /// Returns the starts, roles and faults of the run.
+    pub fn timeline(&self) -> &Timeline {
+        &self.timeline
+    }
+
+    /// Returns the number of rows that were recorded, including evicted ones.
+    #[inline]
+    pub(super) fn recorded(&self) -> u64 {
+        self.dropped + self.rows.len() as u64
+    }
+
+    /// Adds `change` to the timeline, unless the trace is off.
+    pub(super) fn record_change(&mut self, change: Change) {
+        if self.summary() {
+            let row = self.recorded();
+            self.timeline.push(Change { row, ..change }, self.capacity);
+        }
+    }
+
+    /// Adds a node's role and term to the timeline, if they have changed.
+    pub(super) fn record_role(&mut self, now: Time, node: NodeId, role: Option<(Arc<str>, i64)>) {
+        let (role, term) = match role {
+            Some((role, term)) => (self.timeline.number_of(&role), term),
+            None => (0, 0),
+        };
+        self.record_change(Change { node, role, term, ..Change::new(now, ChangeKind::Role) });
+    }
+
     #[inline]
     pub(super) fn push(&mut self, row: Row) {
         if self.rows.len() >= self.capacity {
@@ -184,8 +220,9 @@ impl Trace {
         number
     }
 
-    /// Removes all rows and resets the count of evicted rows.
+    /// Removes all rows and the timeline, and resets the count of evicted rows.
     pub fn clear(&mut self) {
+        self.timeline = Timeline::default();
         self.rows.clear();
         self.dropped = 0;
     }

@@ -24,7 +24,17 @@ from .._usercode.watchdog import time_limit
 from ..errors import HandlerError, ParameterTypeError
 from .node import Node
 
-__all__ = ["attributes_of", "facts_of", "has_status", "refuse_suspended", "status_of", "takes_calls", "validate"]
+__all__ = [
+    "attributes_of",
+    "facts_of",
+    "has_status",
+    "may_have_role",
+    "refuse_suspended",
+    "role_of",
+    "status_of",
+    "takes_calls",
+    "validate",
+]
 
 HANDLERS = ("on_start", "on_message", "on_timer", "on_call", "on_down")
 
@@ -108,6 +118,21 @@ def status_of(node: object) -> dict[str, Any]:
     if isinstance(role := status.get("role"), Enum):
         status["role"] = role.value if isinstance(role.value, str) else role.name.lower()
     return status
+
+
+def may_have_role(node: object) -> bool:
+    """Return whether the trace should read the node's role after each of its handlers."""
+    return "role" in attributes_of(node) or any(hasattr(type(node), it) for it in ("role", "status", "portrait"))
+
+
+def role_of(node: object) -> tuple[str, int] | None:
+    """Return a node's role and term for the trace, or None. An error in the node's code does not stop the run."""
+    try:
+        status = status_of(node)
+    except Exception:  # noqa: BLE001 - Cluster.status reports it
+        return None
+    role, term = status.get("role"), status.get("term")
+    return (role, term if type(term) is int and abs(term) < 2**63 else 0) if isinstance(role, str) else None
 
 
 def facts_of(node: object) -> list[tuple[str, object]]:

@@ -57,7 +57,7 @@ pub use config::{Ack, Config, LogKind, Mutant, Push};
 pub use disk::{Disk, Journal, Mark, Marks, Replica, ReplicaMap, Write};
 use distlab_components::store::files as names;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Operation, Outcome, Protocol, Request, Status, Value, by_role};
+use distlab_sim::{Operation, Outcome, Protocol, Request, RoleChanges, Status, Value, by_role};
 pub use invariants::Monitor;
 pub use master::{Lease, Master};
 pub use message::*;
@@ -108,6 +108,9 @@ impl Protocol for Node {
             Self::Server(server) => server.status(disk.replicas.len()),
             Self::Client(client) => client.status(),
         }
+    }
+    fn role_changes(&self) -> RoleChanges {
+        if matches!(self, Self::Master(_)) { RoleChanges::WithNotes } else { RoleChanges::AtStart }
     }
     /// Converts a workload command into a call. The commands are `("read", path, offset, length)`,
     /// `("write", path, offset, text)`, `("append", path, text)`, `("stat", path)`, and namespace operations

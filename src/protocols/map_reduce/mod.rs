@@ -57,7 +57,9 @@ mod shuffle;
 pub use config::{Config, Costs, Mutant};
 pub use coordinator::{Coordinator, JobState, LiveAttempt, MachineInfo, Phase, Saved, Task, WinningAttempt};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, Effect, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value};
+use distlab_sim::{
+    Cx, Effect, NodeId, OpId, Operation, Outcome, Protocol, Request, RoleChanges, Status, Value,
+};
 pub use hashed::{Holding, MapEventLog, StoredOutputs, Submitted};
 pub use invariants::Monitor;
 pub use job::{DRAFTS, Input, Job, MapOutputId, Output, Pieces, Split};
@@ -211,6 +213,12 @@ impl Protocol for Node {
             Self::Files(node) => node.status(&disk.files),
             Self::Machine(machine) => [machine.server.status(&disk.files), machine.status()].concat(),
             Self::Coordinator(coordinator) => coordinator.status(),
+        }
+    }
+    fn role_changes(&self) -> RoleChanges {
+        match self {
+            Self::Files(node) => node.role_changes(),
+            _ => RoleChanges::AtStart,
         }
     }
 

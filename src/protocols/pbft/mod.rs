@@ -57,7 +57,9 @@ pub use config::{Config, Equivocation, Mutant};
 pub use disk::{Disk, Slot, View, Write};
 use distlab_components::store::{MachineKind, Op};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, OpId, Operation, Outcome, Protocol, Request as WorkloadRequest, Status, by_role};
+use distlab_sim::{
+    Cx, OpId, Operation, Outcome, Protocol, Request as WorkloadRequest, RoleChanges, Status, by_role,
+};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{
     Call, Certificate, Missed, Msg, NewView, Proposal, Reply, Request, Stable, Timer, ViewChange, digest,
@@ -103,6 +105,9 @@ impl Protocol for Node {
             Self::Server(replica) => replica.status(),
             Self::Client(client) => client.status(),
         }
+    }
+    fn role_changes(&self) -> RoleChanges {
+        if matches!(self, Self::Server(_)) { RoleChanges::WithNotes } else { RoleChanges::AtStart }
     }
     fn calls_out(&self) -> bool {
         matches!(self, Self::Server(replica) if matches!(replica.config.machine, MachineKind::Custom(_)))

@@ -85,7 +85,7 @@ pub use distlab_components::answered::{Memory, Session};
 use distlab_components::membership::quorum;
 use distlab_components::store::{MachineKind, Op};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Operation, Outcome, Protocol, Request, Status, by_role};
+use distlab_sim::{Operation, Outcome, Protocol, Request, RoleChanges, Status, by_role};
 pub use invariants::Monitor;
 pub use log::{Command, Entries, Entry, Log};
 pub use message::{Call, Chunk, Msg, Reply, Response, Timer, Transition};
@@ -131,6 +131,9 @@ impl Protocol for Node {
             Self::Server(server) => server.status(disk),
             Self::Client(client) => client.status(),
         }
+    }
+    fn role_changes(&self) -> RoleChanges {
+        if matches!(self, Self::Server(_)) { RoleChanges::WithNotes } else { RoleChanges::AtStart }
     }
     fn calls_out(&self) -> bool {
         matches!(self, Self::Server(server) if matches!(server.config.machine, MachineKind::Custom(_)))

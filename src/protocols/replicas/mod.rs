@@ -48,7 +48,7 @@ pub use config::{Acks, Authority, Config, Mutant, Readers, Replicate};
 pub use disk::{Disk, Log, PersistentState, Write};
 use distlab_components::store::{MachineKind, Op};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, Status};
+use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, RoleChanges, Status};
 pub use invariants::Monitor;
 pub use message::{Call, Msg, Reply, Timer};
 pub use server::{Link, RoleState, Server, Waiting};
@@ -165,6 +165,9 @@ impl Protocol for Node {
             (Self::Service(service), Disk::Service(disk)) => service.status(disk),
             (Self::Service(_), Disk::Own(_)) => Status::new(),
         }
+    }
+    fn role_changes(&self) -> RoleChanges {
+        if matches!(self, Self::Server(_)) { RoleChanges::WithNotes } else { RoleChanges::AtStart }
     }
     fn calls_out(&self) -> bool {
         matches!(self, Self::Server(server) if matches!(server.config.machine, MachineKind::Custom(_)))

@@ -41,8 +41,8 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Cx, Effect, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request, Span, Status,
-    TimeEstimate,
+    Cx, Effect, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request, RoleChanges, Span,
+    Status, TimeEstimate,
 };
 pub use global::{Flaw, Global};
 pub use message::{Algorithm, Id, Msg, Recorded};
@@ -336,6 +336,9 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     }
     fn status(&self, disk: &P::Disk) -> Status {
         self.inner.status(disk)
+    }
+    fn role_changes(&self) -> RoleChanges {
+        self.inner.role_changes()
     }
     fn time(&self, reading: Reading) -> TimeEstimate {
         self.inner.time(reading)

@@ -64,8 +64,8 @@ pub use disk::{Disk, Write};
 use distlab_components::program::Op;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, Status, TimeEstimate,
-    Value,
+    Access, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, RoleChanges, Status,
+    TimeEstimate, Value,
 };
 pub use invariants::Monitor;
 pub use message::{
@@ -162,6 +162,9 @@ impl Protocol for Node {
             Self::Client(client) => client.status(),
             Self::Master(master) => master.status(&()),
         }
+    }
+    fn role_changes(&self) -> RoleChanges {
+        if matches!(self, Self::Server(_)) { RoleChanges::WithNotes } else { RoleChanges::AtStart }
     }
     fn time(&self, reading: Reading) -> TimeEstimate {
         let now = match self {

@@ -64,7 +64,9 @@ pub use self::MemberStatus as Standing;
 pub use self::MemberUpdate as Rumour;
 pub use config::{Config, Mutant, Targets};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, Ghost, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status, Whole};
+use distlab_sim::{
+    Cx, Ghost, NodeId, OpId, Protocol, RoleChanges, SortedMap, SortedSet, Span, Status, Whole,
+};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Incarnation, MemberStatus, MemberUpdate, Msg, Timer};
 use smallvec::SmallVec;
@@ -238,6 +240,9 @@ impl Protocol for Node {
             ("misses", self.misses as usize),
         ];
         facts.into_iter().map(|(name, it)| (name, (it as i64).into())).collect()
+    }
+    fn role_changes(&self) -> RoleChanges {
+        RoleChanges::WithNotes
     }
 }
 

@@ -3,6 +3,8 @@
 //!
 //! Built-in and Python nodes can exchange messages. A Python node receives and sends built-in messages as
 //! nested dicts, such as `{"raft": {"request_vote": {...}}}`.
+use std::sync::Arc;
+
 use distlab_data::{Deserialize, Serialize};
 use distlab_protocols::snapshot::{self, Snapshot};
 use distlab_protocols::{AnyCall, AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyReply, AnyTimer, AnyWrite};
@@ -12,7 +14,7 @@ use distlab_py_convert::fault;
 use distlab_py_convert::plain::Plain;
 use distlab_sim::{
     Broken, Cx, Effect, Json, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Part, Protocol, Reading,
-    Request, Status, Step, Storage, TimeEstimate, View, Whole, lie,
+    Request, RoleChanges, Status, Step, Storage, TimeEstimate, View, Whole, lie,
 };
 use pyo3::prelude::*;
 
@@ -310,6 +312,21 @@ impl Protocol for Actor {
             (Self::Ours(node), Disk::Ours(disk)) => node.status(disk),
             (Self::Theirs(node), Disk::Theirs(disk)) => node.status(disk),
             _ => Status::new(),
+        }
+    }
+    fn traced_role(&self, disk: &Disk) -> Option<(Arc<str>, i64)> {
+        match (self.core(), disk) {
+            (Self::Ours(node), Disk::Ours(disk)) => node.traced_role(disk),
+            (Self::Theirs(node), Disk::Theirs(disk)) => node.traced_role(disk),
+            _ => None,
+        }
+    }
+    #[inline]
+    fn role_changes(&self) -> RoleChanges {
+        match self {
+            Self::Ours(node) => node.role_changes(),
+            Self::Theirs(node) => node.role_changes(),
+            Self::Snapshot(node) => node.role_changes(),
         }
     }
     fn time(&self, reading: Reading) -> TimeEstimate {

@@ -3,6 +3,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_py_convert::bridge::parts::pick;
@@ -11,11 +12,13 @@ use distlab_py_convert::errors::class::{HandlerError, ParameterTypeError, Serial
 use distlab_py_convert::fault;
 use distlab_py_convert::plain::{self, Plain, Shape, order};
 use distlab_sim::{
-    Access, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb, Whole, label,
+    Access, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, RoleChanges, Status, Value, Verb,
+    Whole, label,
 };
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
+use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyDict, PyString, PyTuple};
 use serde::de::Error as _;
 use serde::{Deserializer, Serializer};
@@ -47,6 +50,8 @@ struct Handlers {
     on_timer: bool,
     on_call: bool,
     on_down: bool,
+    /// Whether the object may report a role.
+    role: bool,
 }
 
 impl Handlers {
@@ -67,6 +72,10 @@ impl Handlers {
             on_timer: defines("on_timer")?,
             on_call: defines("on_call")?,
             on_down: defines("on_down")?,
+            role: py
+                .import(intern!(py, INSPECT))?
+                .call_method1(intern!(py, "may_have_role"), (object,))?
+                .is_truthy()?,
         })
     }
 
@@ -124,6 +133,12 @@ impl PyNode {
             py.import(intern!(py, INSPECT))?.call_method1(intern!(py, "facts_of"), (&self.object,))?;
         let facts: Vec<(String, distlab_sim::basic::Read<Value>)> = from_python(&facts, None, "status()")?;
         facts.into_iter().map(|(name, value)| Ok((interned(name)?, value.0))).collect()
+    }
+
+    /// Returns the role and the term that the node reports.
+    fn role(&self, py: Python<'_>) -> PyResult<Option<(String, i64)>> {
+        static ROLE_OF: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+        ROLE_OF.import(py, INSPECT, "role_of")?.call1((&self.object,))?.extract()
     }
 
     /// Returns a deep copy of the object's attributes.
@@ -281,6 +296,21 @@ impl Protocol for PyNode {
             fault::store(None, error);
             Status::new()
         })
+    }
+
+    fn traced_role(&self, _disk: &Self::Disk) -> Option<(Arc<str>, i64)> {
+        if !self.handlers.role || fault::is_pending() {
+            return None;
+        }
+        let found = Python::attach(|py| self.role(py)).unwrap_or_else(|error| {
+            fault::store(None, error);
+            None
+        });
+        found.map(|(role, term)| (Arc::from(role), term))
+    }
+
+    fn role_changes(&self) -> RoleChanges {
+        if self.handlers.role { RoleChanges::Anytime } else { RoleChanges::AtStart }
     }
 
     fn weight(msg: &Plain) -> Option<u64> {

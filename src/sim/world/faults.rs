@@ -8,6 +8,7 @@ use crate::node::Omission;
 use crate::node_load::Levels;
 use crate::protocol::{NodeId, Protocol, StepKind, Storage, Time};
 use crate::rng::Probability;
+use crate::timeline::Change;
 use crate::trace::{NO_NODE, RowKind};
 
 impl<P: Protocol> World<P> {
@@ -110,6 +111,7 @@ impl<P: Protocol> World<P> {
             return self.apply_to_role(fault, role, *stand_in, inner);
         }
         let (now, node) = (self.core.now, fault.nodes().first().copied().unwrap_or(NO_NODE));
+        self.core.trace.record_change(Change::of_fault(now, fault.clone()));
         self.core.summarize(row_kind(fault), node, 0, label(fault));
         match fault {
             Fault::Crash { lose_unsynced: false, corrupt, .. } => return self.crash_process(node, *corrupt),

@@ -333,6 +333,7 @@ impl<P: Protocol> World<P> {
         state.edited(&node.content);
         node.machine.disk.mark_all_durable();
         self.settle_disk(id);
+        self.record_role(id);
         self.check_invariants(id, StepKind::Edited)
     }
 

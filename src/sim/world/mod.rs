@@ -17,6 +17,7 @@ mod service;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod timeline;
 mod transit;
 mod workloads;
 
@@ -432,7 +433,7 @@ impl<P: Protocol> World<P> {
     }
     /// Sets the amount of detail that the trace records from now on.
     pub fn set_trace(&mut self, level: TraceLevel) {
-        self.core.trace.set_level(level);
+        self.core.trace.set_level(level, self.core.now);
     }
     /// Returns the number of entries in the event queue. This may include entries of postponed or cancelled
     /// timers.

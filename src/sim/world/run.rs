@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::fingerprint::HasherPair;
 use crate::label::label;
 use crate::protocol::{Cx, Input, Label, NodeId, OpId, Protocol, StepKind, Time};
+use crate::timeline::RoleChanges;
 use crate::timers::Due;
 use crate::trace::{NO_NODE, RowKind};
 
@@ -226,6 +227,7 @@ impl<P: Protocol> World<P> {
             return Ok(false);
         }
         node.start_incarnation();
+        self.record_start(id);
         self.core.summarize(RowKind::Start, id, 0, "start");
         self.dispatch(id, Input::Start)?;
         Ok(true)
@@ -276,6 +278,7 @@ impl<P: Protocol> World<P> {
         (self.core.now, id, &input).hash(&mut both);
         HasherPair(self.fingerprint, node.fingerprint) = both;
         let now = node.machine.clock.reading(self.core.now);
+        let (rows, starts) = (self.core.trace.recorded(), matches!(input, Input::Start));
         let mut port = Port { id, core: &mut self.core, machine: &mut node.machine, count, effects: 0 };
         let kind = kind_of(&input);
         let writes = Cell::new(0);
@@ -291,6 +294,14 @@ impl<P: Protocol> World<P> {
         let effects = port.effects + writes.get();
         port.core.metrics.writes += writes.get();
         port.settle();
+        let role_may_differ = match state.role_changes() {
+            RoleChanges::AtStart => starts,
+            RoleChanges::WithNotes => starts || self.core.trace.recorded() != rows,
+            RoleChanges::Anytime => true,
+        };
+        if role_may_differ {
+            self.record_role(id);
+        }
         self.check_limits(id, effects, kind)?;
         if self.core.watchers.has_new() {
             self.notify_new_watchers();

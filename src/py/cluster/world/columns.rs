@@ -4,8 +4,8 @@ use distlab_py_convert::bridge::{Names, to_python};
 use distlab_py_convert::plain::Plain;
 use distlab_py_convert::value::object;
 use distlab_sim::{
-    History, NO_LOAD, NO_NODE, NodeId, NodeLoad, Op, Operation, Outcome, Protocol, Row, RowKind, SortedMap,
-    TimeEstimate, Trial, Usage,
+    Change, History, NO_LOAD, NO_NODE, NodeId, NodeLoad, Op, Operation, Outcome, Protocol, Row, RowKind,
+    SortedMap, TimeEstimate, Trial, Usage,
 };
 use numpy::PyArray1;
 use pyo3::prelude::*;
@@ -41,6 +41,28 @@ pub fn trace<'py>(py: Python<'py>, inner: &Inner, start: usize) -> PyResult<Boun
     columns.set_item("nodes", PyList::new(py, inner.env.names.all())?)?;
     columns.set_item("dropped", trace.dropped())?;
     columns.set_item("level", to_python(py, None, &trace.level())?)?;
+    Ok(columns)
+}
+
+/// Returns the trace's timeline as columns. `faults` has an entry for each change that is a fault.
+pub fn timeline<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Bound<'py, PyDict>> {
+    let timeline = inner.world.trace().timeline();
+    let columns = PyDict::new(py);
+    let column =
+        |of: fn(&Change) -> i64| PyArray1::from_vec(py, timeline.changes().map(of).collect::<Vec<i64>>());
+    columns.set_item("time_ns", column(|it| it.time as i64))?;
+    columns.set_item("row", column(|it| it.row as i64))?;
+    columns.set_item("kind", column(|it| it.kind as i64))?;
+    columns.set_item("node", column(|it| i64::from(index(it.node))))?;
+    columns.set_item("role", column(|it| i64::from(it.role)))?;
+    columns.set_item("term", column(|it| it.term))?;
+    let faults = PyList::empty(py);
+    for fault in timeline.changes().filter_map(|it| it.fault.as_deref()) {
+        faults.append(to_python(py, Some(&inner.env.names), fault)?)?;
+    }
+    columns.set_item("faults", faults)?;
+    columns.set_item("roles", timeline.roles())?;
+    columns.set_item("dropped", timeline.dropped())?;
     Ok(columns)
 }
 

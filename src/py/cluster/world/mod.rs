@@ -497,6 +497,15 @@ impl PyWorld {
         Ok(())
     }
 
+    fn restate_timeline(&self) -> PyResult<()> {
+        self.0.open()?.world.restate_timeline();
+        fault::take().map_or(Ok(()), |fault| Err(fault.error))
+    }
+
+    fn timeline<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        columns::timeline(py, &*self.0.open()?)
+    }
+
     #[pyo3(signature = (start = 0))]
     fn trace<'py>(&self, py: Python<'py>, start: usize) -> PyResult<Bound<'py, PyDict>> {
         columns::trace(py, &*self.0.open()?, start)
