@@ -37,6 +37,7 @@ from .cluster.invariants import invariant as invariant
 from .cluster.network import Disk as Disk
 from .cluster.network import Network as Network
 from .cluster.node import Node as Node
+from .cluster.node_load import NodeLoad as NodeLoad
 from .cluster.plan import Plan as Plan
 from .cluster.portrait import LogPortrait as LogPortrait
 from .cluster.portrait import Portrait as Portrait

@@ -79,6 +79,23 @@ class TimelineColumns(TypedDict):
     dropped: int
 
 @type_check_only
+class NodeLoadColumns(TypedDict):
+    """The load of all nodes: ``bins`` rows for each node, each ``width_ns`` long, from time 0."""
+
+    requests: NDArray[np.int64]
+    received: NDArray[np.int64]
+    sent: NDArray[np.int64]
+    bytes_received: NDArray[np.int64]
+    bytes_sent: NDArray[np.int64]
+    queued_ns: NDArray[np.float64]
+    busy_ns: NDArray[np.float64]
+    width_ns: int
+    bins: int
+    since_ns: int
+    has_service: bool
+    has_sizes: bool
+
+@type_check_only
 class OutcomeColumns(TypedDict):
     """The node, workload, times and outcome of each operation, in the order of submission."""
 
@@ -478,6 +495,9 @@ class World:
     def trace(self, start: int = 0) -> TraceColumns:
         """Return the trace, from the ``start``-th row that is still kept."""
 
+    def node_load(self) -> NodeLoadColumns:
+        """Return the load of each node over time."""
+
     def outcomes(self, start: int = 0) -> OutcomeColumns:
         """Return the times and outcomes of the operations from index ``start`` on. This is faster than ``history``."""
 
@@ -663,6 +683,13 @@ class Context:
 
     def note(self, label: str, number: int = 0) -> None:
         """Record a note: a labeled, protocol-defined event, which appears in traces and is counted in the metrics."""
+
+    def report_queue(self, length: int, *, busy: int | None = None, workers: int | None = None) -> None:
+        """Report the state of a queue that this node keeps, for ``Cluster.node_load``.
+
+        ``length`` requests are waiting or in service, and ``busy`` of its ``workers`` (1 by default) are in use. By
+        default, as many are in use as possible. The values hold until the next report or a crash.
+        """
 
     def __deepcopy__(self, _memo: Any) -> Context: ...
 

@@ -129,7 +129,7 @@ def role_of(node: object) -> tuple[str, int] | None:
     """Return a node's role and term for the trace, or None. An error in the node's code does not stop the run."""
     try:
         status = status_of(node)
-    except Exception:  # noqa: BLE001 - Cluster.status reports it
+    except Exception:
         return None
     role, term = status.get("role"), status.get("term")
     return (role, term if type(term) is int and abs(term) < 2**63 else 0) if isinstance(role, str) else None

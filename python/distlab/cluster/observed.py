@@ -13,6 +13,7 @@ from ..checkers.records import Trace
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from .journal import Journal
+from .node_load import NodeLoad
 from .options import TraceLevel
 from .portrait import LogPortrait, Portrait, plain_portrait
 from .tolerance import Tolerance
@@ -216,6 +217,54 @@ class Observed(Journal):
         counts = self._sent_by_kind()
         order = shown if isinstance(shown, tuple) else counts
         return {kind: counts[kind] for kind in order if kind in counts and (shown is None or kind in shown)}
+
+    def node_load(
+        self,
+        every: Duration | None = None,
+        *,
+        nodes: Iterable[str] | None = None,
+        clients: bool = False,
+        start: Duration | None = None,
+        until: Duration | None = None,
+    ) -> NodeLoad:
+        """Return the requests, messages, queue length and utilization of each node over time.
+
+        Every cluster records them, at every trace level. :class:`NodeLoad` defines the quantities.
+
+        Parameters
+        ----------
+        every : duration, optional
+            The length of an interval; by default a round one that gives at most 100 intervals.
+        nodes : list of str, optional
+            The nodes to include; by default the cluster's ``nodes``, which excludes the clients of built-in systems.
+        clients : bool
+            Whether to add all nodes that are not among the cluster's ``nodes``, such as clients.
+        start, until : duration, optional
+            The time window; the whole run by default.
+
+        Raises
+        ------
+        ParameterError
+            If ``every``, ``start`` or ``until`` is not a multiple of the resolution, or the window is outside the run.
+
+        Notes
+        -----
+        To bound memory, the resolution is the first of 1, 5, 10, 50, 100 ms and so on that divides the run into at most
+        1,000 intervals. With more than 250 nodes, the limit is 250,000 divided by their number, but at least 40.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, seed=1)
+        >>> _ = raft.workload(clients=2, rate=100, until="2s")
+        >>> raft.run(until="2s").node_load().busiest("requests") == raft.leader
+        True
+        """
+        chosen = self.nodes if nodes is None else units.members(nodes, "nodes", "a list of names of nodes")
+        if units.flag(clients, "clients"):
+            listed = {*self.nodes, *(it for it in chosen if isinstance(it, str))}
+            chosen = [*chosen, *(it for it in self._world.names if it not in listed)]
+        return NodeLoad._of(self._world, chosen, every, start, until)
 
     def _sent_by_kind(self) -> Mapping[str, int]:
         """Count all messages: from the counters or the trace, if one of them is complete."""

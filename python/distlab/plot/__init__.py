@@ -8,6 +8,7 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 
 - :func:`latency_cdf`, :func:`latency_steps`, :func:`latency_series`, :func:`throughput`: latency and throughput of
   client operations;
+- :func:`node_load`: the requests, messages, queue length and utilization of each node over time;
 - :func:`heatmap`: a value measured over two parameters; :func:`sweep`: the results of a parameter sweep;
 - :func:`timeline`: the role of each node over time, and the terms of leaders;
 - :func:`plan`: the nodes that each fault affects, and its duration;
@@ -56,6 +57,7 @@ from ._load import latency_cdf, latency_series, latency_steps, throughput
 from ._logs import logs
 from ._memory import emat_surface, miss_ratio_curves, reference_pattern, tlb_reach
 from ._mmu_comparison import mmu_comparison
+from ._node_load import node_load
 from ._page_walk import page_walk
 from ._plan import plan
 from ._queueing import prediction
@@ -102,6 +104,7 @@ __all__ = [
     "merkle_descent",
     "miss_ratio_curves",
     "mmu_comparison",
+    "node_load",
     "page_walk",
     "phi",
     "plan",

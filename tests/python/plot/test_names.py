@@ -138,6 +138,7 @@ WITH_NAMES = {
     "history_intervals": lambda: dl.plot.history_intervals(history()),
     "interleaving": lambda: dl.plot.interleaving(next(iter(goroutines().explore().outcomes.values()))),
     "latency_cdf": lambda: dl.plot.latency_cdf(load(), by="kind"),
+    "node_load": lambda: dl.plot.node_load(raft()),
     "latency_series": lambda: dl.plot.latency_series(load()),
     "latency_steps": lambda: dl.plot.latency_steps({NAME: [0.1]}),
     "logs": lambda: dl.plot.logs({NAME: [1, 1]}),
