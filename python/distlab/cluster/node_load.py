@@ -201,7 +201,7 @@ class NodeLoad(Savable):
 
     @property
     def columns(self) -> dict[str, Any]:
-        """A row for each node and interval: its start ``time`` and ``duration`` in seconds, ``node``, the quantities."""
+        """Rows by node and interval: ``time`` (the start) and ``duration`` in seconds, ``node``, and quantities."""
         count = len(self.nodes)
         columns = Columns(
             time=np.tile(self.edges[:-1], count),
