@@ -13,6 +13,7 @@ from ..memory import _arguments as arguments
 from ..units import flag, text, whole
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -42,6 +43,8 @@ _POLICIES = {
 
 #: Maximum resolution of the plot of a memory access pattern, as (columns, rows).
 _CELLS = (400, 200)
+
+_NO_RATIOS = "There are no miss ratios: simulate at least one reference."
 
 
 @literal_text
@@ -94,6 +97,8 @@ def miss_ratio_curves(
     ax.set_ylim(bottom=0)
     if title:
         ax.set_title(title, fontsize="medium")
+    if not any(np.isfinite(ratios).any() for _, ratios in curves.values()):
+        nothing_to_draw(ax, _NO_RATIOS)
     if len(ax.lines) > 1:
         style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     return ax
@@ -190,6 +195,8 @@ def tlb_reach(
         ax.axvline(footprint, color=style.GREY, linewidth=1, linestyle=":")
         text = f"memory footprint: {size_text(footprint)}"
         style.write(ax, text, (footprint, 1), (-3, -2), ("data", "axes fraction"), ha="right", va="top", rotation=90)
+    if not any(np.isfinite(it).any() for it in lines.values()):
+        nothing_to_draw(ax, _NO_RATIOS)
     style.legend(ax)
     return ax
 
@@ -322,8 +329,8 @@ def reference_pattern(
     pages, rows = np.unique(numbers[new], return_inverse=True)
     column, codes = column[new], codes[new]
     ax = given.axes(ax, (6.4, 3.6))
-    groups = [("data", codes == 0)] if kinds is None else _by_kind(codes)
-    for (label, chosen), colour in zip(groups, (style.BLUE, style.VERMILLION, style.GREEN), strict=False):
+    groups = [("data", style.BLUE, codes == 0)] if kinds is None else _by_kind(codes)
+    for label, colour, chosen in groups:
         cells = np.unique(column[chosen] * len(pages) + rows[chosen])
         times = (cells // len(pages) + 0.5) * length / columns
         size = float(np.clip(400 / max(len(pages), columns), 0.6, 4))
@@ -342,9 +349,10 @@ def reference_pattern(
     return ax
 
 
-def _by_kind(kinds: NDArray[Any]) -> list[tuple[str, NDArray[np.bool_]]]:
-    groups = [("read", kinds == 0), ("written", kinds == 1), ("fetched", kinds == 2)]
-    return [(label, chosen) for label, chosen in groups if chosen.any()]
+def _by_kind(kinds: NDArray[Any]) -> list[tuple[str, str, NDArray[np.bool_]]]:
+    """Return the label, the colour and the accesses of each kind that occurs."""
+    looks = [("read", style.BLUE), ("written", style.VERMILLION), ("fetched", style.GREEN)]
+    return [(*look, chosen) for code, look in enumerate(looks) if (chosen := kinds == code).any()]
 
 
 def size_text(count: float) -> str:

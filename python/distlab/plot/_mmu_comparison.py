@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
+
 from ..errors import ParameterTypeError
 from ..units import choice
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._memory import size_text
 from ._text import literal_text
 
@@ -82,6 +85,8 @@ def mmu_comparison(found: Any, ax: Axes | None = None, *, value: str | None = No
     ax.set(xlabel=xlabel, ylabel=_AXIS_LABELS[value])
     ax.set_ylim(bottom=0)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
+    if not np.isfinite(lines).any():
+        nothing_to_draw(ax, "The trace has no accesses: compare with at least one.")
     if title:
         ax.set_title(title, fontsize="medium")
     return ax

@@ -8,6 +8,7 @@ import numpy as np
 
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -65,6 +66,8 @@ def timetable(found: Timetable, ax: Axes | None = None, *, title: str | None = N
         ax.plot([], [], "s", color=colour, label=label)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     style.caption(ax, f"{found.utilisation:.0%} busy" if np.isfinite(found.utilisation) else None)
+    if not found.turns:
+        nothing_to_draw(ax, "No turn was recorded: schedule at least one access, with turns above 0.")
     if title:
         ax.set_title(title, fontsize="medium")
     return ax

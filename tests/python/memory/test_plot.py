@@ -83,3 +83,31 @@ def test_bad_data_is_named(call, text):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as raised:
         call()
     assert text in str(raised.value)
+
+
+def test_a_kind_of_access_keeps_its_colour_when_another_is_missing():
+    def colours(kinds):
+        ax = dl.plot.reference_pattern(MemoryTrace([0, 4096, 8192], kinds))
+        return {line.get_label(): line.get_color() for line in ax.lines}
+
+    every = colours(["read", "write", "fetch"])
+    assert len(set(every.values())) == 3
+    assert colours(["write", "fetch", "fetch"]) == {name: every[name] for name in ("written", "fetched")}
+
+
+NO_REFERENCES = np.zeros(0, np.uint64)
+
+
+@pytest.mark.parametrize(
+    "draw",
+    [
+        lambda: paging.compare(NO_REFERENCES, [1, 2]).plot(),
+        lambda: paging.miss_ratio_curve(NO_REFERENCES).plot(),
+        lambda: dl.memory.compare_tlbs(NO_REFERENCES, entries=[8]).plot(),
+        lambda: dl.memory.Mmu().schedule({0: NO_REFERENCES}).plot(),
+        lambda: dl.plot.tlb_reach([1], {4096: [np.nan]}),
+    ],
+)
+def test_a_plot_without_references_warns(draw):
+    with pytest.warns(dl.VacuousWarning):
+        draw()
