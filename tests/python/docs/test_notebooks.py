@@ -12,6 +12,7 @@ import time
 import numpy as np
 import pytest
 
+import distlab as dl
 from distlab.__main__ import main
 from support.paths import ROOT
 from support.tiers import slow
@@ -19,6 +20,9 @@ from support.tiers import slow
 FOLDER = ROOT / "notebooks"
 NOTEBOOKS = sorted(FOLDER.glob("*.ipynb"))
 SECONDS = 240
+EDGE_ERROR = 12
+"""The most that storing may change a colour channel (0 to 255) of a pixel at an edge."""
+
 QUICK = NOTEBOOKS if "UPDATE" in os.environ else NOTEBOOKS[:1]
 
 
@@ -28,45 +32,80 @@ def pictures(notebook):
     return [sum("image/png" in it.get("data", {}) for it in each) for each in outputs]
 
 
-def palette(colours, counts):
-    """Choose 256 colours: the 64 most frequent ones, then repeatedly the one that is farthest from all chosen so far."""
-    frequent = np.argsort(-counts, kind="stable")[:64].tolist()
+def palette(colours, areas):
+    """Choose 256 colours: those of areas, then repeatedly the one that is farthest from all chosen so far."""
     chosen, distances = [], np.full(len(colours), np.inf)
     while len(chosen) < 256 and distances.max() > 0:
-        chosen.append(frequent[len(chosen)] if len(chosen) < len(frequent) else distances.argmax())
+        chosen.append(areas[len(chosen)] if len(chosen) < len(areas) else distances.argmax())
         distances = np.minimum(distances, np.square(colours - colours[chosen[-1]]).sum(1))
     return colours[chosen]
 
 
-def test_a_rare_colour_stays_close_in_a_stored_picture():
-    greys = [[level, level, level, 255 - alpha] for level in range(256) for alpha in (0, 1)]
-    kept = palette(np.array([*greys, [255, 255, 0, 255]]), np.array([100] * len(greys) + [1]))
-    assert len(kept) == 256
-    assert [255, 255, 0, 255] in kept.tolist()
+def png(picture):
+    """Return the smallest PNG file of a picture that keeps all of its pixels."""
+    out = io.BytesIO()
+    picture.save(out, "png", optimize=True)
+    return out.getvalue()
 
 
-def compress_outputs(notebook):
-    """Reduce each image to 256 colours, which shrinks a notebook to a third.
+def compressed(original):
+    """Return a PNG file with 256 colours, a third of the size, if that is not visible; otherwise with all colours.
 
-    Widget outputs are removed, since they need a kernel. Each is stored with a static image.
+    Only the blended pixels at the edges of lines and letters may change, and only slightly. Every area keeps its colour.
     """
     from PIL import Image
 
+    picture = Image.open(io.BytesIO(original)).convert("RGBA")
+    whole = np.asarray(picture)
+    packed, places = np.unique(whole.view(np.uint32).ravel(), return_inverse=True)
+    colours = packed.view(np.uint8).reshape(-1, 4).astype(int)
+    places = places.reshape(whole.shape[:2])
+    is_area = (places[1:, 1:] == places[:-1, 1:]) & (places[1:, 1:] == places[1:, :-1])
+    areas = np.unique(places[1:, 1:][is_area & (places[1:, 1:] == places[:-1, :-1])])
+    kept = palette(colours, areas)
+    nearest = np.array([np.square(kept - colour).sum(1).argmin() for colour in colours])
+    errors = np.abs(kept[nearest] - colours).max(1)
+    if errors[areas].any() or errors.max() > EDGE_ERROR:
+        return png(picture.convert("RGB") if whole[..., 3].min() == 255 else picture)
+    small = Image.fromarray(nearest.astype(np.uint8)[places], "P")
+    small.putpalette(kept.astype(np.uint8).tobytes(), "RGBA")
+    return png(small)
+
+
+def compress_outputs(notebook):
+    """Compress each image, and remove widget outputs, which need a kernel. Each widget is stored with a static image."""
     for cell in notebook.cells:
         if cell.cell_type == "code":
             cell.outputs = [it for it in cell.outputs if "data" not in it or "text/plain" in it["data"]]
     for output in (it for cell in notebook.cells for it in cell.get("outputs", [])):
         data = output.get("data", {})
         if "image/png" in data:
-            whole = np.asarray(Image.open(io.BytesIO(base64.b64decode(data["image/png"]))).convert("RGBA"))
-            colours, places, counts = np.unique(whole.reshape(-1, 4), axis=0, return_inverse=True, return_counts=True)
-            kept = palette(colours.astype(int), counts)
-            nearest = [np.square(kept - colour).sum(1).argmin() for colour in colours.astype(int)]
-            picture = Image.fromarray(np.array(nearest, np.uint8)[places].reshape(whole.shape[:2]), "P")
-            picture.putpalette(kept.astype(np.uint8).tobytes(), "RGBA")
-            light = io.BytesIO()
-            picture.save(light, "png", optimize=True)
-            data["image/png"] = base64.b64encode(light.getvalue()).decode()
+            data["image/png"] = base64.b64encode(compressed(base64.b64decode(data["image/png"]))).decode()
+
+
+def store(draw):
+    """Draw a figure, and return its PNG file before and after it is stored, and the change of each pixel."""
+    from matplotlib.figure import Figure
+    from PIL import Image
+
+    figure, out = Figure((4, 2.5)), io.BytesIO()
+    draw(figure.subplots())
+    figure.savefig(out, format="png")
+    files = out.getvalue(), compressed(out.getvalue())
+    before, after = (np.asarray(Image.open(io.BytesIO(it)).convert("RGBA")).astype(int) for it in files)
+    return *files, np.abs(after - before).max(2)
+
+
+def test_a_stored_heat_map_keeps_every_colour():
+    h, n = np.linspace(0.8, 1, 21), np.linspace(1, 5, 9)
+    *_, change = store(lambda ax: dl.plot.emat_surface(h, n, dl.memory.emat(h=h, n=n[:, None], t=5, m=100), ax))
+    assert not change.any()
+
+
+def test_a_stored_line_plot_is_half_the_size_and_changes_only_slightly():
+    before, after, change = store(lambda ax: dl.memory.emat.plot(ax, against="h", n=[1, 2, 3]))
+    assert len(after) < len(before) / 2
+    assert change.max() <= EDGE_ERROR
 
 
 def test_there_are_notebooks():
