@@ -5,7 +5,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
-from typing import Any, Self, TypeAlias, cast, overload
+from typing import TYPE_CHECKING, Any, Self, TypeAlias, cast, overload
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -16,6 +16,9 @@ from ..clocks import Relation, Vector
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors.vacuous import warn_vacuous
 from .records import Trace
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["Causality", "Cut", "causality"]
 
@@ -163,6 +166,20 @@ class Causality(Savable):
 
     def __len__(self) -> int:
         return len(self.node)
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the events by their Lamport timestamps: see :func:`distlab.plot.spacetime`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.causality(dl.Raft(3, seed=1, trace="full").run_for("0.3s").trace).plot().has_data()
+        True
+        """
+        from .. import plot
+
+        order: dict[str, Any] = {"axis": "order"}
+        return plot.spacetime(self.trace, ax=ax, **(order | options))
 
     def __repr__(self) -> str:
         events = int((self.place > 0).sum())

@@ -14,6 +14,8 @@ from ..errors import ParameterError, ParameterTypeError
 from ..errors.vacuous import warn_vacuous
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
     from ..units import Duration
     from .base import Cluster
 
@@ -275,6 +277,31 @@ class Snapshot:
             raise ParameterError("snapshot", self, "a complete snapshot: call snapshot.wait() first")
         messages = [message for _, _, message in self.messages]
         return cast(float, sum(amount(it) for it in [*self.states.values(), *messages]))
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the cut of the snapshot in a space-time diagram: see :func:`distlab.plot.spacetime`.
+
+        The snapshot must be complete, and the cluster must have ``trace="full"``, as for :meth:`cut`. The default
+        window contains the events on both sides of the cut.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, seed=1, trace="full").run_for("0.3s")
+        >>> raft.snapshot("n0", algorithm="lai_yang").wait().plot().has_data()
+        True
+        """
+        from .. import plot
+
+        order = Causality(self.cluster.trace)
+        cut = self.cut(order)
+        if options.get("axis", "time") == "time":
+            last = np.array([cut.get(name, -2) for name in order.nodes])[order.node]
+            is_beside_cut = (order.node >= 0) & ((order.position == last) | (order.position == last + 1))
+            times = order.trace.columns["time"][is_beside_cut]
+            margin = 0.25 * float(np.ptp(times)) or 1e-3
+            options.setdefault("window", (max(float(times.min()) - margin, 0), float(times.max()) + margin))
+        return plot.spacetime(order.trace, ax=ax, cut=cut, **options)
 
     def __repr__(self) -> str:
         algorithm = self.algorithm.replace("_", "-")

@@ -6,7 +6,7 @@ import html
 import linecache
 import os
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, Literal, NamedTuple, Self
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self
 
 from .._core import Go, GoRun, nanoseconds
 from .._expect import CALLABLE, FLAG, INTEGER, NONE, TEXT, expect
@@ -21,6 +21,9 @@ from . import findings
 from .findings import Deadlock, GoroutineState, Leak, Race
 from .interleavings import Interleavings, Samples, _Findings
 from .timeline import Timeline
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["Goroutines", "Printed", "must_not_hang"]
 
@@ -509,6 +512,19 @@ class Goroutines:
         return {number: line.strip() for number, line in enumerate(lines, start=1)}
 
     # -- display --------------------------------------------------------------------------------------
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the scheduling timeline so far: see :func:`distlab.plot.goroutines`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> source = 'package main; import "time"; func main() { time.Sleep(time.Second) }'
+        >>> dl.Goroutines(source).run().plot().has_data()
+        True
+        """
+        drawn: Axes = self.timeline.plot(ax, **options)
+        return drawn
 
     def __repr__(self) -> str:
         ended = f"ended by {self.ended}" if self.ended else f"{len(self.goroutines)} goroutines"

@@ -15,6 +15,8 @@ from . import findings
 from .findings import Deadlock, Leak, Race
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
     from .goroutines import Goroutines
 
 __all__ = ["Interleaving", "Interleavings", "Samples", "Step"]
@@ -260,6 +262,25 @@ class Samples(_Findings):
         if self.unfinished == self.orders:
             return "no interleaving reached the end of the program within max_steps"
         return _WITHOUT_STEPS.get(self.longest)
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the number of interleavings with each outcome, the most frequent first: see :func:`distlab.plot.bars`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> source = 'package main; import "fmt"; func main() { fmt.Print("hi") }'
+        >>> [it.get_text() for it in dl.Goroutines(source).sample(5).plot().get_yticklabels()]
+        ["'hi', exit"]
+        """
+        from .. import plot
+
+        ranked = sorted(self.counts.items(), key=lambda it: -it[1])
+        counts = {f"{printed!r}, {ended}": count for (printed, ended), count in ranked}
+        if self.unfinished:
+            counts["abandoned after max_steps"] = self.unfinished
+        defaults: dict[str, Any] = {"xlabel": "interleavings"}
+        return plot.bars(counts, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         return f"<Samples: {_summary(self)}; {self.orders:,} interleavings>"

@@ -7,7 +7,7 @@ import pickle
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from threading import Event
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
@@ -31,6 +31,9 @@ from ..errors import (
 from ..errors.runs import property_title
 from ..exploring.exploration import Exploration
 from .fault_run import prepare, run_and_check, run_plan, violated
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["Failure", "Make", "Outcome", "Run"]
 
@@ -157,6 +160,20 @@ class Failure(Savable):
         return f"{headline}\n{faults}\nreplay:\n{self.replay}"
 
     __repr__ = __str__
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the fault plan and the time of the violation: see :func:`distlab.plot.failure`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> found = dl.swarm(lambda seed: dl.Raft(5, seed=seed, mutant="minority_quorum"), runs=5)
+        >>> found.failures[0].plot().get_xlabel()
+        'time (s)'
+        """
+        from .. import plot
+
+        return plot.failure(self, ax, **options)
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .. import units
 from .._aliases import with_defaults
@@ -23,6 +23,9 @@ from ._progress import progress_bar
 from .failure import Failure, Run
 from .fault_run import violated
 from .swarm import search
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["Scorecard", "scorecard"]
 
@@ -71,6 +74,22 @@ class Scorecard(Savable):
     def missed(self) -> list[str]:
         """The mutants that were not found."""
         return [it.mutant for it in self.scores if it.found is None]
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the number of runs that were tried for each mutant: see :func:`distlab.plot.bars`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> card = dl.scorecard(dl.Raft, mutants=["vote_twice"], runs=1, until="1s")
+        >>> card.plot().get_xlabel()
+        'runs until found'
+        """
+        from .. import plot
+
+        runs = {it.mutant + ("" if it.found else " (not found)"): it.runs for it in self.scores}
+        defaults: dict[str, Any] = {"xlabel": "runs until found", "title": self.name}
+        return plot.bars(runs or {"no mutant": 0}, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         width = max((len(it.mutant) for it in self.scores), default=0)

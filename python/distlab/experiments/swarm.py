@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import time
 import warnings
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import closing
 from dataclasses import dataclass, field
 from threading import Event
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .. import units
 from .._aliases import aliases
@@ -34,6 +34,9 @@ from ._tally import Search, Tally, on_executor
 from .evidence import Evidence
 from .failure import Failure, Make, Outcome, Run
 from .fault_run import wants_faults
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["Failure", "Swarm", "swarm"]
 
@@ -102,6 +105,25 @@ class Swarm(Savable):
         if self.unknown:
             raise BudgetExceeded("check", f"{self.unknown[0].detail} (seed {self.unknown[0].seed})")
         return self
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the number of runs that passed, and that failed by violated property: see :func:`distlab.plot.bars`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> swarm = dl.swarm(lambda seed: dl.Raft(3, seed=seed), runs=2, until="1s")
+        >>> [label.get_text() for label in swarm.plot().get_yticklabels()]
+        ['passed']
+        """
+        from .. import plot
+
+        counts = {"vacuous" if self.vacuous else "passed": self.runs - len(self.failures) - len(self.unknown)}
+        counts |= Counter(f"failed: {it.broken}" for it in self.failures)
+        counts |= Counter("checker gave up" for _ in self.unknown)
+        title = f"never reached: {', '.join(self.missing)}" if self.missing else None
+        defaults: dict[str, Any] = {"xlabel": "runs", "title": title}
+        return plot.bars(counts, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         if self.vacuous and not self.missing:

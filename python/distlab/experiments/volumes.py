@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -16,6 +16,9 @@ from .._room import fits
 from .._saved import savable
 from ..errors import ParameterError
 from ..units import Duration
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["Throughput", "chain_throughput", "unavailability_times"]
 
@@ -114,6 +117,19 @@ class Throughput(NamedTuple):
     queries: NDArray[np.float64]
     updates: NDArray[np.float64]
     incomplete: NDArray[np.uint64]
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the throughput over time: see :func:`distlab.plot.volume_throughput`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.chain_throughput(until="2s", every="1s").plot().get_ylabel()
+        'requests per second'
+        """
+        from .. import plot
+
+        return plot.volume_throughput(self, ax, **options)
 
 
 @aliases(servers="nodes", patience="timeout")

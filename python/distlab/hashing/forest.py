@@ -5,7 +5,7 @@ from __future__ import annotations
 import bisect
 import uuid
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 import numpy as np
 import numpy.typing as npt
@@ -21,6 +21,9 @@ from ._servers import whole
 from ._values import Pairs, Value, Values, pair_columns
 from .merkle import MerkleTree, TreeDiff, _errors_name_pairs, _range
 from .ring import HashRing, Range
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["ForestDiff", "MerkleForest"]
 
@@ -88,6 +91,23 @@ class ForestDiff(Savable):
 
     def __len__(self) -> int:
         return sum(map(len, self.ranges.values()))
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the differing keys of each range, by its last position: see :func:`distlab.plot.bars`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> ring = dl.hashing.HashRing(["A", "B"], vnodes=2)
+        >>> here, there = (dl.hashing.MerkleForest(ring, node, {"x": node}, copies=2) for node in "AB")
+        >>> sorted(int(bar.get_width()) for bar in here.diff(there).plot().patches)
+        [0, 0, 0, 1]
+        """
+        from .. import plot
+
+        counts = {f"range up to {span.last:#x}": len(diff.keys) for span, diff in self.ranges.items()}
+        defaults: dict[str, Any] = {"xlabel": "differing keys"}
+        return plot.bars(counts or {"no common range": 0}, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         differing = sum(1 for diff in self.ranges.values() if diff)

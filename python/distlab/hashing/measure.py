@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 import numpy.typing as npt
@@ -12,6 +12,9 @@ import numpy.typing as npt
 from .._room import fits
 from .._saved import Savable
 from ..errors import UnknownNode
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["Load", "Movement"]
 
@@ -92,6 +95,19 @@ class Load(Savable):
         """Return the number of keys on each server, by name."""
         return dict(zip(self.nodes, self.counts.tolist(), strict=True))
 
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the keys on each server: see :func:`distlab.plot.key_load`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.hashing.HashRing(10, vnodes=8).load(range(1000)).plot().get_ylabel()
+        'keys'
+        """
+        from .. import plot
+
+        return plot.key_load(self, ax, **options)
+
     def __repr__(self) -> str:
         total = int(self.counts.sum())
         return (
@@ -155,6 +171,19 @@ class Movement(Savable):
             for i, j in zip(rows.tolist(), columns.tolist(), strict=True)
             if i != j
         }
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the keys that each server keeps, receives and loses: see :func:`distlab.plot.key_movement`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.hashing.Jump(3).moved(dl.hashing.Jump(4), range(1000)).plot().get_xlabel()
+        'server'
+        """
+        from .. import plot
+
+        return plot.key_movement(self, ax, **options)
 
     def __repr__(self) -> str:
         return f"<Movement of {self.moved} of {self.keys} keys ({self.fraction:.2%}), {self.unnecessary} unnecessary>"

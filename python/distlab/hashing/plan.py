@@ -5,7 +5,7 @@ from __future__ import annotations
 import html
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 import numpy as np
 import numpy.typing as npt
@@ -18,6 +18,9 @@ from ..units import Bandwidth, Size, choice, flag, real
 from ._keys import Keys, column, reiterable
 from ._servers import names_of, whole
 from .ring import HashRing
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["MovementPlan", "movement_plan"]
 
@@ -116,6 +119,20 @@ class MovementPlan(Savable):
         names = np.array(self.nodes)
         columns = {name: getattr(self, name) for name in ("first", "last", "bytes", "survivors", "start", "stop")}
         return Columns({"source": names[self.source], "target": names[self.target], **columns})
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot when each server sends and receives: see :func:`distlab.plot.transfers`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> plan = dl.hashing.movement_plan(dl.hashing.HashRing(3), dl.hashing.HashRing(4), bytes="1GB")
+        >>> plan.plot().get_xlabel()
+        'time (s)'
+        """
+        from .. import plot
+
+        return plot.transfers(self, ax, **options)
 
     def __repr__(self) -> str:
         lost = f", {self.lost_bytes} bytes lost" if self.lost_bytes else ""

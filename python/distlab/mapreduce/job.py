@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import ExitStack
 from functools import partial
-from typing import Any, NamedTuple, Self, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
 
 import numpy as np
 
@@ -25,6 +25,9 @@ from .keys import Pair, copied
 from .registry import find_function, remember
 from .tasks import PAIRS, AttemptSeed, Mapped, Program, Reduced, map_task, reduce_task, run_with_retries, unchanged
 from .text import checked_encoding
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["Job", "LocalRun", "Model", "checked_executor", "partitions", "run_all", "summed"]
 
@@ -76,6 +79,23 @@ class LocalRun(Savable):
         self.intermediate = [it.pieces for it in mapped]
         self.records = [len(it.records) for it in splits]
         self.counters = summed([*(it.counters for it in mapped), *(it.counters for it in reduced)])
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the number of pairs that each reduce task received, which shows skew: see :func:`distlab.plot.bars`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Job("word_count", reduces=2).local({"a": "x y x"}).plot().get_xlabel()
+        'intermediate pairs'
+        """
+        from .. import plot
+
+        sizes = {
+            f"reduce task {at}": sum(map(len, parts)) for at, parts in enumerate(zip(*self.intermediate, strict=True))
+        }
+        defaults: dict[str, Any] = {"xlabel": "intermediate pairs"}
+        return plot.bars(sizes or {"no reduce task": 0}, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         pairs = sum(map(len, self.output))

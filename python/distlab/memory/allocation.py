@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import copy
 import html
-from typing import Any, Literal, Self, TypeAlias
+from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias
 
 from .._core import Contiguous, Paged
 from ..errors import ParameterError
 from ..units import Size
 from . import _arguments as arguments
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["ContiguousMemory", "PagedMemory"]
 
@@ -170,6 +173,19 @@ class ContiguousMemory(_Memory):
             units[start : start + size] = [owner] * size
         return units
 
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the allocations and holes: see :func:`distlab.plot.memory_layout`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.memory.ContiguousMemory(8).plot().get_xlim() == (0, 8)
+        True
+        """
+        from .. import plot
+
+        return plot.memory_layout(self, ax, **options)
+
     def __repr__(self) -> str:
         shown = f"[{', '.join(it or '0' for it in self.layout())}] " if self.size <= 16 else ""
         largest = f"largest hole {self.largest_hole}"
@@ -275,6 +291,19 @@ class PagedMemory(_Memory):
             for frame in held:
                 frames[frame] = owner
         return frames
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the owner of each frame: see :func:`distlab.plot.memory_layout`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.memory.PagedMemory(8, page_size=2).plot().get_xlim() == (0, 8)
+        True
+        """
+        from .. import plot
+
+        return plot.memory_layout(self, ax, **options)
 
     def __repr__(self) -> str:
         frames = self.size // self.page_size

@@ -25,6 +25,8 @@ from . import _policies
 from ._policies import POLICIES
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
     from .traces import MemoryTrace, RequestTrace
 
     _Refs: TypeAlias = ArrayLike | MemoryTrace | RequestTrace
@@ -182,6 +184,19 @@ class Simulation(_Equal):
 
     def _numbers(self) -> list[int]:
         return (self._pages >> np.uint64(self._page_bits)).tolist()  # type: ignore[no-any-return]
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the page faults over the run: see :func:`distlab.plot.page_faults`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.memory.paging.simulate([1, 2, 1, 3, 2], frames=2).plot().get_ylabel()
+        'page faults so far'
+        """
+        from .. import plot
+
+        return plot.page_faults(self, ax, **options)
 
     def __repr__(self) -> str:
         counts = f"{self.faults:,} faults in {len(self):,} references ({self.miss_ratio:.2%})"

@@ -132,6 +132,21 @@ class Counters(Savable):
         rows = "".join(f"<tr><th>{name}</th><td>{count:,}</td></tr>" for name, count in shown.items())
         return f"<table><tbody>{rows}</tbody></table>"
 
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the counters that are not 0, on a logarithmic axis: see :func:`distlab.plot.bars`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.memory.Mmu().replay([0, 8, 4096]).counters.plot().get_yticklabels()[0].get_text()
+        'accesses'
+        """
+        from .. import plot
+
+        counts = {name: it for name, it in self.as_dict().items() if it and not name.endswith("_ns")}
+        defaults: dict[str, Any] = {"xlabel": "events", "logarithmic": True}
+        return plot.bars(counts or {"accesses": 0}, ax, **(defaults | options))
+
 
 @dataclass(frozen=True, eq=False)
 class Replay(Savable):
@@ -209,10 +224,10 @@ class Replay(Savable):
 
         if against is None:
             return plot.emat_breakdown(self, ax, **options)
-        terms: dict[str, Any] = self._terms()
+        terms: dict[str, Any] = {**self._terms(), "simulated": self}
         if "fault_rate" in options:
             del terms["p"]
-        return plot.emat_curve(ax, against=against, **(terms | {"simulated": self} | options))
+        return plot.emat_curve(ax, against=against, **(terms | options))
 
     @property
     def emat_ns(self) -> float:

@@ -16,7 +16,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any, Literal, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeAlias
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -25,6 +25,9 @@ from .. import _core
 from .._saved import Savable, replacing
 from ..errors import ParameterError, ParameterTypeError, TraceError
 from . import _arguments as arguments
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = [
     "MemoryTrace",
@@ -249,6 +252,19 @@ class MemoryTrace(Savable):
         counts = np.bincount(self.kinds, minlength=3).tolist()
         return [(count, name) for count, name in zip(counts, ("read", "write", "fetch"), strict=True)]
 
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the pages that are accessed over time: see :func:`distlab.plot.reference_pattern`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.memory.MemoryTrace([0, 4096, 8]).plot().get_ylabel()
+        'page (2 of 4 KiB)'
+        """
+        from .. import plot
+
+        return plot.reference_pattern(self, ax, **options)
+
     def __repr__(self) -> str:
         counts = ", ".join(_counted(*it) for it in self._counts())
         skipped = f", {_counted(self.skipped, 'line')} skipped" if self.skipped else ""
@@ -346,6 +362,19 @@ class RequestTrace(Savable):
         return all(np.array_equal(getattr(self, it), getattr(other, it)) for it in names)
 
     __hash__ = None  # type: ignore[assignment]
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the requests for each object by its rank: see :func:`distlab.plot.popularity`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.memory.RequestTrace([7, 3, 7]).plot().get_ylabel()
+        'requests'
+        """
+        from .. import plot
+
+        return plot.popularity(self, ax, **options)
 
     def __repr__(self) -> str:
         return (

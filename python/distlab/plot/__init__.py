@@ -10,8 +10,9 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
   client operations;
 - :func:`node_load`: the requests, messages, queue length and utilization of each node over time;
 - :func:`heatmap`: a value measured over two parameters; :func:`sweep`: the results of a parameter sweep;
+- :func:`bars`: named values, such as counters;
 - :func:`timeline`: the role of each node over time, and the terms of leaders;
-- :func:`plan`: the nodes that each fault affects, and its duration;
+- :func:`plan`, :func:`failure`: the nodes that each fault affects, and its duration;
 - :func:`spacetime`: the messages between nodes (:func:`distlab.spacetime` is the interactive version);
 - :func:`cluster_ring`, :func:`logs`: the current state of a cluster, and its replicated logs;
 - :func:`history_intervals`, :func:`verdict`, :func:`transaction_cycle`, :func:`ladder`: whether a history is
@@ -21,6 +22,8 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 - :func:`ring`, :func:`ring_change`, :func:`vnode_balance`, :func:`comparison`: the placement of keys on servers, and
   its balance;
 - :func:`prediction`: the results of a queueing formula;
+- :func:`key_load`, :func:`key_movement`, :func:`transfers`: the keys on each server, and their rebalancing;
+- :func:`staleness`, :func:`volume_throughput`: stale reads of quorums, and the throughput of replicated volumes;
 - :func:`chunk_layout`: the placement of GFS chunks on chunkservers;
 - :func:`job_tasks`, :func:`job_rates`: the tasks of a MapReduce job by machine, and its data rates;
 - :func:`speed_up`: the speedup of a shared-memory program by number of machines;
@@ -29,6 +32,7 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 - :func:`miss_ratio_curves`, :func:`tlb_reach`, :func:`emat_surface`, :func:`reference_pattern`, :func:`page_walk`,
   :func:`mmu_comparison`, :func:`timetable`: page replacement, TLBs, address translation and access times;
 - :func:`emat_curve`, :func:`emat_breakdown`: the effective memory access time, by formula and as simulated;
+- :func:`page_faults`, :func:`popularity`, :func:`memory_layout`: faults over a run, skew of requests, fragmentation;
 - :func:`segments`, :func:`call_stack`: the segments of a TCP connection, and the layers of a remote procedure call;
 - :func:`congestion_window`: the congestion window of a TCP sender, over time or by round;
 - :func:`phi`, :func:`suspicions`: the suspicion level of a failure detector, and suspicions between nodes over time;
@@ -39,6 +43,7 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 
 from __future__ import annotations
 
+from ._bars import bars
 from ._calls import call_stack, segments
 from ._clocks import clock_error, truetime
 from ._cluster import cluster_ring
@@ -59,9 +64,12 @@ from ._memory import emat_surface, miss_ratio_curves, reference_pattern, tlb_rea
 from ._mmu_comparison import mmu_comparison
 from ._node_load import node_load
 from ._page_walk import page_walk
-from ._plan import plan
+from ._paging import memory_layout, page_faults, popularity
+from ._placement import key_load, key_movement, transfers
+from ._plan import failure, plan
 from ._queueing import prediction
 from ._records import FaultInterval, fault_intervals, role_changes
+from ._replication import staleness, volume_throughput
 from ._spacetime import TooManyArrows, spacetime
 from ._speed_up import speed_up
 from ._style import MissingExtra
@@ -76,6 +84,7 @@ __all__ = [
     "MissingExtra",
     "TooManyArrows",
     "TooManyStates",
+    "bars",
     "behavior",
     "call_stack",
     "chunk_layout",
@@ -89,6 +98,7 @@ __all__ = [
     "emat_curve",
     "emat_surface",
     "exploration",
+    "failure",
     "fault_intervals",
     "goroutines",
     "heatmap",
@@ -96,18 +106,23 @@ __all__ = [
     "interleaving",
     "job_rates",
     "job_tasks",
+    "key_load",
+    "key_movement",
     "ladder",
     "latency_cdf",
     "latency_series",
     "latency_steps",
     "logs",
+    "memory_layout",
     "merkle_descent",
     "miss_ratio_curves",
     "mmu_comparison",
     "node_load",
+    "page_faults",
     "page_walk",
     "phi",
     "plan",
+    "popularity",
     "prediction",
     "reference_pattern",
     "ring",
@@ -116,6 +131,7 @@ __all__ = [
     "segments",
     "spacetime",
     "speed_up",
+    "staleness",
     "state_graph",
     "suspicions",
     "sweep",
@@ -125,7 +141,9 @@ __all__ = [
     "timetable",
     "tlb_reach",
     "transaction_cycle",
+    "transfers",
     "truetime",
     "verdict",
     "vnode_balance",
+    "volume_throughput",
 ]

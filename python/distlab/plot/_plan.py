@@ -17,6 +17,8 @@ from ._text import literal_text
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
+    from ..experiments.failure import Failure
+
 NETWORK = "network"
 
 #: For each legend entry, its colour and the prefixes of the fault names that belong to it.
@@ -73,6 +75,44 @@ def plan(faults: Iterable[Any], ax: Axes | None = None, *, until: Duration | Non
     ax.tick_params(axis="y", length=0)
     ax.spines["left"].set_visible(False)
     _draw_legend(ax, {kind for bars in lanes.values() for _, _, kind in bars})
+    return ax
+
+
+@literal_text
+def failure(found: Failure, ax: Axes | None = None, *, until: Duration | None = None) -> Axes:
+    """Plot the fault plan of a failed run, and mark the time of the violation.
+
+    Parameters
+    ----------
+    found : Failure
+        A failure of :func:`distlab.swarm`, or the result of shrinking it.
+    ax : matplotlib.axes.Axes, optional
+        The axes to draw on; by default those of a new figure.
+    until : duration, optional
+        The end of the time axis; shortly after the violation by default.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the new one.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> first = dl.swarm(lambda seed: dl.Raft(5, seed=seed, mutant="minority_quorum"), runs=5).failures[0]
+    >>> bool(dl.plot.failure(first).lines[-1].get_xdata()[0] == first.time)
+    True
+    """
+    from ..experiments.failure import Failure
+
+    given.instance(Failure, found, "found")
+    end_ns = nanoseconds(max(1.1 * found.time, 1e-3) if until is None else until, "until")
+    faults = [it for it in found.plan if it[0] <= seconds(end_ns)]
+    ax = plan(faults, ax, until=seconds(end_ns))
+    ax.axvline(found.time, color=style.BLACK, linewidth=1.2, linestyle="--")
+    if not faults:
+        style.notice(ax, "No fault was injected up to this time.")
+    style.caption(ax, f"dashed line: {found.broken} at {style.duration(found.time)}", style.seed_text(found.seed))
     return ax
 
 

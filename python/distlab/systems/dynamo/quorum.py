@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from math import comb
 from types import MappingProxyType
-from typing import Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,6 +20,9 @@ from ...checkers.records import Latency
 from ...distributions import Exponential, Mixture, Pareto, Shifted, distribution
 from ...errors import ParameterError
 from ...units import Duration, Rate
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = ["Quorum", "Staleness"]
 
@@ -244,6 +247,19 @@ class Staleness(Savable):
         share = units.probability(probability, "probability")
         index = max(int(np.ceil(share * len(self._fresh_after))) - 1, 0)
         return max(float(np.partition(self._fresh_after, index)[index]) / units.SECOND, 0.0)
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the probability of a fresh read over time: see :func:`distlab.plot.staleness`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Quorum(3, r=1, w=1).simulate(dl.Exponential("5ms"), trials=100).plot().get_ylabel()
+        'probability of a fresh read'
+        """
+        from ... import plot
+
+        return plot.staleness(self, ax, **options)
 
     def __repr__(self) -> str:
         return (

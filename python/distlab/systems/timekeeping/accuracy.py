@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -16,6 +16,9 @@ from ..._saved import Savable, savable
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
 
 __all__ = [
     "ClockErrors",
@@ -155,6 +158,19 @@ class ClockErrors(Savable):
     def within_bound(self) -> bool:
         """Return whether no error was above the node's own error bound, to the nanosecond."""
         return not bool((np.abs(self.error) > self.bound + 5e-10).any())
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the error of each clock over time: see :func:`distlab.plot.clock_error`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.clock_errors(dl.Ntp((1, 1), seed=1), "20s", every="5s").plot().has_data()
+        True
+        """
+        from ... import plot
+
+        return plot.clock_error(self, ax, **options)
 
     def __repr__(self) -> str:
         span = f"from {self.time[0]:g} s to {self.time[-1]:g} s"
