@@ -344,6 +344,9 @@ class World:
     def workloads(self) -> list[dict[str, Any]]:
         """Return the workloads that were started, in the form that ``add_load`` takes."""
 
+    def workload_schedule(self, load: int) -> dict[str, Any] | None:
+        """Return the changing rate or the trace of a workload, in the form that ``add_load`` takes."""
+
     def object(self, node: _Node) -> Any:
         """Return the object of a node written in Python (None while it is down). Do not change it."""
 
@@ -382,8 +385,11 @@ class World:
     def set_service(self, service: Mapping[str, Any]) -> None:
         """Add a service-time rule with the keys ``node, kind, takes``. An omitted node or kind matches all."""
 
-    def add_load(self, workload: Mapping[str, Any]) -> int:
-        """Start a workload of clients. Return its number, which its operations have in the history."""
+    def add_load(self, workload: Mapping[str, Any], schedule: Mapping[str, Any] | None = None) -> int:
+        """Start a workload of clients. Return its number, which its operations have in the history.
+
+        ``schedule`` is a changing rate or a trace, which replaces the constant rate of an open loop.
+        """
 
     # Time.
     @property

@@ -2,6 +2,7 @@
 //! world: the caller schedules what they return.
 mod keys;
 mod mix;
+mod schedule;
 
 use std::sync::Arc;
 
@@ -10,6 +11,8 @@ pub use keys::Keys;
 use keys::{KeySource, Position};
 use mix::Kinds;
 pub use mix::{Mix, Ycsb};
+use schedule::Timetable;
+pub use schedule::{RateCurve, RequestTrace, Schedule};
 
 use super::distribution::{Distribution, rounded};
 use super::invalid::Invalid;
@@ -184,12 +187,28 @@ pub struct Generator {
     commanded: u64,
     /// The latest request. It is overwritten in place by the next one.
     request: Request,
+    /// The changing rate or the trace, if there is one.
+    timetable: Option<Timetable>,
+    /// The integral of a changing rate at the latest Poisson arrival.
+    expected: f64,
+    /// The number of requests generated so far under a schedule.
+    row: u64,
 }
 
 impl Generator {
     /// Creates the generator for `workload`. Its random streams are derived from `seed` and from `index`, the
     /// workload's number in the run.
     pub fn new(workload: Workload, seed: u64, index: u32) -> Result<Self, Invalid> {
+        Self::scheduled(workload, None, seed, index)
+    }
+
+    /// Like [`new`](Self::new), but `schedule`, if given, replaces the rate of the open loop.
+    pub(crate) fn scheduled(
+        workload: Workload,
+        schedule: Option<Schedule>,
+        seed: u64,
+        index: u32,
+    ) -> Result<Self, Invalid> {
         let [times, requests] = [0, 1].map(|part| Rng::stream(seed, Purpose::Workload, index, part));
         let next_value = workload.first_value;
         Self::try_from(Saved {
@@ -200,6 +219,9 @@ impl Generator {
             arrivals: 0,
             next_value,
             commanded: 0,
+            schedule: schedule.map(Arc::new),
+            expected: 0.0,
+            row: 0,
         })
     }
 
@@ -211,6 +233,22 @@ impl Generator {
     /// Returns the description of the workload.
     pub fn workload(&self) -> &Workload {
         &self.workload
+    }
+
+    /// Returns the changing rate or the trace, if there is one.
+    pub(crate) fn schedule(&self) -> Option<&Schedule> {
+        self.timetable.as_ref().map(|it| &*it.schedule)
+    }
+
+    /// Returns requests that every client must accept: one of each recorded kind, or else the first request.
+    pub(crate) fn probes(&self) -> Vec<Request> {
+        let mut copy = self.clone();
+        match self.timetable.as_ref().and_then(Timetable::trace) {
+            Some(trace) if !trace.distinct_kinds.is_empty() => {
+                trace.distinct_kinds.iter().map(|&kind| copy.complete(Some(kind), None).clone()).collect()
+            }
+            _ => vec![copy.next_request()],
+        }
     }
 
     /// Returns the first arrivals: one in an open loop, and one per client in a closed loop.
@@ -229,11 +267,19 @@ impl Generator {
 
     /// Like [`next_request`](Self::next_request), but returns a reference instead of a clone.
     pub(crate) fn draw_request(&mut self) -> &mut Request {
-        let kind = self.kinds.pick(&mut self.requests);
-        let key = match kind {
+        let Some(timetable) = &self.timetable else { return self.complete(None, None) };
+        let (kind, key) = timetable.request(self.row);
+        self.row += 1;
+        self.complete(kind, key)
+    }
+
+    /// Generates a request with the recorded kind and key, and draws what was not recorded.
+    fn complete(&mut self, kind: Option<Access>, key: Option<Arc<str>>) -> &mut Request {
+        let kind = kind.unwrap_or_else(|| self.kinds.pick(&mut self.requests));
+        let key = key.unwrap_or_else(|| match kind {
             Access::Insert => self.keys.insert(),
             _ => self.keys.pick(&mut self.requests),
-        };
+        });
         let value = match kind {
             Access::Update
             | Access::Insert
@@ -269,7 +315,8 @@ impl Generator {
         let width = self.requests.within(self.workload.width) as usize;
         let mut keys = vec![first.clone()];
         while keys.len() < width {
-            keys.push(self.keys.pick_another(&mut self.requests, &keys));
+            let recorded = self.timetable.as_ref().and_then(|it| it.another_key(&mut self.requests, &keys));
+            keys.push(recorded.unwrap_or_else(|| self.keys.pick_another(&mut self.requests, &keys)));
         }
         keys.drain(1..).collect()
     }
@@ -302,6 +349,9 @@ impl Generator {
     }
 
     fn open_arrival(&mut self, now: Time) -> Option<Arrival> {
+        if self.timetable.is_some() {
+            return self.scheduled_arrival(now);
+        }
         let clients = self.workload.clients.len() as u64;
         let (at, turn) = match self.workload.arrivals {
             Arrivals::Poisson { rate } => {
@@ -315,6 +365,20 @@ impl Generator {
             Arrivals::Closed { .. } => unreachable!("a closed loop waits for replies"),
         };
         self.admit(Arrival { at, client: self.workload.clients[turn as usize] })
+    }
+
+    fn scheduled_arrival(&mut self, now: Time) -> Option<Arrival> {
+        let (timetable, clients) = (self.timetable.as_ref()?, &self.workload.clients);
+        let is_poisson = matches!(self.workload.arrivals, Arrivals::Poisson { .. });
+        let (expected, turn) = if is_poisson && timetable.trace().is_none() {
+            self.expected += self.times.exponential();
+            (self.expected, self.times.below(clients.len() as u64))
+        } else {
+            (self.arrivals as f64, self.arrivals % clients.len() as u64)
+        };
+        let (since, recorded) = timetable.arrival(self.arrivals, expected)?;
+        let client = clients[recorded.map_or(turn, u64::from) as usize];
+        self.admit(Arrival { at: self.workload.from.saturating_add(since).max(now), client })
     }
 
     /// Counts and returns `arrival`, unless it is beyond the workload's end time or operation limit.
@@ -339,24 +403,64 @@ struct Saved {
     arrivals: u64,
     next_value: i64,
     commanded: u64,
+    #[serde(default)]
+    schedule: Option<Arc<Schedule>>,
+    #[serde(default)]
+    expected: f64,
+    #[serde(default)]
+    row: u64,
 }
 
 impl TryFrom<Saved> for Generator {
     type Error = Invalid;
     fn try_from(saved: Saved) -> Result<Self, Invalid> {
-        let Saved { workload, times, requests, keys, arrivals, next_value, commanded } = saved;
+        let Saved {
+            workload,
+            times,
+            requests,
+            keys,
+            arrivals,
+            next_value,
+            commanded,
+            schedule,
+            expected,
+            row,
+        } = saved;
         workload.check()?;
+        if schedule.is_some() && matches!(workload.arrivals, Arrivals::Closed { .. }) {
+            return Err(Invalid::new("arrivals", "closed", "an open loop, with a changing rate or a trace"));
+        }
+        if expected.is_nan() || expected < 0.0 {
+            return Err(Invalid::new("expected", expected, "a number, 0 or more"));
+        }
+        let timetable = schedule.map(|it| Timetable::new(it, &workload)).transpose()?;
         let (kinds, keys) = (workload.mix.kinds(), KeySource::new(workload.keys.clone(), keys));
         let (key, others) = Default::default();
         let request = Request { kind: Access::Read, key, others, value: Value::Null, count: 1 };
-        Ok(Self { workload, times, requests, kinds, keys, arrivals, next_value, commanded, request })
+        Ok(Self {
+            workload,
+            times,
+            requests,
+            kinds,
+            keys,
+            arrivals,
+            next_value,
+            commanded,
+            request,
+            timetable,
+            expected,
+            row,
+        })
     }
 }
 
 impl From<Generator> for Saved {
     fn from(it: Generator) -> Self {
-        let Generator { workload, times, requests, keys, arrivals, next_value, commanded, .. } = it;
-        Self { workload, times, requests, keys: keys.position(), arrivals, next_value, commanded }
+        let Generator {
+            workload, times, requests, keys, arrivals, next_value, commanded, expected, row, ..
+        } = it;
+        let (keys, schedule) = (keys.position(), it.timetable.map(|it| it.schedule));
+        Self { workload, times, requests, keys, arrivals, next_value, commanded, schedule, expected, row }
     }
 }
 

@@ -216,3 +216,33 @@ fn requests_have_width_distinct_keys() {
     let error = Workload { mix, ..Workload::of(clients(1)) }.check().unwrap_err().to_string();
     assert_eq!(error, "width is 1; allowed: 2 or more if the mix has transfers");
 }
+
+#[test]
+fn an_invalid_schedule_is_refused() {
+    let curve = |times: &[Time], rates: &[f64], repeats| {
+        Schedule::Rate(RateCurve { times: times.into(), rates: rates.into(), repeats })
+    };
+    let trace = || RequestTrace { times: vec![1, 2], ..RequestTrace::default() };
+    let cases = [
+        (curve(&[], &[], false), "rate"),
+        (curve(&[0, 2, 1], &[1.0; 3], false), "rate"),
+        (curve(&[0, 1], &[1.0], false), "rate"),
+        (curve(&[0], &[f64::NAN], false), "rate"),
+        (curve(&[0], &[1.0], true), "period"),
+        (Schedule::Trace(RequestTrace { times: vec![2, 1], ..trace() }), "trace"),
+        (Schedule::Trace(RequestTrace { clients: vec![0, 4], ..trace() }), "trace.clients"),
+        (Schedule::Trace(RequestTrace { keys: vec![0, 0], ..trace() }), "trace.keys"),
+        (
+            Schedule::Trace(RequestTrace { distinct_kinds: vec![Access::Only(Verb::Command)], ..trace() }),
+            "commands",
+        ),
+    ];
+    for (schedule, parameter) in cases {
+        let error =
+            Generator::scheduled(open(Arrivals::Fixed { rate: 1.0 }), Some(schedule), 1, 0).unwrap_err();
+        assert_eq!(error.parameter, parameter);
+    }
+    let error =
+        Generator::scheduled(Workload::of(clients(1)), Some(Schedule::Trace(trace())), 1, 0).unwrap_err();
+    assert_eq!(error.parameter, "arrivals");
+}

@@ -4,7 +4,7 @@ use crate::error::Error;
 use crate::history::Op;
 use crate::operation::{Access, Request, Verb};
 use crate::protocol::{NodeId, OpId, Protocol};
-use crate::workload::{Arrival, Generator, Workload};
+use crate::workload::{Arrival, Generator, Schedule, Workload};
 
 impl<P: Protocol> World<P> {
     /// Starts a workload. Returns its index, which its operations carry in the history.
@@ -12,21 +12,31 @@ impl<P: Protocol> World<P> {
     /// # Errors
     /// Returns [`Error::UnknownNode`] if a node does not exist, and [`Error::Parameter`] if the workload is
     /// invalid or a client does not support its requests.
-    pub fn load(&mut self, mut workload: Workload) -> Result<u32, Error> {
+    pub fn load(&mut self, workload: Workload) -> Result<u32, Error> {
+        self.load_scheduled(workload, None)
+    }
+
+    /// Like [`load`](Self::load), but `schedule`, if given, replaces the constant rate of an open loop.
+    ///
+    /// # Errors
+    /// As for [`load`](Self::load), and [`Error::Parameter`] if the schedule is invalid.
+    pub fn load_scheduled(
+        &mut self,
+        mut workload: Workload,
+        schedule: Option<Schedule>,
+    ) -> Result<u32, Error> {
         workload.clients.iter().try_for_each(|&client| self.check_node(client))?;
         workload.from = workload.from.max(self.core.now);
         let number = self.core.loads.len() as u32;
-        let mut generator = Generator::new(workload, self.seed, number)?;
-        let mut probe = generator.clone().next_request();
+        let mut generator = Generator::scheduled(workload, schedule, self.seed, number)?;
+        let mut probes = generator.probes();
         for &client in &generator.workload().clients {
             let node = &self.nodes[client.index()];
-            set_lock_owner(&mut probe, node.name());
-            if node.state().unwrap_or(node.spawned()).compose(&probe).is_none() {
-                return Err(Error::parameter(
-                    "clients",
-                    node.name(),
-                    "nodes that accept a workload's requests",
-                ));
+            for probe in &mut probes {
+                set_lock_owner(probe, node.name());
+                if node.state().unwrap_or(node.spawned()).compose(probe).is_none() {
+                    return Err(unsupported(&generator, node.name(), probe.kind));
+                }
             }
         }
         for Arrival { at, client } in generator.start() {
@@ -39,6 +49,11 @@ impl<P: Protocol> World<P> {
     /// Returns the workloads that were started, in the order of their numbers.
     pub fn workloads(&self) -> impl Iterator<Item = &Workload> {
         self.core.loads.iter().map(Generator::workload)
+    }
+
+    /// Returns the changing rate or the trace of workload number `load`, if it has one.
+    pub fn workload_schedule(&self, load: u32) -> Option<&Schedule> {
+        self.core.loads.get(load as usize)?.schedule()
     }
 
     /// Resumes the closed-loop workloads of a restarting client. The operation that each was waiting for is
@@ -78,6 +93,15 @@ impl<P: Protocol> World<P> {
         let op = self.core.invoke(Op::new(client, load, now, call.clone()));
         self.deliver_call(client, op, call)
     }
+}
+
+/// Returns the error for a client that does not accept a request of the given kind.
+fn unsupported(generator: &Generator, client: &str, kind: Access) -> Error {
+    if !matches!(generator.schedule(), Some(Schedule::Trace(trace)) if !trace.kinds.is_empty()) {
+        return Error::parameter("clients", client, "nodes that accept a workload's requests");
+    }
+    let kind = if let Access::Only(verb) = kind { crate::label(&verb) } else { crate::label(&kind) };
+    Error::parameter("trace.kinds", kind, "kinds of operation that the clients of this system accept")
 }
 
 /// Sets the value of a lock request to the name of the requesting client.

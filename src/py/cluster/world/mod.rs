@@ -18,7 +18,7 @@ use distlab_py_convert::fault;
 use distlab_py_convert::guard::guarded;
 use distlab_py_convert::interrupt::run_interruptible;
 use distlab_py_convert::plain::{Plain, give};
-use distlab_sim::workload::Workload;
+use distlab_sim::workload::{Schedule, Workload};
 use distlab_sim::{
     Config, Fault, Invariants, Nemesis, NodeId, OpId, Pending, PendingKind, Protocol, Service, Time, World,
     cancellable_trials,
@@ -236,9 +236,15 @@ impl PyWorld {
         self.0.enter(service.py(), |world| world.set_service(it))
     }
 
-    fn add_load(&self, workload: &Object<'_>) -> PyResult<u32> {
+    #[pyo3(signature = (workload, schedule=None))]
+    fn add_load(&self, workload: &Object<'_>, schedule: Option<&Object<'_>>) -> PyResult<u32> {
+        let schedule: Option<Schedule> = schedule.map(|it| from_python(it, None, "workload")).transpose()?;
         let load: Workload = from_python(workload, Some(&self.0.open()?.env.names), "workload")?;
-        self.0.enter(workload.py(), |world| world.load(load))
+        self.0.enter(workload.py(), |world| world.load_scheduled(load, schedule))
+    }
+
+    fn workload_schedule<'py>(&self, py: Python<'py>, load: u32) -> PyResult<Option<Object<'py>>> {
+        self.0.open()?.world.workload_schedule(load).map(|it| to_python(py, None, it)).transpose()
     }
 
     fn workloads<'py>(&self, py: Python<'py>) -> PyResult<Vec<Object<'py>>> {

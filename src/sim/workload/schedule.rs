@@ -1,0 +1,200 @@
+//! Arrivals of an open loop whose rate is not constant: a rate that changes over time, or a recorded trace.
+//!
+//! A changing rate uses inversion (Çinlar 1975): arrival number `n` comes when the integral of the rate reaches
+//! `n` for evenly spaced arrivals, or the sum of `n` exponential variates for Poisson arrivals. This is exact,
+//! and a period with rate 0 costs nothing.
+use std::sync::Arc;
+
+use distlab_data::{Deserialize, Serialize};
+
+use super::Workload;
+use crate::distribution::{Distribution, rounded};
+use crate::invalid::Invalid;
+use crate::operation::{Access, Verb};
+use crate::protocol::Time;
+use crate::rng::Rng;
+
+/// Replaces the constant rate of an open-loop [`Workload`]. Its times count from the start of the workload.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+#[non_exhaustive]
+pub enum Schedule {
+    /// A rate that changes over time. The workload's `arrivals` select Poisson or evenly spaced arrivals.
+    Rate(RateCurve),
+    /// Recorded requests.
+    Trace(RequestTrace),
+}
+
+/// A piecewise linear rate. Two points with the same time make a step.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RateCurve {
+    /// The times of the points, in ascending order from 0.
+    pub times: Vec<Time>,
+    /// The number of requests per second at each point.
+    pub rates: Vec<f64>,
+    /// Whether the curve starts again after its last point. Otherwise the last rate stays.
+    pub repeats: bool,
+}
+
+/// Recorded requests as columns. An empty column is generated as in any other workload.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RequestTrace {
+    /// The arrival times, in ascending order.
+    pub times: Vec<Time>,
+    /// For each request, an index into the workload's clients. If empty, the clients take turns.
+    pub clients: Vec<u32>,
+    /// For each request, an index into `distinct_keys`.
+    pub keys: Vec<u32>,
+    /// The keys that occur.
+    pub distinct_keys: Vec<String>,
+    /// For each request, an index into `distinct_kinds`.
+    pub kinds: Vec<u32>,
+    /// The kinds of request that occur.
+    pub distinct_kinds: Vec<Access>,
+}
+
+impl RateCurve {
+    fn check(&self) -> Result<(), Invalid> {
+        let Self { times, rates, repeats } = self;
+        if times.first() != Some(&0) || !times.is_sorted() || times.len() != rates.len() {
+            let points = format_args!("{} times and {} rates", times.len(), rates.len());
+            return Err(Invalid::new("rate", points, "one rate for each time, in ascending order from 0"));
+        }
+        if let Some(rate) = rates.iter().find(|rate| !(0.0..=1e9).contains(*rate)) {
+            return Err(Invalid::new("rate", rate, "a number from 0 to 1e9 a second"));
+        }
+        if *repeats && times.last() == Some(&0) {
+            return Err(Invalid::new("period", 0, "a duration above 0"));
+        }
+        Ok(())
+    }
+
+    /// Returns the integral of the rate from 0 to each point.
+    fn integrals(&self) -> Vec<f64> {
+        let mut sums = vec![0.0];
+        for end in 1..self.times.len() {
+            let mean = f64::midpoint(self.rates[end - 1], self.rates[end]);
+            sums.push(sums[end - 1] + mean * (self.times[end] - self.times[end - 1]) as f64 / 1e9);
+        }
+        sums
+    }
+
+    /// Returns the time at which the integral of the rate exceeds `count`, or `None` if it never does.
+    fn invert(&self, integrals: &[f64], count: f64) -> Option<Time> {
+        let last = self.times.len() - 1;
+        // Despite rounding, a count that completes a segment must fall into the next one with a positive rate.
+        let margin = count * 1e-13;
+        let (mut begin, mut left) = (0, count);
+        if self.repeats {
+            if integrals[last] <= 0.0 {
+                return None;
+            }
+            let periods = ((count + margin) / integrals[last]).floor();
+            begin = (periods as u64).checked_mul(self.times[last])?;
+            left = (count - periods * integrals[last]).max(0.0);
+        }
+        let point = integrals.partition_point(|&sum| sum <= left + margin) - 1;
+        let (rate, left) = (self.rates[point], (left - integrals[point]).max(0.0));
+        let offset = if point < last {
+            // Solves `rate * t + slope * t * t / 2 = left` in a form that does not cancel for a small slope.
+            let length = self.times[point + 1] - self.times[point];
+            let slope = (self.rates[point + 1] - rate) * 1e9 / length as f64;
+            let sum = rate + (rate * rate + 2.0 * slope * left).max(0.0).sqrt();
+            if sum > 0.0 { rounded(2e9 * left / sum).min(length - 1) } else { 0 }
+        } else if self.repeats {
+            0
+        } else if rate > 0.0 {
+            rounded(1e9 * left / rate)
+        } else {
+            return None;
+        };
+        begin.checked_add(self.times[point])?.checked_add(offset).filter(|&at| at < Distribution::LONGEST)
+    }
+}
+
+impl RequestTrace {
+    fn check(&self, workload: &Workload) -> Result<(), Invalid> {
+        if self.times.is_empty() || !self.times.is_sorted() {
+            let times = format_args!("{} times", self.times.len());
+            return Err(Invalid::new("trace", times, "one time or more, in ascending order"));
+        }
+        for (name, column, distinct) in [
+            ("trace.clients", &self.clients, workload.clients.len()),
+            ("trace.keys", &self.keys, self.distinct_keys.len()),
+            ("trace.kinds", &self.kinds, self.distinct_kinds.len()),
+        ] {
+            let has_length = column.is_empty() || column.len() == self.times.len();
+            if !has_length || column.iter().any(|&index| index as usize >= distinct) {
+                let indices = format_args!("{} indices", column.len());
+                return Err(Invalid::new(name, indices, "none, or a valid index for each time"));
+            }
+        }
+        if workload.commands.is_empty() && self.distinct_kinds.contains(&Access::Only(Verb::Command)) {
+            return Err(Invalid::new("commands", "none", "one or more if the trace has commands"));
+        }
+        Ok(())
+    }
+}
+
+/// A validated [`Schedule`] with the tables derived from it. Forks share all of it.
+#[derive(Clone, Debug)]
+pub(super) struct Timetable {
+    pub(super) schedule: Arc<Schedule>,
+    /// The integral of a changing rate up to each of its points.
+    integrals: Arc<Vec<f64>>,
+    /// The distinct keys of a trace, so that a request does not allocate.
+    keys: Arc<[Arc<str>]>,
+}
+
+impl Timetable {
+    pub(super) fn new(schedule: Arc<Schedule>, workload: &Workload) -> Result<Self, Invalid> {
+        let (integrals, keys) = match &*schedule {
+            Schedule::Rate(curve) => {
+                curve.check()?;
+                (curve.integrals(), &[][..])
+            }
+            Schedule::Trace(trace) => {
+                trace.check(workload)?;
+                (Vec::new(), &trace.distinct_keys[..])
+            }
+        };
+        let keys = keys.iter().map(|key| key.as_str().into()).collect();
+        Ok(Self { schedule, integrals: Arc::new(integrals), keys })
+    }
+
+    pub(super) fn trace(&self) -> Option<&RequestTrace> {
+        match &*self.schedule {
+            Schedule::Rate(_) => None,
+            Schedule::Trace(trace) => Some(trace),
+        }
+    }
+
+    /// Returns the time of arrival number `row` and its recorded client, or `None` after the last arrival.
+    /// `expected` is the integral of a changing rate at that arrival.
+    pub(super) fn arrival(&self, row: u64, expected: f64) -> Option<(Time, Option<u32>)> {
+        match &*self.schedule {
+            Schedule::Rate(curve) => Some((curve.invert(&self.integrals, expected)?, None)),
+            Schedule::Trace(trace) => {
+                Some((*trace.times.get(row as usize)?, trace.clients.get(row as usize).copied()))
+            }
+        }
+    }
+
+    /// Returns the recorded kind and key of request number `row`.
+    pub(super) fn request(&self, row: u64) -> (Option<Access>, Option<Arc<str>>) {
+        let Some(trace) = self.trace() else { return (None, None) };
+        let kind = trace.kinds.get(row as usize).map(|&index| trace.distinct_kinds[index as usize]);
+        (kind, trace.keys.get(row as usize).map(|&index| self.keys[index as usize].clone()))
+    }
+
+    /// Draws a recorded key that is not in `taken`, in proportion to its requests. If 100 draws find none,
+    /// returns the first such key, or `None` if the trace has none.
+    pub(super) fn another_key(&self, rng: &mut Rng, taken: &[Arc<str>]) -> Option<Arc<str>> {
+        const TRIES: u32 = 100;
+        let rows = &self.trace().filter(|trace| !trace.keys.is_empty())?.keys;
+        let drawn = (0..TRIES).map(|_| &self.keys[rows[rng.below(rows.len() as u64) as usize] as usize]);
+        drawn.chain(self.keys.iter()).find(|key| !taken.contains(key)).cloned()
+    }
+}
