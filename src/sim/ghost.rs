@@ -44,7 +44,7 @@ impl<T> Hash for Ghost<T> {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// An opaque timestamp of a step. A protocol can store it in a [`Ghost`], but cannot read or compare it.
+/// An opaque timestamp of a step. A protocol can store it in a [`Ghost`], and reads it only as ghost state.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct When {
     time: Time,
@@ -57,5 +57,15 @@ pub struct When {
 impl When {
     pub(super) fn new(time: Time, events: u64, input: u64) -> Self {
         Self { time, events, input }
+    }
+
+    /// Returns the true time of the step, for statistics.
+    pub fn time(self) -> Ghost<Time> {
+        Ghost(self.time)
+    }
+
+    /// Returns the number of inputs that nodes had handled, which orders the steps of one instant.
+    pub fn input(self) -> Ghost<u64> {
+        Ghost(self.input)
     }
 }

@@ -444,6 +444,10 @@ pub trait Backend<P: Protocol> {
     fn draw(&mut self, _duration: &RandomDuration) -> Span {
         Span { min: 0, max: Distribution::LONGEST }
     }
+    /// Applies the node's slowdown to a duration of work (see [`Cx::stretch`]).
+    fn stretch(&self, work: Span) -> Span {
+        work
+    }
     /// Returns `true` if all writes so far are durable.
     fn durable(&self) -> bool;
     /// Returns the node's incarnation number (see [`Cx::boots`]).
@@ -570,6 +574,10 @@ impl<'a, P: Protocol> Cx<'a, P> {
     /// exactly one sampled duration, and the model checker the span of all possible durations.
     pub fn draw(&mut self, duration: &RandomDuration) -> Span {
         self.backend.draw(duration)
+    }
+    /// Returns the time that `work` takes on this node: longer by the factor of a [slowdown](crate::Fault::Slow).
+    pub fn stretch(&self, work: Span) -> Span {
+        self.backend.stretch(work)
     }
     /// Returns the persistent state, including writes that are not yet durable.
     pub fn disk(&self) -> &P::Disk {
@@ -734,6 +742,9 @@ impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend
     }
     fn draw(&mut self, duration: &RandomDuration) -> Span {
         self.outer.draw(duration)
+    }
+    fn stretch(&self, work: Span) -> Span {
+        self.outer.stretch(work)
     }
     fn durable(&self) -> bool {
         self.outer.durable()
