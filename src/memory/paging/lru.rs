@@ -115,10 +115,8 @@ impl<P: PageMap> Lru<P> {
         stamp
     }
 
-    /// Rebuilds the log and the page map with only the resident pages.
-    #[cold]
-    #[inline(never)]
-    fn compact(&mut self) {
+    /// Returns the resident pages, least recently used first.
+    pub(super) fn pages(&self) -> Vec<P::Page> {
         let mut pages = Vec::with_capacity(self.resident);
         for (word, bits) in self.bits.iter().enumerate().skip(self.first) {
             let mut bits = *bits;
@@ -127,6 +125,14 @@ impl<P: PageMap> Lru<P> {
                 bits &= bits - 1;
             }
         }
+        pages
+    }
+
+    /// Rebuilds the log and the page map with only the resident pages.
+    #[cold]
+    #[inline(never)]
+    fn compact(&mut self) {
+        let pages = self.pages();
         self.map.clear(size_factors(pages.len()).1 * pages.len());
         // Make the log long enough to amortize the cost of clearing the page map.
         let length = (size_factors(pages.len()).0 * pages.len()).max(self.map.len() / 4).max(MIN_LOG_LEN);

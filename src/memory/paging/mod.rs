@@ -16,6 +16,7 @@ mod frequency;
 mod index;
 mod kind;
 mod lru;
+mod lru_set;
 pub mod optimal;
 mod page_map;
 mod plain;
@@ -26,6 +27,7 @@ pub mod simulate;
 
 pub use index::{Direct, Hashed, Index};
 pub use kind::{Kind, NEEDS_THE_FUTURE, Options};
+pub use lru_set::LruSet;
 pub use replacement::{Access, Counts, Policy, Repeat, Replacement};
 
 #[cfg(test)]
