@@ -92,6 +92,18 @@ pub struct Budget {
     pub gain: u32,
 }
 
+impl Budget {
+    /// Returns the missing tokens after a failed request, if `spent` were missing before.
+    pub(crate) fn after_failure(self, spent: u32) -> u32 {
+        spent.saturating_add(1_000).min(self.full)
+    }
+
+    /// Returns the missing tokens after a successful call, if `spent` were missing before.
+    pub(crate) fn after_success(self, spent: u32) -> u32 {
+        spent.saturating_sub(self.gain)
+    }
+}
+
 impl Default for Retry {
     /// Starts at 100 ms and doubles after each attempt.
     fn default() -> Self {
@@ -101,6 +113,12 @@ impl Default for Retry {
 }
 
 impl Retry {
+    /// Returns `true` if another request may follow `attempts` requests, while the budget lacks `spent` tokens.
+    pub(crate) fn allows(&self, attempts: u32, spent: u32) -> bool {
+        let affordable = self.budget.is_none_or(|it| it.full.saturating_sub(spent) > it.full / 2);
+        self.tries.is_none_or(|max| attempts < max) && affordable
+    }
+
     /// Returns the backoff that follows a backoff of `wait`.
     pub fn after(&self, wait: Time) -> Time {
         let next = u128::from(wait) * u128::from(self.factor) / 1_000;

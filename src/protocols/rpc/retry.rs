@@ -3,7 +3,7 @@ use distlab_components::json::Json;
 use distlab_sim::{Cx, NodeId, Outcome, Span, Time};
 
 use super::caller::{Answer, Caller, Open, Originator, Phase};
-use super::config::{Config, Mutant, Retry, Semantics, Transport};
+use super::config::{Config, Mutant, Semantics, Transport};
 use super::message::{Head, Timer};
 use super::{Node, codec};
 
@@ -18,22 +18,20 @@ impl Caller {
     /// Removes one token from the retry budget for `server`, after a failed request.
     pub(super) fn spend_budget(&mut self, config: &Config, server: NodeId) {
         if let Some(budget) = config.retry.budget {
-            self.spent_by_server.insert(server, self.spent_on(server).saturating_add(1_000).min(budget.full));
+            self.spent_by_server.insert(server, budget.after_failure(self.spent_on(server)));
         }
     }
 
     /// Adds to the retry budget for `server`, after a successful call.
     pub(super) fn refill_budget(&mut self, config: &Config, server: NodeId) {
         if let Some(budget) = config.retry.budget {
-            self.spent_by_server.insert(server, self.spent_on(server).saturating_sub(budget.gain));
+            self.spent_by_server.insert(server, budget.after_success(self.spent_on(server)));
         }
     }
 
     /// Returns `true` if the semantics, the attempt limit and the retry budget allow another request.
     pub(super) fn may_retry(&self, config: &Config, open: &Open) -> bool {
-        let Retry { tries, budget, .. } = config.retry;
-        let affordable = budget.is_none_or(|it| it.full.saturating_sub(self.spent_on(open.to)) > it.full / 2);
-        config.semantics != Semantics::Maybe && tries.is_none_or(|max| open.attempts < max) && affordable
+        config.semantics != Semantics::Maybe && config.retry.allows(open.attempts, self.spent_on(open.to))
     }
 }
 
