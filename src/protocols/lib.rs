@@ -83,6 +83,8 @@ protocols! {
     spanner => Spanner,
     /// MapReduce on the machines that store the input files (lecture notes, section 2.10).
     map_reduce => MapReduce,
+    /// Load balancing over a pool of servers with queues (lecture notes, sections 1.1.3 and 2.9).
+    load_balancer => LoadBalancer,
 }
 
 #[cfg(test)]

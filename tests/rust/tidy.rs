@@ -7,12 +7,13 @@ const MAX_FILE_LINES: usize = 1_000;
 const MAX_FUNCTION_LINES: usize = 70;
 
 /// The layers of crates, lowest first. A crate depends only on lower layers; its tests may depend on any.
-const LAYERS: [&[&str]; 9] = [
+const LAYERS: [&[&str]; 10] = [
     &["derive"],
     &["data"],
     &["sim"],
     &["components", "hashing", "go"],
-    &["memory", "protocols", "check"],
+    &["memory"],
+    &["protocols", "check"],
     &["py-convert"],
     &["py-tools", "py-cluster"],
     &["distlab"],

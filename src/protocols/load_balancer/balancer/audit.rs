@@ -1,0 +1,75 @@
+//! Finds the forwards that a crash or the network has lost, which would count as outstanding forever.
+//!
+//! At each audit, the balancer asks each server about its oldest forward if that is older than one interval. A
+//! server that lacks it responds with the ids of its forwards. The others fail at the next audit, unless their results
+//! were in flight and have arrived by then.
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::Span;
+
+use super::{Balancer, Context, Failure, Msg, Timer};
+
+/// The number of audits that it takes to fail a lost forward.
+const AUDITS_TO_FAIL: u8 = 3;
+
+/// The progress of the audits.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct Audit {
+    /// Whether the timer is armed.
+    is_armed: bool,
+    /// The forwards with lower ids were sent before the last audit.
+    below: u64,
+    /// The number of audits that a run without a deadline still waits for.
+    awaited: u8,
+}
+
+impl Balancer {
+    /// Returns `true` if the next audit may find a lost forward. Further audits of an unreachable server are
+    /// background activity.
+    pub(in super::super) fn needs_audit(&self) -> bool {
+        self.outstanding > 0 && self.audit.awaited > 0
+    }
+
+    /// Makes sure that audits follow a new forward.
+    pub(super) fn start_audits(&mut self, cx: &mut Context<'_>) {
+        self.audit.awaited = AUDITS_TO_FAIL;
+        if !self.audit.is_armed {
+            self.arm_audit(cx);
+        }
+    }
+
+    fn arm_audit(&mut self, cx: &mut Context<'_>) {
+        self.audit.is_armed = true;
+        cx.arm(Timer::Audit, Span::exactly(self.config.audit_every.max(1)));
+    }
+
+    pub(super) fn on_audit(&mut self, cx: &mut Context<'_>) {
+        let below = std::mem::replace(&mut self.audit.below, self.forwards);
+        for server in 0..self.backends.len() {
+            let node = self.backends[server].member.node;
+            for id in std::mem::take(&mut self.backends[server].missing) {
+                if self.backends[server].forwards.contains_key(&id) {
+                    cx.note("request lost", node.0.into());
+                    self.finish(cx, server as u32, id, Some(Failure::Reset));
+                }
+            }
+            if let Some((&oldest, _)) = self.backends[server].forwards.first_key_value()
+                && oldest < below
+            {
+                cx.send(node, Msg::Audit { incarnation: cx.boots(), oldest, below });
+            }
+        }
+        (self.audit.is_armed, self.audit.awaited) = (false, self.audit.awaited.saturating_sub(1));
+        if self.outstanding > 0 {
+            self.arm_audit(cx);
+        }
+    }
+
+    pub(super) fn on_holding(&mut self, server: u32, below: u64, held: &[u64]) {
+        let backend = &mut self.backends[server as usize];
+        let old = backend.forwards.range(..below).map(|(id, _)| *id);
+        backend.missing = old.filter(|id| held.binary_search(id).is_err()).collect();
+        if !backend.missing.is_empty() {
+            self.audit.awaited = AUDITS_TO_FAIL;
+        }
+    }
+}

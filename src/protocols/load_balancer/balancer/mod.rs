@@ -1,0 +1,343 @@
+//! The balancer: assigns tries to servers, and passes their results back.
+mod audit;
+mod policy;
+mod pool;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use audit::Audit;
+use distlab_components::store::custom::Custom;
+use distlab_data::{Deserialize, Serialize};
+use distlab_hashing::ring::HashRing;
+use distlab_sim::{Ghost, NodeId, OpId, Reading, SortedMap, Span, Status, Time};
+use pool::Backend;
+use smallvec::SmallVec;
+
+use super::chooser::Chooser;
+use super::config::{BalancerConfig, Mutant, Policy};
+use super::disk::record;
+use super::message::{Forward, Request};
+use super::seen::Seen;
+use super::{Context, Failure, Msg, Reply, Timer, count};
+
+/// A few servers, by their indices in `Balancer::backends`.
+type Servers = SmallVec<[u32; 4]>;
+
+/// The state of a balancer.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Balancer {
+    #[serde(with = "distlab_data::shared")]
+    config: Arc<BalancerConfig>,
+    /// The servers, including the drained ones.
+    #[serde(default)]
+    backends: Vec<Backend>,
+    /// The index of each server in `backends`.
+    #[serde(default)]
+    indices: SortedMap<NodeId, u32>,
+    /// Number of servers whose weight is not 0.
+    #[serde(default)]
+    members: u32,
+    #[serde(default)]
+    chooser: Chooser,
+    /// The user's policy, with its current state.
+    #[serde(default)]
+    custom: Option<Custom>,
+    /// The hash ring, which is built from `backends` when it is needed.
+    #[serde(skip)]
+    ring: Ghost<Option<Arc<HashRing>>>,
+    /// The state for each incarnation of each client.
+    #[serde(default)]
+    clients: SortedMap<(NodeId, u32), Peer>,
+    /// The tries that wait for a free worker, oldest first.
+    #[serde(default)]
+    waiting: VecDeque<Unassigned>,
+    /// Number of forwards sent, and the id of the next.
+    #[serde(default)]
+    forwards: u64,
+    /// Number of forwards that are outstanding.
+    #[serde(default)]
+    outstanding: usize,
+    /// The number of the current round of health checks.
+    #[serde(default)]
+    round: u64,
+    #[serde(default)]
+    audit: Audit,
+    /// The request and the number of the try that was accepted in the last step. Read by the invariant monitor.
+    #[serde(default)]
+    pub(super) accepted: Option<(OpId, u32)>,
+}
+
+/// The state for one incarnation of a client.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Peer {
+    seen: Seen,
+    /// The servers that each request has been forwarded to, while the client may send another try.
+    tried: SortedMap<OpId, Servers>,
+}
+
+/// Identifies a try.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct TryId {
+    client: NodeId,
+    op: OpId,
+    attempt: u32,
+}
+
+/// A try that still needs servers.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Unassigned {
+    id: TryId,
+    /// The incarnation of the client.
+    incarnation: u32,
+    key: Option<Arc<str>>,
+    /// Number of servers that it still needs.
+    missing: u32,
+    /// The servers that have answered the request, or have been assigned this try.
+    taken: Servers,
+    /// The end of the client's timeout on the balancer's clock, if expired tries are dropped.
+    deadline: Option<Reading>,
+    arrived: Ghost<Time>,
+}
+
+/// A forward whose result has not arrived.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Outstanding {
+    id: TryId,
+    /// The reading of the balancer's clock when it was sent, if the policy uses latencies.
+    sent: Option<Reading>,
+    /// Whether it has timed out. Under the policy `Queue` it then still occupies a worker.
+    timed_out: bool,
+}
+
+impl Balancer {
+    pub(super) fn on_start(&mut self, cx: &mut Context<'_>) {
+        if let Policy::Custom(custom) = &self.config.policy {
+            self.custom = Some(custom.clone());
+        }
+        self.load_pool(cx);
+        self.check_health(cx);
+    }
+
+    pub(super) fn on_call(&mut self, cx: &mut Context<'_>, op: OpId) {
+        self.accepted = None;
+        cx.reply(op, Reply::Unsupported);
+    }
+
+    pub(super) fn on_message(&mut self, cx: &mut Context<'_>, from: NodeId, msg: Msg) {
+        self.accepted = None;
+        match msg {
+            Msg::Request(request) => self.on_request(cx, from, request),
+            Msg::Configure { op, member } => self.on_configure(cx, from, op, member),
+            msg => self.on_server_message(cx, from, msg),
+        }
+        self.assign_waiting(cx);
+    }
+
+    fn on_server_message(&mut self, cx: &mut Context<'_>, from: NodeId, msg: Msg) {
+        let Some(&server) = self.indices.get(&from) else { return };
+        match msg {
+            Msg::Finished { incarnation, id, failure } if incarnation == cx.boots() => {
+                self.finish(cx, server, id, failure);
+            }
+            Msg::Holding { incarnation, below, ids } if incarnation == cx.boots() => {
+                self.on_holding(server, below, &ids);
+            }
+            Msg::Report(length) => {
+                self.backends[server as usize].reported = Some(length);
+                self.rate(server);
+            }
+            Msg::Alive(round) if round == self.round => self.on_probe_result(cx, server, true),
+            _ => {}
+        }
+    }
+
+    pub(super) fn on_timer(&mut self, cx: &mut Context<'_>, timer: Timer) {
+        self.accepted = None;
+        let is_known = |server: u32| (server as usize) < self.backends.len();
+        match timer {
+            Timer::Expire(id, server) if is_known(server) => self.on_expire(cx, server, id),
+            Timer::Readmit(server) if is_known(server) => self.on_readmit(cx, server),
+            Timer::Warm(server) if is_known(server) => self.on_warm(cx, server),
+            Timer::Probe => self.check_health(cx),
+            Timer::Audit => self.on_audit(cx),
+            _ => {}
+        }
+        self.assign_waiting(cx);
+    }
+
+    pub(super) fn status(&self) -> Status {
+        vec![
+            ("role", "balancer".into()),
+            ("outstanding", count(self.outstanding)),
+            ("waiting", count(self.waiting.len())),
+            ("available", count(self.available())),
+        ]
+    }
+
+    pub(super) fn calls_out(&self) -> bool {
+        matches!(self.config.policy, Policy::Custom(_))
+    }
+
+    fn on_request(&mut self, cx: &mut Context<'_>, client: NodeId, request: Request) {
+        let Request { op, attempt, key, answered, window, incarnation, sequence } = request;
+        let peer = self.clients.entry((client, incarnation)).or_default();
+        if !peer.seen.insert(sequence) && self.config.mutant != Some(Mutant::ForwardDuplicates) {
+            return;
+        }
+        self.accepted = Some((op, attempt));
+        if window > 0 {
+            while peer.tried.pop_first_if(|it| it.0.saturating_add(window.into()) <= op.0).is_some() {}
+            peer.tried.entry(op).or_default();
+        }
+        let answered = answered.as_deref().map_or(&[][..], Vec::as_slice);
+        let mut new = Unassigned {
+            id: TryId { client, op, attempt },
+            incarnation,
+            key,
+            missing: self.config.fanout.saturating_sub(answered.len() as u32).max(1),
+            taken: answered.iter().filter_map(|it| self.indices.get(it).copied()).collect(),
+            deadline: None,
+            arrived: cx.instant().time(),
+        };
+        let Policy::Queue { limit, drop_expired, .. } = self.config.policy else {
+            if !self.assign(cx, &mut new) {
+                respond(cx, new.id, None, Some(Failure::NoServer));
+            }
+            return;
+        };
+        if self.waiting.is_empty() && self.assign(cx, &mut new) {
+            return;
+        }
+        if limit.is_some_and(|limit| self.waiting.len() >= limit as usize) {
+            record(cx, |stats| stats.refused += 1);
+            return respond(cx, new.id, None, Some(Failure::Refused));
+        }
+        new.deadline = drop_expired.and(self.config.timeout).map(|it| cx.now().saturating_add_unsigned(it));
+        self.waiting.push_back(new);
+    }
+
+    /// Assigns waiting tries, until the next one finds no free worker.
+    fn assign_waiting(&mut self, cx: &mut Context<'_>) {
+        let Policy::Queue { lifo, drop_expired, .. } = self.config.policy else { return };
+        let is_too_small = self.members < self.config.fanout;
+        while self.chooser.len() > 0 || is_too_small {
+            let next = if lifo { self.waiting.pop_back() } else { self.waiting.pop_front() };
+            let Some(mut next) = next else { break };
+            let margin = drop_expired.unwrap_or(0);
+            if is_too_small {
+                respond(cx, next.id, None, Some(Failure::NoServer));
+            } else if next.deadline.is_some_and(|at| cx.now().saturating_add_unsigned(margin) >= at) {
+                record(cx, |stats| stats.dropped += 1);
+                respond(cx, next.id, None, Some(Failure::Expired));
+            } else if !self.assign(cx, &mut next) {
+                self.waiting.insert(if lifo { self.waiting.len() } else { 0 }, next);
+                break;
+            }
+        }
+        cx.report_queue(self.waiting.len() as u32, 0, 0);
+    }
+
+    /// Forwards a try to distinct servers, and avoids those of the request's earlier tries if there are enough
+    /// others. Returns `false` if it still needs servers. Only the policy `Queue` assigns a part of a try.
+    fn assign(&mut self, cx: &mut Context<'_>, it: &mut Unassigned) -> bool {
+        let (peer, op, before) = ((it.id.client, it.incarnation), it.id.op, it.taken.len());
+        self.exclude(&it.taken, true);
+        let tried = self.clients.get(&peer).and_then(|peer| peer.tried.get(&op)).cloned();
+        for server in tried.iter().flatten() {
+            if self.chooser.len() > it.missing as usize {
+                self.exclude(&[*server], true);
+            }
+        }
+        let is_queue = matches!(self.config.policy, Policy::Queue { .. });
+        while it.missing > 0 && (is_queue || self.chooser.len() >= it.missing as usize) {
+            let Some(server) = self.choose(cx, it) else { break };
+            self.forward(cx, server, it);
+            it.missing -= 1;
+            it.taken.push(server);
+            self.exclude(&[server], it.missing > 0);
+        }
+        self.exclude(&it.taken, false);
+        if let Some(tried) = tried {
+            self.exclude(&tried, false);
+            if let Some(known) = self.clients.get_mut(&peer).and_then(|peer| peer.tried.get_mut(&op)) {
+                known.extend(it.taken[before..].iter().copied().filter(|it| !tried.contains(it)));
+            }
+        }
+        it.missing == 0
+    }
+
+    fn forward(&mut self, cx: &mut Context<'_>, server: u32, it: &Unassigned) {
+        let (id, op, timeout) = (self.forwards, it.id.op, self.config.timeout);
+        let sent = self.decay().map(|_| cx.now());
+        let rest = it.deadline.map(|at| Time::try_from(at.saturating_sub(cx.now())).unwrap_or(0));
+        let left = rest.or(timeout).unwrap_or(Time::MAX);
+        let backend = &mut self.backends[server as usize];
+        let (node, sequence) = (backend.member.node, backend.sent);
+        backend.sent = sequence.wrapping_add(1);
+        backend.forwards.insert(id, Outstanding { id: it.id, sent, timed_out: false });
+        self.forwards += 1;
+        self.outstanding += 1;
+        self.rate(server);
+        let forward = Forward { id, op, key: it.key.clone(), left, incarnation: cx.boots(), sequence };
+        cx.send_at_once(node, Msg::Forward(forward));
+        if let Some(timeout) = timeout {
+            cx.arm(Timer::Expire(id, server), Span::exactly(timeout));
+        }
+        self.start_audits(cx);
+        let now = cx.instant();
+        let row = [*now.input(), op.0, now.time().saturating_sub(*it.arrived), node.0.into()];
+        record(cx, |stats| row.into_iter().for_each(|it| stats.assigned.push(it)));
+    }
+
+    /// Ends a forward, and passes its result to the client.
+    fn finish(&mut self, cx: &mut Context<'_>, server: u32, id: u64, failure: Option<Failure>) {
+        let Some(forward) = self.release(server, id) else { return };
+        if !forward.timed_out {
+            if self.config.timeout.is_some() {
+                cx.disarm(Timer::Expire(id, server));
+            }
+            self.observe(cx, server, forward.sent, failure);
+        }
+        respond(cx, forward.id, Some(self.backends[server as usize].member.node), failure);
+    }
+
+    /// Counts the timeout of a forward against its server. The client has a timer of its own.
+    fn on_expire(&mut self, cx: &mut Context<'_>, server: u32, id: u64) {
+        let Some(forward) = self.backends[server as usize].forwards.get_mut(&id) else { return };
+        forward.timed_out = true;
+        let sent = forward.sent;
+        if !matches!(self.config.policy, Policy::Queue { .. }) {
+            self.release(server, id);
+        }
+        self.observe(cx, server, sent, Some(Failure::Timeout));
+    }
+
+    /// Stops counting a forward as outstanding.
+    fn release(&mut self, server: u32, id: u64) -> Option<Outstanding> {
+        let forward = self.backends[server as usize].forwards.remove(&id)?;
+        self.outstanding -= 1;
+        self.rate(server);
+        Some(forward)
+    }
+
+    /// Updates a server's latency and its count of failures with the result of a forward.
+    fn observe(
+        &mut self,
+        cx: &mut Context<'_>,
+        server: u32,
+        sent: Option<Reading>,
+        failure: Option<Failure>,
+    ) {
+        if let (Some(sent), Some(decay)) = (sent, self.decay()) {
+            let latency = Time::try_from(cx.now().saturating_sub(sent)).unwrap_or(0);
+            self.backends[server as usize].latency.observe(cx.now(), latency, decay);
+        }
+        self.count_for_ejection(cx, server, failure.is_some());
+    }
+}
+
+fn respond(cx: &mut Context<'_>, id: TryId, server: Option<NodeId>, failure: Option<Failure>) {
+    cx.send_at_once(id.client, Msg::Response { op: id.op, attempt: id.attempt, server, failure });
+}

@@ -1,0 +1,135 @@
+//! Chooses the server for one forward, according to the policy.
+use std::sync::Arc;
+
+use distlab_components::store::{Answer, Op};
+use distlab_data::{Deserialize, Serialize};
+use distlab_hashing::ring::hashring::Settings;
+use distlab_hashing::ring::tokens::Rule;
+use distlab_hashing::ring::{Hash, HashRing, Key, Server};
+use distlab_sim::{Reading, Time, Value};
+
+use super::super::config::Policy;
+use super::{Balancer, Context, Unassigned, count};
+
+/// The time constant of the peak latency that a user's policy sees. It is Finagle's default.
+const CUSTOM_DECAY: Time = 10_000_000_000;
+
+/// The cost of a server that has outstanding forwards but no measured latency, as in Finagle.
+const PENALTY: u128 = (i64::MAX >> 16) as u128;
+
+/// A moving average of latencies that jumps to each new peak (Finagle's `PeakEwma`).
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct PeakLatency {
+    /// The average at `at`, in nanoseconds.
+    value: Time,
+    at: Reading,
+}
+
+impl PeakLatency {
+    /// Adds a sample, and returns the new average. Reading the average is a sample of 0, which makes it decay.
+    pub fn observe(&mut self, now: Reading, latency: Time, decay: Time) -> Time {
+        // `libm` gives the same result on every platform.
+        let kept = libm::exp(-(now.saturating_sub(self.at).max(0) as f64) / decay.max(1) as f64);
+        self.value = latency + (self.value.saturating_sub(latency) as f64 * kept + 0.5) as Time;
+        self.at = now;
+        self.value
+    }
+}
+
+impl Balancer {
+    /// Returns the time constant of the peak latency, or `None` if the policy does not use latencies.
+    pub(super) fn decay(&self) -> Option<Time> {
+        match self.config.policy {
+            Policy::PeakEwma { decay } => Some(decay),
+            Policy::Custom(_) => Some(CUSTOM_DECAY),
+            _ => None,
+        }
+    }
+
+    /// Returns one of the candidates, or `None` if there is none or the user's policy declines.
+    pub(super) fn choose(&mut self, cx: &mut Context<'_>, it: &Unassigned) -> Option<u32> {
+        match self.config.policy {
+            Policy::Random | Policy::RoundRobin | Policy::LeastConnections | Policy::Queue { .. } => {
+                self.chooser.next(&mut |bound| below(cx, bound))
+            }
+            Policy::Choices(choices) => self.chooser.best_of(choices as usize, &mut |bound| below(cx, bound)),
+            Policy::PeakEwma { decay } => self.choose_by_latency(cx, decay),
+            Policy::Hash { bound } => self.choose_by_key(cx, it.key.as_deref(), bound),
+            Policy::Custom(_) => self.ask_custom(cx, it),
+        }
+    }
+
+    fn choose_by_latency(&mut self, cx: &mut Context<'_>, decay: Time) -> Option<u32> {
+        let sample = self.chooser.sample(2, &mut |bound| below(cx, bound));
+        let [one, other] = *sample else { return sample.first().copied() };
+        let [(cost, weight), (other_cost, other_weight)] = [one, other].map(|server| {
+            let rating = self.chooser.rating(server);
+            let load = u128::from(rating.load);
+            let cost = match self.backends[server as usize].latency.observe(cx.now(), 0, decay) {
+                0 if load > 0 => PENALTY + load,
+                latency => u128::from(latency) * (load + 1),
+            };
+            (cost, u128::from(rating.weight))
+        });
+        Some(if cost * other_weight <= other_cost * weight { one } else { other })
+    }
+
+    /// Returns the first candidate clockwise from the key that is within the bound. A request without a key
+    /// starts at a random virtual node.
+    fn choose_by_key(&mut self, cx: &mut Context<'_>, key: Option<&str>, bound: Option<u32>) -> Option<u32> {
+        if self.ring.is_none() {
+            *self.ring = self.build_ring().map(Arc::new);
+        }
+        let ring = self.ring.as_deref()?;
+        let owners = ring.owners();
+        let slot = match key {
+            Some(key) => ring.slot(Key::Bytes(key.as_bytes())).ok()?,
+            None => cx.choose(owners.len() as u32) as usize,
+        };
+        let (before, after) = owners.split_at(slot.min(owners.len()));
+        after.iter().chain(before).copied().find(|&server| {
+            self.chooser.rating(server).is_candidate()
+                && bound.is_none_or(|bound| self.chooser.is_within(server, bound.max(1_000)))
+        })
+    }
+
+    /// Returns the ring of all servers. Skipping one that is not available has the same effect as removing it.
+    fn build_ring(&self) -> Option<HashRing> {
+        let settings =
+            Settings { bits: 64, hash: Hash::Xxh3, vnodes: 1, rule: Rule::Hashed, seed: 0, decimal: false };
+        let members = self.backends.iter().map(|it| &it.member);
+        let servers = members.map(|it| Server { weight: it.points.max(1).into(), ..Server::new(&*it.name) });
+        HashRing::new(settings, servers.collect()).ok()
+    }
+
+    fn ask_custom(&mut self, cx: &mut Context<'_>, it: &Unassigned) -> Option<u32> {
+        let now = cx.now();
+        let mut candidates: Vec<u32> = (0..self.backends.len() as u32).collect();
+        candidates.retain(|server| self.chooser.rating(*server).is_candidate());
+        let servers = candidates.iter().map(|&server| {
+            let backend = &mut self.backends[server as usize];
+            Value::from_iter([
+                backend.member.name.clone().into(),
+                count(backend.forwards.len()),
+                i64::from(self.chooser.rating(server).weight).into(),
+                count(backend.latency.observe(now, 0, CUSTOM_DECAY) as usize),
+                backend.reported.map(i64::from).into(),
+            ])
+        });
+        let (attempt, random) = (i64::from(it.id.attempt), i64::from(cx.choose(1 << 30)));
+        let command = [it.key.clone().into(), attempt.into(), now.into(), random.into(), servers.collect()];
+        match self.custom.as_mut()?.apply(&Op::Apply { command: Value::from_iter(command) }) {
+            Answer::Value(Value::Int(index)) => candidates.get(usize::try_from(index).ok()?).copied(),
+            _ => None,
+        }
+    }
+}
+
+/// Returns a uniform random number below `bound`.
+fn below(cx: &mut Context<'_>, bound: u64) -> u64 {
+    match u32::try_from(bound) {
+        Ok(bound) => cx.choose(bound).into(),
+        // A sum of weights is far below 2^62, so the remainder has a negligible bias.
+        Err(_) => (u64::from(cx.choose(1 << 31)) << 31 | u64::from(cx.choose(1 << 31))) % bound,
+    }
+}

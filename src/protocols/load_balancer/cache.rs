@@ -1,0 +1,73 @@
+//! A server's LRU cache as node state, which is compared and saved as its keys in the order of their last use.
+use std::cmp::Ordering;
+use std::hash::{Hash, Hasher};
+
+use distlab_data::{Deserialize, Serialize};
+use distlab_hashing::ring::Hash as HashFunction;
+use distlab_memory::paging::LruSet;
+
+/// The 64-bit hashes of the most recently used keys.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(from = "Saved", into = "Saved")]
+pub(super) struct Cache(LruSet);
+
+#[derive(PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Saved {
+    entries: usize,
+    /// The least recently used key is the first.
+    keys: Vec<u64>,
+}
+
+impl Cache {
+    /// Creates an empty cache for `entries` keys, and for one at least.
+    pub fn new(entries: usize) -> Self {
+        Self(LruSet::new(entries))
+    }
+
+    /// Makes `key` the most recently used key. Returns `true` if it was cached.
+    pub fn access(&mut self, key: &str) -> bool {
+        self.0.access(HashFunction::Xxh3.of_bytes::<u64>(key.as_bytes()))
+    }
+
+    fn saved(&self) -> Saved {
+        Saved { entries: self.0.capacity(), keys: self.0.items() }
+    }
+}
+
+impl From<Saved> for Cache {
+    fn from(saved: Saved) -> Self {
+        let mut cache = Self::new(saved.entries);
+        for key in saved.keys {
+            cache.0.access(key);
+        }
+        cache
+    }
+}
+
+impl From<Cache> for Saved {
+    fn from(cache: Cache) -> Self {
+        cache.saved()
+    }
+}
+
+impl PartialEq for Cache {
+    fn eq(&self, other: &Self) -> bool {
+        self.saved() == other.saved()
+    }
+}
+impl Eq for Cache {}
+impl PartialOrd for Cache {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+impl Ord for Cache {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.saved().cmp(&other.saved())
+    }
+}
+impl Hash for Cache {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.saved().hash(state);
+    }
+}

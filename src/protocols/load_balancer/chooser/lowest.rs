@@ -1,0 +1,65 @@
+//! A tournament tree that draws one of the servers with the lowest load for their weight.
+use std::cmp::Ordering;
+
+use distlab_data::{Deserialize, Serialize};
+
+use super::Below;
+
+/// A server, or the best servers of a subtree.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct Entry {
+    pub load: u32,
+    pub weight: u32,
+    /// The relative probability of winning a tie; 0 if there is no server to choose.
+    pub tickets: u64,
+}
+
+impl Entry {
+    /// Compares the loads for the weights. An entry without tickets comes last.
+    fn compare(self, other: Self) -> Ordering {
+        let key = |it: Self, weight: u32| (it.tickets == 0, u64::from(it.load) * u64::from(weight));
+        key(self, other.weight).cmp(&key(other, self.weight))
+    }
+}
+
+/// A complete binary tree in an array: the root has index 1, and the second half holds the leaves.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct Lowest {
+    nodes: Vec<Entry>,
+}
+
+impl Lowest {
+    pub fn new(servers: usize) -> Self {
+        Self { nodes: vec![Entry::default(); 2 * servers.next_power_of_two()] }
+    }
+
+    pub fn set(&mut self, server: u32, mut entry: Entry) {
+        let mut at = self.nodes.len() / 2 + server as usize;
+        while std::mem::replace(&mut self.nodes[at], entry) != entry && at > 1 {
+            at /= 2;
+            let (left, right) = (self.nodes[2 * at], self.nodes[2 * at + 1]);
+            entry = match left.compare(right) {
+                Ordering::Less => left,
+                Ordering::Equal => Entry { tickets: left.tickets + right.tickets, ..left },
+                Ordering::Greater => right,
+            };
+        }
+    }
+
+    /// Returns one of the best servers, with a probability in proportion to its tickets.
+    pub fn draw(&self, below: Below<'_>) -> Option<u32> {
+        let (best, leaves) = (self.nodes[1], self.nodes.len() / 2);
+        if best.tickets == 0 {
+            return None;
+        }
+        let (mut at, mut ticket) = (1, below(best.tickets));
+        while at < leaves {
+            let left = self.nodes[2 * at];
+            let on_left = if left.compare(best).is_eq() { left.tickets } else { 0 };
+            let goes_right = ticket >= on_left;
+            ticket -= on_left * u64::from(goes_right);
+            at = 2 * at + usize::from(goes_right);
+        }
+        Some((at - leaves) as u32)
+    }
+}

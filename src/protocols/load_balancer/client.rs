@@ -1,0 +1,353 @@
+//! The client: sends the tries of requests, applies the retry policy, and delivers changes of the pool.
+//!
+//! With a timeout, the backoff starts when all tries have failed, and a late answer is ignored. Without one, the
+//! next try is also sent when no answer has arrived within the backoff, and all tries stay valid.
+use std::sync::Arc;
+
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, OpId, SortedMap, SortedSet, Span, Status, Time};
+use smallvec::SmallVec;
+
+use super::breaker::Breaker;
+use super::config::{ClientConfig, Member, Mutant};
+use super::message::Request;
+use super::{Call, Context, Failure, Msg, Reply, Timer, count};
+
+/// The time that an open circuit breaker takes to fail a request. Without it, a closed loop would stop time.
+const REJECTION_TIME: Time = 1_000_000;
+
+/// The interval between transmissions of a change of the pool.
+const CONFIGURE_EVERY: Time = 100_000_000;
+
+/// The number of transmissions after which a run without a deadline no longer waits for a change of the pool.
+const CONFIGURE_TRIES: u32 = 20;
+
+/// The state of a client.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Client {
+    #[serde(with = "distlab_data::shared")]
+    pub(super) config: Arc<ClientConfig>,
+    /// The requests in progress.
+    #[serde(default)]
+    pub(super) open: SortedMap<OpId, Open>,
+    /// Number of tries sent to each balancer.
+    #[serde(default)]
+    sent: SortedMap<NodeId, u32>,
+    /// The tokens missing from the retry budget, in thousandths.
+    #[serde(default)]
+    spent: u32,
+    #[serde(default)]
+    breaker: Breaker,
+    /// The changes of the pool that some balancer has not acknowledged.
+    #[serde(default)]
+    changes: SortedMap<OpId, Change>,
+    /// The request that succeeded in the last step. Read by the invariant monitor.
+    #[serde(default)]
+    pub(super) succeeded: Option<OpId>,
+}
+
+/// A request in progress.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct Open {
+    key: Option<Arc<str>>,
+    /// The index of the balancer for the next try.
+    balancer: u32,
+    /// Number of tries sent.
+    tries: u32,
+    /// Number of hedged tries sent.
+    hedges: u32,
+    /// The current backoff.
+    wait: Time,
+    /// The tries that have not ended: the number of each, and the number of responses that it lacks.
+    live: SmallVec<[(u32, u32); 1]>,
+    /// The responses so far, as the number of the try and the server. Used to discard duplicates.
+    heard: SortedSet<(u32, NodeId)>,
+    /// The servers that have served the request.
+    answered: SortedSet<NodeId>,
+    /// The latest failure.
+    failure: Option<Failure>,
+    /// Whether a server may have worked on a try that failed.
+    uncertain: bool,
+}
+
+/// A change of the pool in progress.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Change {
+    member: Member,
+    /// The balancers that have not acknowledged it.
+    missing: Vec<NodeId>,
+    transmissions: u32,
+}
+
+impl Client {
+    pub(super) fn on_start(&mut self, _cx: &mut Context<'_>) {}
+
+    pub(super) fn on_call(&mut self, cx: &mut Context<'_>, op: OpId, call: Call) {
+        self.succeeded = None;
+        match call {
+            Call::Request { key } => self.start(cx, op, key),
+            Call::Configure(member) => {
+                let missing = self.config.balancers.clone();
+                self.changes.insert(op, Change { member, missing, transmissions: 0 });
+                self.send_change(cx, op);
+            }
+            Call::SetErrors(_) => cx.reply(op, Reply::Unsupported),
+        }
+    }
+
+    pub(super) fn on_message(&mut self, cx: &mut Context<'_>, from: NodeId, msg: Msg) {
+        self.succeeded = None;
+        match msg {
+            Msg::Response { op, attempt, server: Some(server), failure } => {
+                self.on_response(cx, (op, attempt), server, failure);
+            }
+            Msg::Response { op, attempt, server: None, failure } => {
+                self.fail_try(cx, (op, attempt), failure.unwrap_or(Failure::NoServer));
+            }
+            Msg::Configured(op) => self.on_configured(cx, from, op),
+            _ => {}
+        }
+    }
+
+    pub(super) fn on_timer(&mut self, cx: &mut Context<'_>, timer: Timer) {
+        self.succeeded = None;
+        match timer {
+            Timer::Timeout(op, attempt) => self.fail_try(cx, (op, attempt), Failure::Timeout),
+            Timer::Again(op) => self.on_again(cx, op),
+            Timer::Hedge(op) => self.on_hedge(cx, op),
+            Timer::Reject(op) => self.give_up(cx, op, Failure::CircuitOpen),
+            Timer::Breaker => self.breaker.on_timer(),
+            Timer::Configure(op) => self.send_change(cx, op),
+            _ => {}
+        }
+    }
+
+    pub(super) fn status(&self) -> Status {
+        let breaker = self.breaker.name().into();
+        vec![("role", "client".into()), ("open", count(self.open.len())), ("breaker", breaker)]
+    }
+
+    fn start(&mut self, cx: &mut Context<'_>, op: OpId, key: Option<Arc<str>>) {
+        let balancer = cx.choose(self.config.balancers.len() as u32);
+        let wait = self.config.retry.map_or(0, |it| it.first);
+        self.open.insert(op, Open { key, balancer, wait, ..Open::default() });
+        if !self.admit(cx) {
+            return cx.arm(Timer::Reject(op), Span::exactly(REJECTION_TIME));
+        }
+        self.send_try(cx, op);
+        self.arm_backoff_without_timeout(cx, op);
+        if let Some(delay) = self.config.retry.and_then(|it| it.hedge) {
+            cx.arm(Timer::Hedge(op), Span::exactly(delay));
+        }
+    }
+
+    /// Returns `true` if the circuit breaker lets a try pass.
+    fn admit(&mut self, cx: &mut Context<'_>) -> bool {
+        self.config.breaker.is_none_or(|config| self.breaker.admit(cx, config))
+    }
+
+    /// Returns `true` if the limit of tries and the retry budget allow another try of `op`.
+    fn may_retry(&self, op: OpId) -> bool {
+        let (Some(retry), Some(open)) = (&self.config.retry, self.open.get(&op)) else { return false };
+        retry.allows(open.tries, self.spent)
+    }
+
+    fn send_try(&mut self, cx: &mut Context<'_>, op: OpId) {
+        let config = &*self.config;
+        let oldest = self.open.first_key_value().map_or(op, |(first, _)| *first);
+        let Some(open) = self.open.get_mut(&op) else { return };
+        let Some(&balancer) = config.balancers.get(open.balancer as usize) else {
+            return self.give_up(cx, op, Failure::NoServer);
+        };
+        open.tries += 1;
+        open.live.push((open.tries, config.fanout.saturating_sub(open.answered.len() as u32)));
+        let sent = self.sent.entry(balancer).or_default();
+        let request = Request {
+            op,
+            attempt: open.tries,
+            key: open.key.clone(),
+            answered: (!open.answered.is_empty()).then(|| Arc::new(open.answered.iter().copied().collect())),
+            window: config.retry.map_or(0, |_| u32::try_from(op.0 - oldest.0 + 1).unwrap_or(u32::MAX)),
+            incarnation: cx.boots(),
+            sequence: *sent,
+        };
+        *sent = sent.wrapping_add(1);
+        cx.send(balancer, Msg::Request(request));
+        if let Some(timeout) = config.timeout {
+            cx.arm(Timer::Timeout(op, open.tries), Span::exactly(timeout));
+        }
+    }
+
+    fn arm_backoff(&self, cx: &mut Context<'_>, op: OpId) {
+        if let (Some(retry), Some(open)) = (&self.config.retry, self.open.get(&op)) {
+            cx.arm(Timer::Again(op), retry.spread(open.wait));
+        }
+    }
+
+    fn arm_backoff_without_timeout(&self, cx: &mut Context<'_>, op: OpId) {
+        if self.config.timeout.is_none() && self.may_retry(op) {
+            self.arm_backoff(cx, op);
+        }
+    }
+
+    /// Sends the next try when the backoff has ended.
+    fn on_again(&mut self, cx: &mut Context<'_>, op: OpId) {
+        let (Some(retry), Some(open)) = (&self.config.retry, self.open.get_mut(&op)) else { return };
+        open.wait = retry.after(open.wait);
+        if open.live.is_empty() {
+            if !self.admit(cx) {
+                return self.give_up(cx, op, Failure::CircuitOpen);
+            }
+        } else {
+            open.change_balancer(&self.config);
+            self.count_failure(cx);
+            if !self.may_retry(op) || !self.admit(cx) {
+                return;
+            }
+        }
+        self.send_try(cx, op);
+        self.arm_backoff_without_timeout(cx, op);
+    }
+
+    /// Sends a hedged try while earlier ones are still outstanding.
+    fn on_hedge(&mut self, cx: &mut Context<'_>, op: OpId) {
+        let is_waiting = self.open.get(&op).is_some_and(|it| !it.live.is_empty());
+        if !is_waiting || !self.may_retry(op) || !self.admit(cx) {
+            return;
+        }
+        self.send_try(cx, op);
+        let (Some(retry), Some(open)) = (&self.config.retry, self.open.get_mut(&op)) else { return };
+        open.hedges += 1;
+        if let Some(delay) = retry.hedge.filter(|_| open.hedges <= self.config.more_hedges) {
+            cx.arm(Timer::Hedge(op), Span::exactly(delay));
+        }
+    }
+
+    /// Handles the result of one forward of a try.
+    fn on_response(
+        &mut self,
+        cx: &mut Context<'_>,
+        (op, attempt): (OpId, u32),
+        server: NodeId,
+        failure: Option<Failure>,
+    ) {
+        let Some(open) = self.open.get_mut(&op) else { return };
+        let Some((_, missing)) = open.live.iter_mut().find(|it| it.0 == attempt) else { return };
+        let is_answer = failure.is_none() && !open.answered.contains(&server);
+        if is_answer && open.answered.len() + 1 >= self.config.fanout as usize {
+            return self.succeed(cx, op, server);
+        }
+        if !open.heard.insert((attempt, server)) {
+            return;
+        }
+        if is_answer {
+            open.answered.insert(server);
+        }
+        open.failure = failure.or(open.failure);
+        open.uncertain |= failure.is_none_or(Failure::is_uncertain);
+        *missing = missing.saturating_sub(1);
+        if *missing == 0 {
+            let failure = open.failure.unwrap_or(Failure::Reset);
+            self.fail_try(cx, (op, attempt), failure);
+        }
+    }
+
+    /// Ends a try that has not completed its request. If it was the last live one, retries or gives up.
+    fn fail_try(&mut self, cx: &mut Context<'_>, (op, attempt): (OpId, u32), failure: Failure) {
+        let Some(open) = self.open.get_mut(&op) else { return };
+        let Some(index) = open.live.iter().position(|it| it.0 == attempt) else { return };
+        open.live.remove(index);
+        open.uncertain |= failure.is_uncertain();
+        if failure == Failure::Timeout {
+            open.change_balancer(&self.config);
+        } else if self.config.timeout.is_some() {
+            cx.disarm(Timer::Timeout(op, attempt));
+        }
+        let was_last = open.live.is_empty();
+        self.count_failure(cx);
+        if was_last && self.may_retry(op) {
+            self.arm_backoff(cx, op);
+        } else if was_last {
+            self.give_up(cx, op, failure);
+        }
+    }
+
+    /// Reports a failed try to the retry budget and the circuit breaker.
+    fn count_failure(&mut self, cx: &mut Context<'_>) {
+        if let Some(budget) = self.config.retry.and_then(|it| it.budget) {
+            self.spent = budget.after_failure(self.spent);
+        }
+        if let Some(config) = self.config.breaker {
+            self.breaker.on_failure(cx, config);
+        }
+    }
+
+    fn succeed(&mut self, cx: &mut Context<'_>, op: OpId, server: NodeId) {
+        let Some(open) = self.remove(cx, op) else { return };
+        if let Some(budget) = self.config.retry.and_then(|it| it.budget) {
+            self.spent = budget.after_success(self.spent);
+        }
+        self.breaker.on_success(cx);
+        self.succeeded = Some(op);
+        cx.reply(op, Reply::Done { server, tries: open.tries });
+    }
+
+    fn give_up(&mut self, cx: &mut Context<'_>, op: OpId, error: Failure) {
+        if self.config.mutant == Some(Mutant::AssumeDone) {
+            return self.succeed(cx, op, cx.id);
+        }
+        let Some(Open { tries, uncertain, .. }) = self.remove(cx, op) else { return };
+        cx.reply(
+            op,
+            if uncertain { Reply::Unknown { error, tries } } else { Reply::Failed { error, tries } },
+        );
+    }
+
+    /// Removes a request, and cancels its timers.
+    fn remove(&mut self, cx: &mut Context<'_>, op: OpId) -> Option<Open> {
+        let open = self.open.remove(&op)?;
+        if self.config.timeout.is_some() {
+            open.live.iter().for_each(|(attempt, _)| cx.disarm(Timer::Timeout(op, *attempt)));
+        }
+        if let Some(retry) = &self.config.retry {
+            cx.disarm(Timer::Again(op));
+            if retry.hedge.is_some() {
+                cx.disarm(Timer::Hedge(op));
+            }
+        }
+        Some(open)
+    }
+
+    /// Sends a change of the pool to the balancers that have not acknowledged it.
+    fn send_change(&mut self, cx: &mut Context<'_>, op: OpId) {
+        let Some(change) = self.changes.get_mut(&op) else { return };
+        change.transmissions = change.transmissions.saturating_add(1);
+        for balancer in &change.missing {
+            cx.send(*balancer, Msg::Configure { op, member: change.member.clone() });
+        }
+        cx.arm(Timer::Configure(op), Span::exactly(CONFIGURE_EVERY));
+    }
+
+    fn on_configured(&mut self, cx: &mut Context<'_>, from: NodeId, op: OpId) {
+        let Some(change) = self.changes.get_mut(&op) else { return };
+        change.missing.retain(|it| *it != from);
+        if change.missing.is_empty() {
+            self.changes.remove(&op);
+            cx.disarm(Timer::Configure(op));
+            cx.reply(op, Reply::Configured);
+        }
+    }
+
+    /// Returns `true` if a balancer has left the change of `op` unacknowledged for long.
+    pub(super) fn is_overdue(&self, op: OpId) -> bool {
+        self.changes.get(&op).is_none_or(|it| it.transmissions >= CONFIGURE_TRIES)
+    }
+}
+
+impl Open {
+    /// Sends later tries to the next balancer, because the current one may be down.
+    fn change_balancer(&mut self, config: &ClientConfig) {
+        self.balancer = (self.balancer + 1) % config.balancers.len().max(1) as u32;
+    }
+}

@@ -1,0 +1,247 @@
+//! The configurations of clients, balancers and servers, and the mutants. Times are in nanoseconds.
+use std::sync::Arc;
+
+use distlab_components::store::custom::Custom;
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, RandomDuration, Time};
+
+use crate::rpc::Retry;
+
+/// The configuration of a client.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ClientConfig {
+    /// The balancers. Each request goes to a random one.
+    pub balancers: Vec<NodeId>,
+    /// The number of distinct servers that must answer a request.
+    #[serde(default = "one")]
+    pub fanout: u32,
+    /// The time that the client waits for one try; `None` for no limit.
+    #[serde(default)]
+    pub timeout: Option<Time>,
+    /// The retry policy; `None` for a single try.
+    #[serde(default)]
+    pub retry: Option<Retry>,
+    /// The number of hedged tries that may follow the first hedged try.
+    #[serde(default)]
+    pub more_hedges: u32,
+    /// The circuit breaker.
+    #[serde(default)]
+    pub breaker: Option<BreakerConfig>,
+    /// A deliberate bug.
+    #[serde(default)]
+    pub mutant: Option<Mutant>,
+}
+
+/// The settings of a circuit breaker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BreakerConfig {
+    /// The number of consecutive failed tries that opens the breaker.
+    pub failures: u32,
+    /// The time until an open breaker lets one try pass.
+    pub duration: Time,
+}
+
+/// The configuration of a balancer.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BalancerConfig {
+    /// The initial servers.
+    pub servers: Vec<Member>,
+    /// The rule that chooses a server.
+    #[serde(default)]
+    pub policy: Policy,
+    /// The fanout of the clients.
+    #[serde(default = "one")]
+    pub fanout: u32,
+    /// The timeout of the clients. A forward that takes longer counts as a failure of its server.
+    #[serde(default)]
+    pub timeout: Option<Time>,
+    /// Whether a server's load is its last reported queue length, instead of its outstanding forwards.
+    #[serde(default)]
+    pub reports: bool,
+    /// Active health checks.
+    #[serde(default)]
+    pub health_check: Option<HealthCheck>,
+    /// Outlier ejection.
+    #[serde(default)]
+    pub ejection: Option<Ejection>,
+    /// The time in which a new or recovered server reaches its full weight.
+    #[serde(default)]
+    pub slow_start: Option<Time>,
+    /// The interval between audits, which find lost forwards.
+    #[serde(default = "one_second")]
+    pub audit_every: Time,
+    /// A deliberate bug.
+    #[serde(default)]
+    pub mutant: Option<Mutant>,
+}
+
+/// A server, as its balancers know it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Member {
+    /// The server's node.
+    pub node: NodeId,
+    /// The server's name, which determines its positions on the hash ring.
+    pub name: Arc<str>,
+    /// The server's relative share, at most 1,000,000. A server of weight 0 gets no new requests.
+    #[serde(default = "one")]
+    pub weight: u32,
+    /// The number of the server's workers.
+    #[serde(default = "one")]
+    pub workers: u32,
+    /// The number of the server's virtual nodes on the hash ring.
+    #[serde(default)]
+    pub points: u32,
+}
+
+/// The rule by which a balancer chooses among the available servers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum Policy {
+    /// At random, in proportion to the weights.
+    Random,
+    /// In nginx's smooth weighted order. The first server wins a tie.
+    #[default]
+    RoundRobin,
+    /// The lowest load for its weight. Ties are broken at random.
+    LeastConnections,
+    /// The lowest load for its weight among this many distinct random servers.
+    Choices(u32),
+    /// Of two random servers, the lower product of load plus one and peak latency, for its weight.
+    PeakEwma {
+        /// The time constant with which the peak latency decays.
+        decay: Time,
+    },
+    /// The first server clockwise from the key on a hash ring.
+    Hash {
+        /// The largest load of a server, in thousandths of its fair share; `None` for no limit.
+        #[serde(default)]
+        bound: Option<u32>,
+    },
+    /// Tries wait at the balancer until a server has a free worker.
+    Queue {
+        /// Whether the newest try goes first.
+        #[serde(default)]
+        lifo: bool,
+        /// The maximum number of waiting tries; `None` for no limit.
+        #[serde(default)]
+        limit: Option<u32>,
+        /// As [`ServerConfig::drop_expired`], for the balancer's queue.
+        #[serde(default)]
+        drop_expired: Option<Time>,
+    },
+    /// A user's state machine. Its command is `[key, attempt, time, random number, servers]`, where each server
+    /// is `[name, outstanding, weight, peak latency, last report]`. Its result is an index into `servers`.
+    Custom(Custom),
+}
+
+/// The settings of active health checks. A probe fails if it is unanswered when the next one is due.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HealthCheck {
+    /// The interval between probes.
+    pub every: Time,
+    /// The number of consecutive failed probes that makes a server unhealthy.
+    pub fall: u32,
+    /// The number of consecutive answered probes that makes it healthy again.
+    pub rise: u32,
+}
+
+/// The settings of outlier ejection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Ejection {
+    /// The number of consecutive failed forwards that ejects a server.
+    pub failures: u32,
+    /// The duration of the first ejection. The n-th in a row lasts n times as long.
+    pub duration: Time,
+    /// The largest share of the servers that is ejected at once, in thousandths. One may always be.
+    pub share: u32,
+}
+
+/// The configuration of a server.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ServerConfig {
+    /// The service time of a request that has a worker to itself.
+    pub work: RandomDuration,
+    /// The number of requests that are served at once at full speed.
+    #[serde(default = "one")]
+    pub workers: u32,
+    /// The order of service.
+    #[serde(default)]
+    pub discipline: Discipline,
+    /// The maximum number of requests, waiting or in service; `None` for no limit.
+    #[serde(default)]
+    pub capacity: Option<u32>,
+    /// The server's cache.
+    #[serde(default)]
+    pub cache: Option<CacheConfig>,
+    /// The probability that a request fails at once, in parts per million.
+    #[serde(default)]
+    pub errors: u32,
+    /// If set, a request is dropped when its turn comes with at most this much of its timeout left.
+    #[serde(default)]
+    pub drop_expired: Option<Time>,
+    /// The interval between reports of the queue length. They are sent at its multiples on the server's clock.
+    #[serde(default)]
+    pub report_every: Option<Time>,
+    /// The receivers of the reports.
+    #[serde(default)]
+    pub report_to: Vec<NodeId>,
+    /// A deliberate bug.
+    #[serde(default)]
+    pub mutant: Option<Mutant>,
+}
+
+/// The order in which a server serves its requests.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Discipline {
+    /// First in, first out.
+    #[default]
+    Fifo,
+    /// Last in, first out, without preemption.
+    Lifo,
+    /// All requests share the workers equally. None uses more than one.
+    ProcessorSharing,
+}
+
+/// The settings of a server's LRU cache.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CacheConfig {
+    /// The number of keys that the cache holds.
+    pub entries: u32,
+    /// The service time of a request whose key is cached.
+    pub hit_work: RandomDuration,
+}
+
+/// A deliberate bug. The code checks for each mutant next to the rule that it breaks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Mutant {
+    /// A server accepts duplicates of a forward.
+    ServeDuplicates,
+    /// A balancer accepts duplicates of a try.
+    ForwardDuplicates,
+    /// A full server discards its oldest waiting request without a response.
+    EvictSilently,
+    /// Requests in service do not count toward a server's capacity.
+    CountOnlyWaiting,
+    /// A server serves one request more than it has workers.
+    ExtraWorker,
+    /// A client reports success when it has no try left.
+    AssumeDone,
+}
+
+const fn one() -> u32 {
+    1
+}
+
+const fn one_second() -> Time {
+    1_000_000_000
+}

@@ -1,0 +1,75 @@
+//! The persistent state: a balancer's changes to its pool, and the statistics of a node.
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Chunked, Ghost, NodeId, OpId, SortedMap, Storage, Time};
+
+use super::Context;
+use super::config::Member;
+
+/// The disk of a node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Disk {
+    /// The latest change to each server of a balancer, and the operation that made it.
+    pub(super) changes: SortedMap<NodeId, (OpId, Member)>,
+    /// The node's statistics. They are kept here to survive crashes, and change without a write.
+    pub(super) stats: Ghost<Box<Stats>>,
+}
+
+/// Sets or removes the latest change to a server.
+type Write = (NodeId, Option<(OpId, Member)>);
+
+impl Storage for Disk {
+    type Write = Write;
+
+    fn apply(&mut self, (node, change): Write) -> Write {
+        match change {
+            Some(change) => (node, self.changes.insert(node, change)),
+            None => (node, self.changes.remove(&node)),
+        }
+    }
+}
+
+/// The measurements of a server or a balancer. Times are true times, in nanoseconds.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Stats {
+    /// Number of requests served.
+    pub served: u64,
+    /// Number of requests refused by a full queue.
+    pub refused: u64,
+    /// Number of requests that failed at once.
+    pub errors: u64,
+    /// Number of expired requests dropped.
+    pub dropped: u64,
+    /// Number of cache hits.
+    pub hits: u64,
+    /// Number of cache misses.
+    pub misses: u64,
+    /// The sum of the workers' busy times, up to `since`.
+    pub busy: Time,
+    /// The time at which `working` last changed.
+    pub since: Time,
+    /// Number of busy workers.
+    pub working: u64,
+    /// Four numbers for each request served: its operation, and the times of its arrival, start and end.
+    pub visits: Chunked<u64>,
+    /// Four numbers for each forward: the number of the event that sent it, its operation, the time that it
+    /// waited at the balancer, and its server's node.
+    pub assigned: Chunked<u64>,
+}
+
+impl Stats {
+    /// Records that `working` workers are busy from `now` on.
+    pub fn set_working(&mut self, now: Time, working: u64) {
+        self.busy = self.busy.saturating_add(self.working.saturating_mul(now.saturating_sub(self.since)));
+        (self.since, self.working) = (now, working);
+    }
+}
+
+/// Changes the node's statistics.
+pub(super) fn record(cx: &mut Context<'_>, change: impl FnOnce(&mut Stats)) {
+    cx.write_in_place(|disk| {
+        change(&mut disk.stats);
+        None::<fn() -> Write>
+    });
+}

@@ -1,0 +1,214 @@
+//! Messages, timers, and the operations that an application submits.
+use std::sync::Arc;
+
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{NodeId, OpId, Time};
+
+use super::config::Member;
+
+/// A message between clients, balancers and servers.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Msg {
+    /// A try, from a client to a balancer.
+    Request(Request),
+    /// A try, from a balancer to one of its servers.
+    Forward(Forward),
+    /// The result of a forward, from a server to the balancer.
+    Finished {
+        /// The incarnation of the balancer that sent the forward.
+        incarnation: u32,
+        /// The id of the forward.
+        id: u64,
+        /// The reason why the request was not served, if it was not.
+        failure: Option<Failure>,
+    },
+    /// The result of a forward or of a whole try, from a balancer to the client.
+    Response {
+        /// The request.
+        op: OpId,
+        /// The number of the try.
+        attempt: u32,
+        /// The server of the forward; `None` if the whole try has failed at the balancer.
+        server: Option<NodeId>,
+        /// The reason for the failure, if it is one.
+        failure: Option<Failure>,
+    },
+    /// The number of requests in a server, waiting or in service.
+    Report(u32),
+    /// A health check, with the number of its round.
+    Probe(u64),
+    /// The response to a health check.
+    Alive(u64),
+    /// Asks a server whether it holds the balancer's oldest outstanding forward. It responds only if it does not.
+    Audit {
+        /// The incarnation of the balancer.
+        incarnation: u32,
+        /// The id of the oldest forward.
+        oldest: u64,
+        /// The forwards with lower ids were sent at least one audit interval ago.
+        below: u64,
+    },
+    /// The response to an audit.
+    Holding {
+        /// The incarnation of the balancer.
+        incarnation: u32,
+        /// The bound from the audit.
+        below: u64,
+        /// The ids of the balancer's forwards that the server holds, in ascending order.
+        ids: Vec<u64>,
+    },
+    /// Adds a server to a balancer, or changes its weight.
+    Configure {
+        /// The operation that makes the change. The change of a later operation wins.
+        op: OpId,
+        /// The new description of the server.
+        member: Member,
+    },
+    /// Acknowledges that the change of this operation is on the balancer's disk.
+    Configured(OpId),
+}
+
+/// One try of a request.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Request {
+    /// The request.
+    pub op: OpId,
+    /// The number of the try, from 1.
+    pub attempt: u32,
+    /// The key of the request.
+    pub key: Option<Arc<str>>,
+    /// The servers that have already answered the request, if any have.
+    pub answered: Option<Arc<Vec<NodeId>>>,
+    /// The client's requests up to `op - window` have ended. It is 0 if the client never sends a second try.
+    pub window: u32,
+    /// The incarnation of the client.
+    pub incarnation: u32,
+    /// The number of tries that this incarnation has sent to this balancer before.
+    pub sequence: u32,
+}
+
+/// A try that a balancer has assigned to a server.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Forward {
+    /// Identifies the forward within the balancer's incarnation. Ids increase.
+    pub id: u64,
+    /// The request.
+    pub op: OpId,
+    /// The key of the request.
+    pub key: Option<Arc<str>>,
+    /// The rest of the client's timeout, in nanoseconds; `Time::MAX` if it has none.
+    pub left: Time,
+    /// The incarnation of the balancer.
+    pub incarnation: u32,
+    /// The number of forwards that this incarnation has sent to this server before.
+    pub sequence: u32,
+}
+
+/// The reason why a try has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Failure {
+    /// A queue was full, or the server's process was not running.
+    Refused,
+    /// The server responded with an error, without doing the work.
+    Error,
+    /// The request was dropped from a queue, because too little of its timeout was left.
+    Expired,
+    /// Too few servers were available.
+    NoServer,
+    /// The client's circuit breaker was open.
+    CircuitOpen,
+    /// No response arrived in time.
+    Timeout,
+    /// The server crashed, or the forward or its result was lost.
+    Reset,
+}
+
+impl Failure {
+    /// Returns `true` if a server may have done the work nevertheless.
+    pub(super) fn is_uncertain(self) -> bool {
+        matches!(self, Self::Timeout | Self::Reset)
+    }
+}
+
+/// A timer. A balancer identifies a server by its index in its own list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Timer {
+    /// The server's next report is due.
+    Report,
+    /// The first request under processor sharing is complete.
+    Share,
+    /// The request with this number is complete.
+    Work(u64),
+    /// The next round of health checks is due.
+    Probe,
+    /// The next audit is due.
+    Audit,
+    /// The ejection of this server ends, or it has stayed in the pool for the duration of one ejection.
+    Readmit(u32),
+    /// The next step of this server's slow start is due.
+    Warm(u32),
+    /// The forward with this id, to this server, has timed out.
+    Expire(u64, u32),
+    /// The open circuit breaker lets one try pass.
+    Breaker,
+    /// The change of this operation is sent again.
+    Configure(OpId),
+    /// This request fails, because the circuit breaker was open.
+    Reject(OpId),
+    /// The backoff of this request has ended.
+    Again(OpId),
+    /// A hedged try of this request is due.
+    Hedge(OpId),
+    /// This try of this request has timed out.
+    Timeout(OpId, u32),
+}
+
+/// An operation that the application submits.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum Call {
+    /// Makes a client send a request.
+    Request {
+        /// The key, for hashing and for caches.
+        #[serde(default)]
+        key: Option<Arc<str>>,
+    },
+    /// Makes a client add a server to all balancers, or change its weight. Weight 0 drains the server.
+    Configure(Member),
+    /// Sets the probability that a server fails a request at once, in parts per million, until it restarts.
+    SetErrors(u32),
+}
+
+/// The outcome of an operation.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Reply {
+    /// The request was served.
+    Done {
+        /// The server whose answer completed the request.
+        server: NodeId,
+        /// Number of tries sent.
+        tries: u32,
+    },
+    /// No server has worked on the request.
+    Failed {
+        /// The failure of the last try.
+        error: Failure,
+        /// Number of tries sent.
+        tries: u32,
+    },
+    /// The request has failed, but a server may have worked on it, or may still.
+    Unknown {
+        /// The failure of the last try.
+        error: Failure,
+        /// Number of tries sent.
+        tries: u32,
+    },
+    /// The change has taken effect.
+    Configured,
+    /// The operation is meant for a node with another role.
+    Unsupported,
+}

@@ -1,0 +1,170 @@
+//! Load balancing: clients send requests through balancers to a pool of servers, where they wait for a worker.
+//!
+//! Sources: the lecture notes, sections 1.1.3 and 2.9; Mitzenmacher, *The Power of Two Choices in Randomized Load
+//! Balancing* (2001) and *How Useful Is Old Information?* (2000); Dean and Barroso, *The Tail at Scale* (2013);
+//! Bronson et al., *Metastable Failures in Distributed Systems* (2021); Mirrokni, Thorup and Zadimoghaddam,
+//! *Consistent Hashing with Bounded Loads* (2018); nginx for the smooth weighted order, Finagle for peak EWMA,
+//! HAProxy for health checks, and Envoy for outlier ejection.
+//!
+//! ```text
+//!   client --Request--> balancer --Forward--> server: waiting, then in service
+//!   client <-Response-- balancer <-Finished--'
+//! ```
+//! A *request* is an operation of a client. It is sent in one or more *tries*. The balancer *forwards* a try to one
+//! server for each answer that the request still lacks: `fanout` at first.
+//!
+//! # Invariants
+//! 1. *ServedOnce*: without a retry, no request is served twice. One incarnation of a balancer accepts a try at
+//!    most once, and one incarnation of a server accepts a forward at most once.
+//! 2. *NoneLost*: a running server holds every forward that it has accepted, until it responds to it.
+//! 3. *WithinCapacity*: a server holds at most `capacity` requests.
+//! 4. *WithinWorkers*: a server without processor sharing serves at most `workers` requests at once, and no
+//!    request waits while a worker is idle.
+//! 5. *DoneWasServed*: a request that succeeded has been served by `fanout` distinct servers.
+//!
+//! They hold because of these rules:
+//! - Senders number their messages, and receivers discard duplicates (1: `Seen::insert`).
+//! - A forward that is refused, fails or is dropped gets a response too (2: `Server::respond`).
+//! - Requests in service count toward the capacity (3: `Server::is_full`).
+//! - Workers take waiting requests after each arrival and each departure (4: `Server::start_waiting`).
+//! - A client counts answers by server, and later tries exclude those servers (5: `Client::on_response`).
+//!
+//! # Deviations
+//! - There are no connections. A balancer finds the forwards that a crash or the network has lost with a periodic
+//!   audit, which takes the place of TCP's keep-alive probes. The operating system of a killed server refuses
+//!   forwards at once.
+//! - No try is cancelled. A server works for a client that has left, unless it drops expired requests.
+//! - If no server is available a try fails, as in nginx. Envoy would use the unhealthy ones.
+//! - Slow start raises a weight in ten equal steps.
+//! - A client notices the crash of a balancer only by the lack of a response.
+mod balancer;
+mod breaker;
+mod cache;
+mod chooser;
+mod client;
+mod config;
+mod disk;
+mod invariants;
+mod message;
+mod seen;
+mod server;
+#[cfg(test)]
+mod tests;
+
+use balancer::Balancer;
+use client::Client;
+pub use disk::Disk;
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value};
+pub use invariants::{INVARIANTS, Monitor};
+pub use message::{Call, Failure, Msg, Reply, Timer};
+use server::Server;
+
+/// A node of a load-balanced service.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Node {
+    /// A client, which sends requests and retries them.
+    Client(Box<Client>),
+    /// A balancer, which chooses the servers of each try.
+    Balancer(Box<Balancer>),
+    /// A server, which queues requests and serves them.
+    Server(Box<Server>),
+}
+
+type Context<'a> = Cx<'a, Node>;
+
+impl Protocol for Node {
+    type Msg = Msg;
+    type Timer = Timer;
+    type Call = Call;
+    type Reply = Reply;
+    type Disk = Disk;
+    type Monitor = Monitor;
+
+    distlab_sim::by_role!([on_start, on_message, on_timer](Client, Balancer, Server));
+
+    fn on_call(&mut self, cx: &mut Context<'_>, op: OpId, call: Call) {
+        match self {
+            Self::Client(it) => it.on_call(cx, op, call),
+            Self::Balancer(it) => it.on_call(cx, op),
+            Self::Server(it) => it.on_call(cx, op, &call),
+        }
+    }
+
+    fn on_kill(&self, cx: &mut Context<'_>) {
+        if let Self::Server(it) = self {
+            it.on_kill(cx);
+        }
+    }
+
+    fn on_message_after_kill(&self, cx: &mut Context<'_>, from: NodeId, msg: &Msg) {
+        if let (Self::Server(_), Msg::Forward(it)) = (self, msg) {
+            let (incarnation, id) = (it.incarnation, it.id);
+            cx.send(from, Msg::Finished { incarnation, id, failure: Some(Failure::Refused) });
+        }
+    }
+
+    /// Returns `true`, because messages carry incarnation numbers, which the model checker must then track.
+    fn watches(&self) -> bool {
+        true
+    }
+
+    fn is_background_timer(&self, timer: &Timer) -> bool {
+        match (self, timer) {
+            (Self::Balancer(it), Timer::Audit) => !it.needs_audit(),
+            (Self::Client(it), Timer::Configure(op)) => it.is_overdue(*op),
+            (_, Timer::Report | Timer::Probe | Timer::Readmit(_) | Timer::Warm(_) | Timer::Breaker) => true,
+            _ => false,
+        }
+    }
+
+    fn is_background_message(msg: &Msg) -> bool {
+        matches!(
+            msg,
+            Msg::Report(_) | Msg::Probe(_) | Msg::Alive(_) | Msg::Audit { .. } | Msg::Holding { .. }
+        )
+    }
+
+    fn status(&self, disk: &Disk) -> Status {
+        match self {
+            Self::Client(it) => it.status(),
+            Self::Balancer(it) => it.status(),
+            Self::Server(it) => it.status(disk),
+        }
+    }
+
+    fn calls_out(&self) -> bool {
+        matches!(self, Self::Balancer(it) if it.calls_out())
+    }
+
+    fn compose(&self, request: &Request) -> Option<Call> {
+        matches!(self, Self::Client(_)).then(|| Call::Request { key: Some(request.key.clone()) })
+    }
+
+    fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
+        let (kind, key, argument) = match call {
+            Call::Request { key } => ("request", key.clone().into(), Value::Null),
+            Call::Configure(it) => ("configure", it.name.clone().into(), i64::from(it.weight).into()),
+            Call::SetErrors(it) => ("set_errors", Value::Null, i64::from(*it).into()),
+        };
+        let result = match reply {
+            Some(Reply::Done { tries, .. }) => i64::from(*tries).into(),
+            _ => Value::Null,
+        };
+        Operation { kind: kind.into(), key, argument, result, ..Operation::default() }
+    }
+
+    fn outcome(reply: &Reply) -> Outcome {
+        match reply {
+            Reply::Done { .. } | Reply::Configured => Outcome::Ok,
+            Reply::Failed { .. } | Reply::Unsupported => Outcome::Fail,
+            Reply::Unknown { .. } => Outcome::Info,
+        }
+    }
+}
+
+/// Converts a count to a value of a status.
+fn count(it: usize) -> Value {
+    i64::try_from(it).unwrap_or(i64::MAX).into()
+}

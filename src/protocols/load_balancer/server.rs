@@ -1,0 +1,324 @@
+//! The server: a queue and its workers.
+//!
+//! Processor sharing uses virtual time, which advances by the work that each request receives. A request is
+//! complete when virtual time has advanced by its service time, so an arrival changes no other request.
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::{Ghost, NodeId, OpId, Reading, SortedMap, Span, Status, Time};
+
+use super::cache::Cache;
+use super::config::{Discipline, Mutant, ServerConfig};
+use super::disk::record;
+use super::message::Forward;
+use super::seen::Seen;
+use super::{Call, Context, Disk, Failure, Msg, Reply, Timer, count};
+
+/// The state of a server.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Server {
+    #[serde(with = "distlab_data::shared")]
+    pub(super) config: Arc<ServerConfig>,
+    /// The requests that wait for a worker, oldest first.
+    #[serde(default)]
+    pub(super) waiting: VecDeque<Job>,
+    /// The requests in service, by the virtual time of their completion (0 without processor sharing) and a
+    /// serial number.
+    #[serde(default)]
+    pub(super) running: SortedMap<(Time, u64), Job>,
+    /// Number of requests whose service has started.
+    #[serde(default)]
+    started: u64,
+    #[serde(default)]
+    sharing: Sharing,
+    /// The forwards that have arrived from each incarnation of each balancer.
+    #[serde(default)]
+    seen: SortedMap<(NodeId, u32), Seen>,
+    #[serde(default)]
+    cache: Option<Cache>,
+    /// Replaces [`ServerConfig::errors`].
+    #[serde(default)]
+    errors: Option<u32>,
+    /// Number of forwards that were accepted and have had no response. Read by the invariant monitor.
+    #[serde(default)]
+    pub(super) unanswered: usize,
+    /// The forward that was accepted in the last step. Read by the invariant monitor.
+    #[serde(default)]
+    pub(super) accepted: Option<ForwardId>,
+    /// The request that was completed in the last step. Read by the invariant monitor.
+    #[serde(default)]
+    pub(super) completed: Option<OpId>,
+}
+
+/// Identifies a forward among those of all balancers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct ForwardId {
+    pub balancer: NodeId,
+    pub incarnation: u32,
+    pub id: u64,
+}
+
+/// A request in a server.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct Job {
+    forward: ForwardId,
+    op: OpId,
+    key: Option<Arc<str>>,
+    /// The reading of the server's clock from which the request is dropped instead of started.
+    expires: Option<Reading>,
+    arrived: Ghost<Time>,
+    started: Ghost<Time>,
+}
+
+/// The progress of processor sharing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Sharing {
+    /// The virtual time at `since`.
+    virtual_time: Time,
+    /// The reading of the server's clock at the last arrival or departure.
+    since: Reading,
+    /// The time from `since` to the next departure, if nothing arrives.
+    takes: Time,
+}
+
+impl Server {
+    pub(super) fn on_start(&mut self, cx: &mut Context<'_>) {
+        self.cache = self.config.cache.as_ref().map(|it| Cache::new(it.entries as usize));
+        record(cx, |stats| stats.working = 0);
+        self.arm_report(cx);
+        self.measure(cx);
+    }
+
+    pub(super) fn on_call(&mut self, cx: &mut Context<'_>, op: OpId, call: &Call) {
+        (self.accepted, self.completed) = (None, None);
+        let Call::SetErrors(per_million) = call else { return cx.reply(op, Reply::Unsupported) };
+        self.errors = Some(*per_million);
+        cx.reply(op, Reply::Configured);
+    }
+
+    pub(super) fn on_message(&mut self, cx: &mut Context<'_>, from: NodeId, msg: Msg) {
+        (self.accepted, self.completed) = (None, None);
+        match msg {
+            Msg::Forward(forward) => self.on_forward(cx, from, forward),
+            Msg::Probe(round) => cx.send(from, Msg::Alive(round)),
+            Msg::Audit { incarnation, oldest, below } => {
+                self.on_audit(cx, ForwardId { balancer: from, incarnation, id: oldest }, below);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn on_timer(&mut self, cx: &mut Context<'_>, timer: Timer) {
+        (self.accepted, self.completed) = (None, None);
+        match timer {
+            Timer::Work(number) => {
+                let Some(job) = self.running.remove(&(0, number)) else { return };
+                self.complete(cx, &job);
+                self.start_waiting(cx);
+                self.measure(cx);
+            }
+            Timer::Share => {
+                let Some(((end, _), job)) = self.running.pop_first() else { return };
+                self.sharing.virtual_time = if self.running.is_empty() { 0 } else { end };
+                self.complete(cx, &job);
+                self.arm_share(cx);
+                self.measure(cx);
+            }
+            Timer::Report => {
+                let length = self.len() as u32;
+                self.config.report_to.iter().for_each(|it| cx.send(*it, Msg::Report(length)));
+                self.arm_report(cx);
+            }
+            _ => {}
+        }
+    }
+
+    /// Resets the connections of a killed process.
+    pub(super) fn on_kill(&self, cx: &mut Context<'_>) {
+        self.held().for_each(|it| send_result(cx, it, Some(Failure::Reset)));
+    }
+
+    pub(super) fn status(&self, disk: &Disk) -> Status {
+        vec![
+            ("role", "server".into()),
+            ("queue", count(self.len())),
+            ("busy", count(self.busy())),
+            ("served", count(disk.stats.served as usize)),
+        ]
+    }
+
+    /// Returns the number of requests, waiting or in service.
+    pub(super) fn len(&self) -> usize {
+        self.waiting.len() + self.running.len()
+    }
+
+    pub(super) fn workers(&self) -> usize {
+        self.config.workers.max(1) as usize
+    }
+
+    fn busy(&self) -> usize {
+        self.running.len().min(self.workers())
+    }
+
+    fn held(&self) -> impl Iterator<Item = ForwardId> {
+        self.running.values().chain(&self.waiting).map(|it| it.forward)
+    }
+
+    fn breaks(&self, rule: Mutant) -> bool {
+        self.config.mutant == Some(rule)
+    }
+
+    fn is_full(&self) -> bool {
+        let held = if self.breaks(Mutant::CountOnlyWaiting) { self.waiting.len() } else { self.len() };
+        self.config.capacity.is_some_and(|capacity| held >= capacity as usize)
+    }
+
+    fn on_forward(&mut self, cx: &mut Context<'_>, balancer: NodeId, forward: Forward) {
+        let Forward { id, op, key, left, incarnation, sequence } = forward;
+        let is_new = self.seen.entry((balancer, incarnation)).or_default().insert(sequence);
+        if !is_new && !self.breaks(Mutant::ServeDuplicates) {
+            return;
+        }
+        let forward = ForwardId { balancer, incarnation, id };
+        self.accepted = Some(forward);
+        self.unanswered += 1;
+        if cx.chance(self.errors.unwrap_or(self.config.errors)) {
+            record(cx, |stats| stats.errors += 1);
+            return self.respond(cx, forward, Some(Failure::Error));
+        }
+        if self.is_full() && self.breaks(Mutant::EvictSilently) {
+            self.waiting.pop_front();
+        }
+        if self.is_full() {
+            record(cx, |stats| stats.refused += 1);
+            return self.respond(cx, forward, Some(Failure::Refused));
+        }
+        let margin = self.config.drop_expired.filter(|_| left < Time::MAX);
+        let expires = margin.map(|it| cx.now().saturating_add_unsigned(left).saturating_sub_unsigned(it));
+        let now = cx.instant().time();
+        let job = Job { forward, op, key, expires, arrived: now.clone(), started: now };
+        if self.config.discipline == Discipline::ProcessorSharing {
+            self.start_sharing(cx, job);
+        } else if self.waiting.is_empty() && self.has_idle_worker() {
+            self.start(cx, job);
+        } else {
+            self.waiting.push_back(job);
+        }
+        self.measure(cx);
+    }
+
+    fn has_idle_worker(&self) -> bool {
+        self.running.len() < self.workers() + usize::from(self.breaks(Mutant::ExtraWorker))
+    }
+
+    /// Gives each idle worker a waiting request.
+    fn start_waiting(&mut self, cx: &mut Context<'_>) {
+        while self.has_idle_worker() {
+            let is_lifo = self.config.discipline == Discipline::Lifo;
+            let next = if is_lifo { self.waiting.pop_back() } else { self.waiting.pop_front() };
+            let Some(mut job) = next else { return };
+            if job.expires.is_some_and(|at| cx.now() >= at) {
+                record(cx, |stats| stats.dropped += 1);
+                self.respond(cx, job.forward, Some(Failure::Expired));
+            } else {
+                job.started = cx.instant().time();
+                self.start(cx, job);
+            }
+        }
+    }
+
+    fn start(&mut self, cx: &mut Context<'_>, job: Job) {
+        let work = self.draw_work(cx, &job);
+        let work = cx.stretch(work);
+        self.started += 1;
+        cx.arm(Timer::Work(self.started), work);
+        self.running.insert((0, self.started), job);
+    }
+
+    /// Looks up the request's key in the cache, and draws its service time.
+    fn draw_work(&mut self, cx: &mut Context<'_>, job: &Job) -> Span {
+        if let (Some(cache), Some(config), Some(key)) = (&mut self.cache, &self.config.cache, &job.key) {
+            if cache.access(key) {
+                record(cx, |stats| stats.hits += 1);
+                return cx.draw(&config.hit_work);
+            }
+            record(cx, |stats| stats.misses += 1);
+        }
+        cx.draw(&self.config.work)
+    }
+
+    fn start_sharing(&mut self, cx: &mut Context<'_>, job: Job) {
+        if let Some(((end, _), _)) = self.running.first_key_value() {
+            // The limit keeps a pause or a jump of the clock from completing more than one request.
+            let Sharing { virtual_time, since, takes } = self.sharing;
+            let elapsed = Time::try_from(cx.now().saturating_sub(since)).unwrap_or(0).min(takes);
+            self.sharing.virtual_time += scaled(end.saturating_sub(virtual_time), elapsed, takes.max(1));
+        }
+        let end = self.sharing.virtual_time.saturating_add(self.draw_work(cx, &job).min);
+        self.started += 1;
+        self.running.insert((end, self.started), job);
+        self.arm_share(cx);
+    }
+
+    /// Arms the timer for the next departure under processor sharing.
+    fn arm_share(&mut self, cx: &mut Context<'_>) {
+        let Some(((end, _), _)) = self.running.first_key_value() else { return };
+        let rest = end.saturating_sub(self.sharing.virtual_time);
+        let takes = cx.stretch(Span::exactly(scaled(rest, self.running.len() as u64, self.busy() as u64)));
+        (self.sharing.since, self.sharing.takes) = (cx.now(), takes.min);
+        cx.arm(Timer::Share, takes);
+    }
+
+    fn complete(&mut self, cx: &mut Context<'_>, job: &Job) {
+        let visit = [job.op.0, *job.arrived, *job.started, *cx.instant().time()];
+        record(cx, |stats| {
+            stats.served += 1;
+            visit.into_iter().for_each(|it| stats.visits.push(it));
+        });
+        cx.count_request();
+        self.completed = Some(job.op);
+        self.respond(cx, job.forward, None);
+    }
+
+    fn respond(&mut self, cx: &mut Context<'_>, forward: ForwardId, failure: Option<Failure>) {
+        self.unanswered = self.unanswered.saturating_sub(1);
+        send_result(cx, forward, failure);
+    }
+
+    /// Records the queue length and the number of busy workers.
+    fn measure(&self, cx: &mut Context<'_>) {
+        let (now, busy) = (cx.instant().time(), self.busy());
+        record(cx, |stats| stats.set_working(*now, busy as u64));
+        cx.report_queue(self.len() as u32, busy as u32, self.workers() as u32);
+    }
+
+    fn arm_report(&self, cx: &mut Context<'_>) {
+        let Some(every) = self.config.report_every else { return };
+        let every = Reading::try_from(every).unwrap_or(Reading::MAX).max(1);
+        let wait = every - cx.now().rem_euclid(every);
+        cx.arm(Timer::Report, Span::exactly(wait.unsigned_abs()));
+    }
+
+    fn on_audit(&self, cx: &mut Context<'_>, oldest: ForwardId, below: u64) {
+        if self.held().any(|it| it == oldest) {
+            return;
+        }
+        let ForwardId { balancer, incarnation, .. } = oldest;
+        let own = self.held().filter(|it| (it.balancer, it.incarnation) == (balancer, incarnation));
+        let mut ids: Vec<u64> = own.map(|it| it.id).collect();
+        ids.sort_unstable();
+        cx.send(balancer, Msg::Holding { incarnation, below, ids });
+    }
+}
+
+fn send_result(cx: &mut Context<'_>, forward: ForwardId, failure: Option<Failure>) {
+    let ForwardId { balancer, incarnation, id } = forward;
+    cx.send(balancer, Msg::Finished { incarnation, id, failure });
+}
+
+/// Returns `time * numerator / denominator`, rounded down.
+fn scaled(time: Time, numerator: u64, denominator: u64) -> Time {
+    Time::try_from(u128::from(time) * u128::from(numerator) / u128::from(denominator)).unwrap_or(Time::MAX)
+}
