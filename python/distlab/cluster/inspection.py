@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from numbers import Integral
-from types import FunctionType
+from types import CodeType, FunctionType, MethodType
 from typing import Any
 from weakref import WeakKeyDictionary, WeakSet
 
@@ -46,6 +46,7 @@ _WORDS = re.compile(r"(?!inf$|nan$)[^\W\d][\w -]*")
 """Matches text, such as a role, that cannot be confused with the repr of another value."""
 
 _validated: WeakSet[type] = WeakSet()
+_has_role: WeakKeyDictionary[type, bool] = WeakKeyDictionary()
 _takes_no_arguments: WeakKeyDictionary[Any, bool] = WeakKeyDictionary()
 
 
@@ -121,18 +122,41 @@ def status_of(node: object) -> dict[str, Any]:
 
 
 def may_have_role(node: object) -> bool:
-    """Return whether the trace should read the node's role after each of its handlers."""
-    return "role" in attributes_of(node) or any(hasattr(type(node), it) for it in ("role", "status", "portrait"))
+    """Return whether the trace should read the node's role after each handler. Other nodes are spared that cost."""
+    owner = type(node)
+    if owner not in _has_role:
+        codes = [it.__code__ for it in functions_of(owner).values()]
+        is_named = hasattr(owner, "role") or hasattr(owner, "portrait") or any(map(_mentions_role, codes))
+        _has_role[owner] = is_named or role_of(node) is not None
+    return _has_role[owner] or "role" in attributes_of(node)
 
 
-def role_of(node: object) -> tuple[str, int] | None:
+def _mentions_role(code: CodeType) -> bool:
+    constants = [it for value in code.co_consts for it in (value if isinstance(value, tuple) else [value])]
+    is_named = "role" in code.co_names or any(type(it) is str and it == "role" for it in constants)
+    return is_named or any(_mentions_role(it) for it in constants if isinstance(it, CodeType))
+
+
+def role_of(node: Any) -> tuple[str, int] | None:
     """Return a node's role and term for the trace, or None. An error in the node's code does not stop the run."""
+    # This runs after every handler, so the two usual cases avoid status_of, which takes ten times as long.
     try:
-        status = status_of(node)
+        if type(getattr(node, "status", None)) is MethodType:
+            status = node.status()
+            role, term = status["role"], status.get("term", 0)
+        else:
+            role, term = None if hasattr(node, "portrait") else node.role, getattr(node, "term", 0)
+        if type(role) is str and role.isascii() and type(term) is int and 0 <= term < 2**63:
+            return role, term
     except Exception:
-        return None
-    role, term = status.get("role"), status.get("term")
-    return (role, term if type(term) is int and abs(term) < 2**63 else 0) if isinstance(role, str) else None
+        pass
+    with suppress(Exception):
+        status = status_of(node)
+        role, term = status["role"], status.get("term", getattr(node, "term", 0))
+        if isinstance(role, str):
+            is_valid = isinstance(term, Integral) and 0 <= int(term) < 2**63
+            return role.encode(errors="replace").decode(), int(term) if is_valid else 0
+    return None
 
 
 def facts_of(node: object) -> list[tuple[str, object]]:
