@@ -228,6 +228,7 @@ class Trace(Savable):
     """
 
     level: str | None = None
+    _timeline: dict[str, Any] | None = None  # the parameters of faults and the roles of nodes, which plots read
 
     def __init__(self, columns: Mapping[str, Any], dropped: int = 0, level: str | None = None) -> None:
         self.columns: dict[str, Any] = Columns(columns)
@@ -236,7 +237,10 @@ class Trace(Savable):
 
     @classmethod
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
-        return cls(**parts)
+        trace = cls(**{name: it for name, it in parts.items() if name != "_timeline"})
+        if "_timeline" in parts:
+            trace._timeline = parts["_timeline"]
+        return trace
 
     def __setstate__(self, state: dict[str, Any]) -> None:  # loads pickles of version 0.1.0
         self.__dict__.update(state, columns=Columns(state["columns"]))

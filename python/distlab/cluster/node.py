@@ -40,7 +40,7 @@ class Node:
 
     - ``status(self)``, which returns a dict: for :meth:`Cluster.status`, and for ``alike`` and ``idle`` of a
       :class:`Tolerance`. Its entry ``"role"`` lets a fault name a role, as in ``cluster.crash("leader")``; of several
-      nodes in one role, the one with the highest ``"term"`` is hit.
+      nodes in one role, the one with the highest ``"term"`` is hit. :meth:`Cluster.plot` shows it over time.
     - ``roles``, a tuple of the roles that the random faults of a swarm target.
     - Invariants, with :func:`invariant`.
     - ``handler_time_limit``, a duration instead of the 5 s, or None for no limit.

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import sys
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
 from .. import units
@@ -33,6 +36,8 @@ class Observed(Journal):
     # The message kinds that message_counts() shows, or None for all. A tuple also sets their order.
     _request_kinds: ClassVar[Collection[str] | None] = None
     _counts_from_trace: ClassVar[bool] = False  # whether clearing a full trace also resets message_counts()
+    _roles_taken: ClassVar[tuple[str, ...]] = ()  # the roles that nodes announce in notes; the first is the initial one
+    _role_names: ClassVar[Mapping[str, str]] = MappingProxyType({})  # roles that plots name otherwise than status()
 
     @property
     def seed(self) -> int:
@@ -110,6 +115,27 @@ class Observed(Journal):
     def _sketch(self, node: str) -> Any:
         """Return a cheap value that changes whenever the portrait does, ignoring the disk; None if not supported."""
         return None
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot a row for each node: its roles, downtime and other faults, and its side of each partition.
+
+        Parameters
+        ----------
+        ax : matplotlib.axes.Axes, optional
+            The axes to draw on; a new figure by default.
+        **options
+            As for :func:`distlab.plot.timeline`, such as ``window`` and ``nodes``.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> ax = dl.Chain(3, seed=1).at("1s").crash("head").run(until="3s").plot()
+        >>> [label.get_text() for label in ax.get_yticklabels()]
+        ['n0', 'n1', 'n2']
+        """
+        from .. import plot
+
+        return plot.timeline(self, ax, **{"seed": self.seed, **options})
 
     def plot_ring(self, at: Duration | None = None, ax: Any = None, **options: Any) -> Any:
         """Plot the nodes in a ring, with their roles and the messages in flight: :func:`distlab.plot.cluster_ring`.
@@ -288,7 +314,20 @@ class Observed(Journal):
     @property
     def trace(self) -> Trace:
         """The trace: the events recorded so far."""
-        return Trace._of(self._world.trace())
+        trace = Trace._of(self._world.trace())
+        trace._timeline = self._timeline()
+        return trace
+
+    def _timeline(self) -> dict[str, Any]:
+        """Return the simulator's timeline, and the facts about the cluster that a plot of it needs."""
+        timeline: dict[str, Any] = dict(self._world.timeline())
+        timeline["roles"] = [self._role_names.get(it, it) for it in timeline["roles"]]
+        timeline["noted_roles"] = list(self._roles_taken)
+        timeline["declared_roles"] = list(cast("Cluster", self)._declared_roles)
+        timeline["now"] = self._world.now / units.SECOND
+        with suppress(AttributeError):  # an invariant may be violated while the constructor runs
+            timeline["nodes"] = self.nodes
+        return timeline
 
     def _recorded(self, what: str, level: TraceLevel = "summary", *, whole: bool = True) -> Trace:
         """Return the trace, or raise an error if its level is too low or, with ``whole``, if rows were dropped."""
@@ -345,7 +384,11 @@ class Observed(Journal):
 
     def set_trace(self, level: TraceLevel, *, clear: bool = False) -> Self:
         """Change the trace level from now on. ``clear`` deletes the events recorded so far."""
-        self._world.set_trace(cast(TraceLevel, units.choice(level, "level", ("off", "summary", "full"))))
-        if units.flag(clear, "clear"):
+        chosen = cast(TraceLevel, units.choice(level, "level", ("off", "summary", "full")))
+        has_gap = units.flag(clear, "clear") or self._world.trace(sys.maxsize)["level"] == "off"
+        self._world.set_trace(chosen)
+        if clear:
             self._world.clear_trace()
+        if has_gap:
+            self._world.restate_timeline()
         return self

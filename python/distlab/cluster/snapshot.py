@@ -259,6 +259,7 @@ class Snapshot:
         copy = self.cluster.fork()
         copy._world = self._world.restore(self.initiator, self.number)
         copy._world.clear_trace()
+        copy._world.restate_timeline()
         copy._scheduled = []
         copy._asked_before = len(copy._world.outcomes()["node"])
         return copy

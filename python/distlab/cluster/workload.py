@@ -426,8 +426,8 @@ class Load:
         from .. import plot
 
         run = self._cluster
-        usual = {"faults": plot.fault_intervals(run.trace.columns, run.now), "seed": run.seed}
-        return plot.latency_series(self.columns, ax, **{**usual, **options})
+        usual = {"faults": plot.fault_intervals(run, run.now, detailed=True), "seed": run.seed}
+        return plot.latency_series(self, ax, **{**usual, **options})
 
     def __len__(self) -> int:
         return len(self.status)

@@ -4,6 +4,9 @@ Each function takes data (numpy arrays by column name, or an object that has the
 the axes that it drew on, which belong to a new figure if ``ax`` is not given. Times are in seconds. The colours are
 distinguishable for colour-blind readers and in print.
 
+A function that takes a trace, a history or a workload also takes the cluster. A plot that has nothing to draw raises an
+error, or writes the reason on its axes and issues a :class:`distlab.VacuousWarning`.
+
 matplotlib is imported by the first call that draws. Install it with ``pip install 'distlab[plot]'``.
 
 - :func:`latency_cdf`, :func:`latency_steps`, :func:`latency_series`, :func:`throughput`: latency and throughput of
@@ -11,7 +14,7 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 - :func:`node_load`: the requests, messages, queue length and utilization of each node over time;
 - :func:`heatmap`: a value measured over two parameters; :func:`sweep`: the results of a parameter sweep;
 - :func:`bars`: named values, such as counters;
-- :func:`timeline`: the role of each node over time, and the terms of leaders;
+- :func:`timeline`: the roles, downtime and other faults of each node over time, and the sides of partitions;
 - :func:`plan`, :func:`failure`: the nodes that each fault affects, and its duration;
 - :func:`spacetime`: the messages between nodes (:func:`distlab.spacetime` is the interactive version);
 - :func:`cluster_ring`, :func:`logs`: the current state of a cluster, and its replicated logs;
@@ -45,6 +48,7 @@ from __future__ import annotations
 
 from ._bars import bars
 from ._calls import call_stack, segments
+from ._changes import fault_intervals, role_changes
 from ._clocks import clock_error, truetime
 from ._cluster import cluster_ring
 from ._congestion import congestion_window
@@ -68,7 +72,7 @@ from ._paging import memory_layout, page_faults, popularity
 from ._placement import key_load, key_movement, transfers
 from ._plan import failure, plan
 from ._queueing import prediction
-from ._records import FaultInterval, fault_intervals, role_changes
+from ._records import FaultInterval
 from ._replication import staleness, volume_throughput
 from ._spacetime import TooManyArrows, spacetime
 from ._speed_up import speed_up

@@ -12,10 +12,14 @@ from numpy.typing import NDArray
 from .. import units
 from .._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, expect
 from ..checkers.records import Latency
+from ..cluster import Cluster
 from ..errors import ParameterError
 from . import _arguments as given
 from . import _style as style
+from ._changes import fault_intervals
+from ._empty import nothing_to_draw
 from ._records import FAIL, INFO, OK, FaultInterval, Floats, Load
+from ._sources import why_no_operations
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -44,10 +48,11 @@ def latency_cdf(
 
     Parameters
     ----------
-    load : Load, Latency or mapping
-        Columns ``invoked, completed, latency`` (seconds; nan while pending), ``status`` (0 ok, 1 failed, 2 unknown) and
-        ``kind`` (text). Every operation with a response counts, as in :meth:`distlab.Latency.quantile`; the legend says
-        how many of them did not succeed. Pass ``load.latency.only("ok")`` to leave those out.
+    load : Load, Cluster, History, Latency or mapping
+        The operations; of a cluster, all in its history. A mapping has the columns ``invoked, completed, latency``
+        (seconds; nan while pending), ``status`` (0 ok, 1 failed, 2 unknown) and ``kind`` (text). Every operation with a
+        response counts, as in :meth:`distlab.Latency.quantile`; the legend says how many of them did not succeed. Pass
+        ``load.latency.only("ok")`` to leave those out.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     by : "kind", optional
@@ -84,7 +89,7 @@ def latency_cdf(
     groups = [("all", columns)] if by is None else list(_by_kind(columns))
     for colour, (name, group) in zip(_cycle(), groups, strict=False):
         _cdf_curve(ax, group, "" if by is None else f"{name}: ", colour, quantiles, alone=len(groups) == 1)
-    style.log_durations(ax.xaxis)
+    hidden = _log_latencies(ax.xaxis, columns.latency, load)
     if scale == "logit":
         ax.set(yscale="logit", ylim=(0.01, 1 - 0.5 / max(len(columns.latency), 100)))
         ticks = [0.01, 0.1, 0.5, *(1 - 10.0**-i for i in range(1, 8))]
@@ -96,8 +101,36 @@ def latency_cdf(
     ax.set(xlabel="latency", ylabel="fraction of completed operations")
     ax.grid(axis="both", color="0.92")
     style.legend(ax, loc="upper left" if scale == "logit" else "lower right")
-    style.caption(ax, style.seed_text(seed))
+    style.caption(ax, hidden, style.seed_text(seed))
     return ax
+
+
+def _log_latencies(axis: Any, latency: Floats, source: Any) -> str | None:
+    """Make the axis of latencies logarithmic, and say why if it can show none. Returns a caption if it hides some."""
+    ax, count = axis.axes, len(latency)
+    if not (latency > 0).any():
+        if not getattr(ax.dataLim, f"{axis.axis_name}1") > 0:  # no earlier curve gives the axis a range
+            ax.set(**{f"{axis.axis_name}lim": (1e-3, 1.0)})
+        if not count:
+            reason = why_no_operations(source)
+        elif np.isnan(latency).all():
+            reason = f"None of the {count:,} operations has a response. Run the cluster longer, or repair its faults."
+        else:
+            reason = (
+                "Every response took 0 s, which a logarithmic axis cannot show. Give the nodes a service time, as in "
+                'service="1ms", or the network a latency.'
+            )
+        nothing_to_draw(ax, reason)
+    style.log_durations(axis)
+    zeros = np.count_nonzero(latency == 0)
+    return f"{zeros:,} of the latencies are 0 s, which is off the axis" if zeros else None
+
+
+def _faults(source: Any, given: Faults) -> Faults:
+    """Return the faults to shade: those of a cluster, unless others are given."""
+    if isinstance(source, Cluster) and isinstance(given, tuple) and not given:
+        return fault_intervals(source, source.now, detailed=True)
+    return given
 
 
 def _cdf_curve(ax: Axes, load: Load, prefix: str, colour: str, quantiles: Sequence[float], *, alone: bool) -> None:
@@ -116,7 +149,7 @@ def _cdf_curve(ax: Axes, load: Load, prefix: str, colour: str, quantiles: Sequen
     ax.step(latency[shown], (shown + 1) / len(latency), where="post", color=colour, linewidth=1.5, label=text)
     for i, (q, name, value) in enumerate(marked):
         ax.plot([value], [q], "o", color=colour, markersize=4, zorder=3)
-        if alone:
+        if alone and value > 0:
             ax.axvline(value, color="0.75", linewidth=0.8, linestyle=(0, (2, 2)), zorder=0)
             at = (value, 0.04 + 0.24 * (i % 3))
             words = f"{name}  {style.duration(value)}"
@@ -184,17 +217,17 @@ def latency_steps(
         text, shown = f"{name}: {', '.join(details)}" if details else name, _thin(len(answered))
         share = (shown + 1) / max(len(latency), 1)
         ax.step(answered[shown], share, where="post", color=colour, linewidth=1.5, label=text)
-    style.log_durations(ax.xaxis)
+    hidden = _log_latencies(ax.xaxis, np.concatenate(list(found.values())), next(iter(groups.values())))
     ax.set(ylim=(0, 1.02), xlabel="latency", ylabel="fraction of operations")
     ax.grid(axis="both", color="0.92")
     style.legend(ax, loc="lower right")
-    style.caption(ax, style.seed_text(seed))
+    style.caption(ax, hidden, style.seed_text(seed))
     return ax
 
 
 def _latencies(source: Any, parameter: str) -> Floats:
     """Return the latencies in seconds, with nan for operations without a response."""
-    if isinstance(source, Mapping) or isinstance(getattr(source, "columns", None), Mapping):
+    if isinstance(source, Mapping | Cluster) or isinstance(getattr(source, "columns", None), Mapping):
         return Load.of(source).latency
     found = given.numbers(source, parameter, "a load, or latencies in seconds")
     if found.ndim != 1:
@@ -227,12 +260,12 @@ def latency_series(
 
     Parameters
     ----------
-    load : mapping or load
+    load : Load, Cluster, History or mapping
         As for :func:`latency_cdf`. Operations that failed or are indeterminate are also marked at the top.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     faults : iterable of (start, end, label)
-        The faults to shade, with times in seconds; see :func:`fault_intervals`.
+        The faults to shade, with times in seconds; see :func:`fault_intervals`. For a cluster, by default its own.
     draw : {"auto", "points", "quantiles"}
         "points" draws one point for each operation, "quantiles" the median and the 99th percentile of each time bin.
         "auto" draws points for up to 5,000 operations.
@@ -270,13 +303,13 @@ def latency_series(
             ax.plot(group.invoked, group.latency, ".", color=colour, markersize=2.5, alpha=0.6, label=name)
     else:
         _quantile_band(ax, good, bins)
-    style.log_durations(ax.yaxis)
+    hidden = _log_latencies(ax.yaxis, columns.latency, load)
     _mark_unsuccessful(ax, columns)
     ax.set(xlabel="time of the request (s)", ylabel="latency")
     ax.grid(axis="y", color="0.92")
-    style.shade_faults(ax, faults)
+    style.shade_faults(ax, _faults(load, faults))
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5), markerscale=2)
-    style.caption(ax, style.seed_text(seed))
+    style.caption(ax, hidden, style.seed_text(seed))
     return ax
 
 
@@ -326,14 +359,14 @@ def throughput(
 
     Parameters
     ----------
-    load : mapping or load
+    load : Load, Cluster, History or mapping
         As for :func:`latency_cdf`.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     bin_width : float, optional
         The width of the time bins in seconds; a hundredth of the run by default.
     faults : iterable of (start, end, label)
-        The faults to shade, with times in seconds; see :func:`fault_intervals`.
+        The faults to shade, with times in seconds; see :func:`fault_intervals`. For a cluster, by default its own.
     seed : int, optional
         The seed of the run, for the caption.
 
@@ -370,8 +403,10 @@ def throughput(
             ax.stairs(rate, edges, color=colour, linewidth=1.3, label=name)
     ax.set(xlabel="time (s)", ylabel="operations / s", xlim=(edges[0], edges[-1]))
     ax.set_ylim(bottom=0)
+    if not len(columns.invoked):
+        nothing_to_draw(ax, why_no_operations(load))
     ax.grid(axis="y", color="0.92")
-    style.shade_faults(ax, faults)
+    style.shade_faults(ax, _faults(load, faults))
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     style.caption(ax, style.seed_text(seed))
     return ax

@@ -1,19 +1,19 @@
-"""The input of plots: the columns of workloads and traces, and the faults and role changes derived from traces."""
+"""The input of plots: the columns of workloads and traces."""
 
 from __future__ import annotations
 
-import math
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from .._expect import LIST, NUMBER, expect
 from .._saved import savable
 from ..checkers.records import Latency
+from ..cluster import Cluster
 from ..errors import ParameterError, ParameterTypeError
+from ._sources import trace_of
 
 Floats = NDArray[np.float64]
 
@@ -22,6 +22,9 @@ OK, FAIL, INFO = 0, 1, 2
 
 NO_NODE = 0xFFFF_FFFF
 """Sentinel for "no node", as in the ``peer`` column of a trace row that involves only one node."""
+
+LEADERSHIP = ("follower", "candidate", "leader")
+"""The roles of Raft."""
 
 UP = ("start", "recover")
 """The kinds of trace row after which a node is up."""
@@ -56,7 +59,7 @@ def columns_of(source: Any, parameter: str) -> Mapping[str, Any]:
     """Return ``source`` if it is a mapping, and its ``columns`` otherwise."""
     columns = source if isinstance(source, Mapping) else getattr(source, "columns", None)
     if not isinstance(columns, Mapping):
-        raise ParameterTypeError(parameter, source, "a mapping of columns, or an object with columns")
+        raise ParameterTypeError(parameter, source, "a mapping of columns, or an object with columns, or a cluster")
     return columns
 
 
@@ -83,6 +86,7 @@ class Load:
         """Read the columns of ``source``, and check that they have equal lengths."""
         if isinstance(source, Load):
             return source
+        source = source.history if isinstance(source, Cluster) else source
         source = source._operations() if isinstance(source, Latency) else columns_of(source, "load")
         invoked = np.asarray(column(source, "invoked"), dtype=np.float64)
         arrays = (
@@ -128,7 +132,7 @@ class Trace:
         """Read the columns of ``source``, and decode their kinds and labels."""
         if isinstance(source, Trace):
             return source
-        source = columns_of(source, "trace")
+        source = columns_of(trace_of(source), "trace")
         node = np.asarray(column(source, "node"), dtype=np.int64)
         seen = int(node[node != NO_NODE].max(initial=-1)) + 1
         names = tuple(str(it) for it in column(source, "names", [f"n{i}" for i in range(seen)]))
@@ -162,143 +166,3 @@ def _decode(codes: Any, words: Sequence[str]) -> NDArray[np.str_]:
         return np.asarray(codes, dtype=np.str_)
     table = np.asarray([*words, ""], dtype=np.str_)
     return np.asarray(table[np.minimum(codes.astype(np.int64), len(table) - 1)], dtype=np.str_)
-
-
-#: The labels of faults that last until the network is healed, and the labels that heal it.
-_BEGINS = ("partition", "isolate", "cut")
-_ENDS = ("heal", "mend")
-
-
-def fault_intervals(trace: Any, until: float = math.inf) -> list[FaultInterval]:
-    """List the faults in a trace, and when each began and ended.
-
-    Parameters
-    ----------
-    trace : mapping or trace
-        Columns ``time, kind, node, peer, id, label`` with the lists ``kinds, labels, names``.
-    until : float
-        The end time to give to faults that never ended, in seconds.
-
-    Returns
-    -------
-    list of FaultInterval
-        Ordered by start time.
-
-    Examples
-    --------
-    >>> import distlab as dl
-    >>> rows = {"time": [1.0, 3.0], "kind": ["crash", "start"], "node": [0, 0], "peer": [0, 0],
-    ...         "id": [0, 0], "label": ["", ""], "names": ["n0"]}
-    >>> dl.plot.fault_intervals(rows)
-    [FaultInterval(start=1.0, end=3.0, label='n0 crashed')]
-    """
-    expect(NUMBER, until=until)
-    rows = Trace.of(trace)
-    of_nodes: list[tuple[float, float, str, str]] = []
-    of_all: list[FaultInterval] = []
-    open_nodes: dict[tuple[str, str], float] = {}
-    open_network: list[tuple[float, str]] = []
-    first: dict[int, int] = {}
-    for i in np.flatnonzero(np.isin(rows.kind, ["crash", "pause", "resume", *UP])).tolist():
-        first.setdefault(int(rows.node[i]), i)
-    for i in np.flatnonzero(np.isin(rows.kind, ["crash", "pause", "resume", "fault", *UP])).tolist():
-        time, kind, label = float(rows.time[i]), str(rows.kind[i]), str(rows.label[i])
-        name = rows.name(int(rows.node[i]))
-        begin = first.get(int(rows.node[i]), i)
-        if kind == "fault" and i < begin and rows.kind[begin] == "start":
-            continue  # part of the node's setup, such as its clock, and not a fault
-        if kind in FAULT_STARTS:
-            open_nodes.setdefault((FAULT_STARTS[kind], name), time)
-        elif kind in FAULT_ENDS:
-            what = FAULT_ENDS[kind]
-            if (what, name) in open_nodes:
-                of_nodes.append((open_nodes.pop((what, name)), time, what, name))
-        elif label.startswith(_ENDS):
-            of_all += [FaultInterval(start, time, what) for start, what in open_network]
-            open_network.clear()
-        elif label.startswith(_BEGINS):
-            open_network.append((time, label))
-        elif label != "recover":  # a recovery appears as the node's start row
-            of_all.append(FaultInterval(time, time, label))
-    of_nodes += [(start, until, what, name) for (what, name), start in open_nodes.items()]
-    of_all += [FaultInterval(start, until, what) for start, what in open_network]
-    return sorted(of_all + _merge(of_nodes))
-
-
-#: The kinds of row that begin and that end a node fault, each with the node's state during the fault.
-FAULT_STARTS = {"crash": "crashed", "pause": "paused"}
-FAULT_ENDS = {"start": "crashed", "recover": "crashed", "resume": "paused"}
-
-
-def _merge(faults: Iterable[tuple[float, float, str, str]]) -> list[FaultInterval]:
-    """Merge faults of the same kind, start and end on several nodes into one interval."""
-    groups: dict[tuple[float, float, str], list[str]] = {}
-    for start, end, what, name in faults:
-        groups.setdefault((start, end, what), []).append(name)
-    return [
-        FaultInterval(start, end, f"{', '.join(names) if len(names) <= 3 else f'{len(names)} nodes'} {what}")
-        for (start, end, what), names in groups.items()
-    ]
-
-
-LEADERSHIP = ("follower", "candidate", "leader")
-"""The roles of Raft."""
-
-
-def role_changes(trace: Any, roles: Iterable[str] = LEADERSHIP) -> dict[str, Any]:
-    """List when each node changed its role, from a trace.
-
-    Parameters
-    ----------
-    trace : mapping or trace
-        As for :func:`fault_intervals`. A note whose label is a role means that its node entered that role, in the term
-        given by the note's ``id``.
-    roles : iterable of str
-        The labels that are roles.
-
-    Returns
-    -------
-    dict
-        Columns ``time`` (seconds), ``node, role, term`` and the list ``names``, as :func:`timeline` takes them. Crashed
-        and paused nodes have the roles ``down`` and ``paused``. Nodes that never take a role, such as clients, are left
-        out.
-
-    Examples
-    --------
-    >>> import distlab as dl
-    >>> rows = {"time": [0.2, 1.0], "kind": ["note", "crash"], "node": [0, 0], "peer": [0, 0],
-    ...         "id": [1, 0], "label": ["leader", ""], "names": ["n0"]}
-    >>> dl.plot.role_changes(rows)["role"].tolist()
-    ['leader', 'down']
-    """
-    expect(LIST, roles=roles)
-    rows, known = Trace.of(trace), tuple(roles)
-    times: list[float] = []
-    nodes: list[int] = []
-    taken: list[str] = []
-    terms: list[int] = []
-    last: dict[int, tuple[str, int]] = {}
-    actors = np.unique(rows.node[(rows.kind == "note") & np.isin(rows.label, known)])
-    changes = np.isin(rows.kind, ["note", "crash", "pause", "resume", *UP]) & np.isin(rows.node, actors)
-    for i in np.flatnonzero(changes):
-        kind, node, label = str(rows.kind[i]), int(rows.node[i]), str(rows.label[i])
-        role, term = last.get(node, (known[0], 0))
-        if kind == "note":
-            if label not in known:
-                continue
-            role, term = last[node] = (label, int(rows.id[i]))
-        elif kind in UP:
-            role, term = last[node] = (known[0], term)
-        elif kind in ("crash", "pause"):
-            role = "down" if kind == "crash" else "paused"
-        times.append(float(rows.time[i]))
-        nodes.append(node)
-        taken.append(role)
-        terms.append(term)
-    return {
-        "time": np.asarray(times, dtype=np.float64),
-        "node": np.asarray(nodes, dtype=np.uint32),
-        "role": np.asarray(taken, dtype=np.str_),
-        "term": np.asarray(terms, dtype=np.uint64),
-        "names": rows.names,
-    }

@@ -18,8 +18,11 @@ from . import _arguments as given
 from . import _style as style
 from ._arrows import DENSE, Messages, colours_of, draw_messages, lines_of, messages_of
 from ._causality import chain_of, cuts_of, event_of, order_of
+from ._changes import fault_intervals
+from ._empty import nothing_to_draw, outside_window
 from ._overlays import Cone, cone_of, draw_chain, draw_cone, draw_cuts
-from ._records import NO_NODE, UP, FaultInterval, Trace, fault_intervals
+from ._records import NO_NODE, UP, FaultInterval, Trace
+from ._sources import TRACE_OFF, trace_of
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -99,9 +102,9 @@ def spacetime(
 
     Parameters
     ----------
-    trace : mapping or trace
-        Columns ``time`` (seconds), ``kind, node, peer, id, label``; the lists ``kinds`` and ``labels``, if those
-        columns hold indices into them; and the list ``names`` of the nodes.
+    trace : Cluster, Trace or mapping
+        The run; messages need ``trace="full"``. A mapping has the columns ``time`` (seconds), ``kind, node, peer, id,
+        label``; the lists ``kinds`` and ``labels``, if those columns hold indices into them; and the list ``names``.
     window : (float, float), optional
         The start and end of the part to draw, in seconds (in Lamport timestamps with ``axis="order"``); by default the
         whole trace.
@@ -164,6 +167,7 @@ def spacetime(
     expect(INTEGER, NONE, cone=cone)
     expect(INTEGER, limit=limit)
     given.check_common(ax, seed)
+    trace = trace_of(trace)
     rows, order = Trace.of(trace), None
     limit = _limit(limit)
     units.choice(axis, "axis", ("time", "order"))
@@ -190,7 +194,7 @@ def spacetime(
     colours = colours_of(rows.label[np.isin(rows.kind, ["send", "duplicate"])])
     _draw_messages(ax, messages, lanes, around, colours)
     size = 1.0 if len(messages.sent) <= DENSE else 0.6
-    _draw_marks(ax, rows.without_notes(notes), lanes, begin, end, kinds, size)
+    has_marks = _draw_marks(ax, rows.without_notes(notes), lanes, begin, end, kinds, size)
     if around is not None:
         draw_cone(ax, around, rows, lanes)
     if order is not None:
@@ -205,9 +209,29 @@ def spacetime(
         style.shade_faults(ax, network_faults(rows, end))
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     style.caption(ax, style.seed_text(seed))
-    if isinstance(trace, records.Trace) and trace.gap is not None:
-        style.notice(ax, trace.gap)
+    _explain(ax, trace, rows, (begin, end), has_events=has_marks or bool(len(messages.sent)))
     return ax
+
+
+def _explain(ax: Axes, trace: Any, rows: Trace, window: tuple[float, float], *, has_events: bool) -> None:
+    """Say why the diagram has no messages, and warn if it has no other events either."""
+    gap = trace.gap if isinstance(trace, records.Trace) else None
+    if has_events:
+        if gap is not None:
+            style.notice(ax, gap)
+        return
+    times = rows.time[rows.kind != "start"]
+    if getattr(trace, "level", None) == "off" and not len(rows.time):
+        reason = TRACE_OFF.format("full")
+    elif not len(times) or not times.any():
+        reason = "The trace has no event yet. Run the cluster first, and send it a request if it is idle."
+    elif not ((times >= window[0]) & (times <= window[1])).any():
+        reason = outside_window(window, float(times.min()), float(times.max()), "event")
+    else:
+        reason = "No event in the window matches nodes, kinds, labels and notes. Select more of them."
+    if gap is not None and len(rows.time):
+        reason = f"{reason} {gap}" if window[0] > rows.time.max() or not rows.time.any() else gap
+    nothing_to_draw(ax, reason)
 
 
 def _limit(limit: Any) -> int:
@@ -314,7 +338,8 @@ def _draw_lanes(ax: Axes, rows: Trace, lanes: list[int], begin: float, end: floa
 
 def _draw_marks(
     ax: Axes, rows: Trace, lanes: list[int], begin: float, end: float, kinds: Iterable[str], scale: float
-) -> None:
+) -> bool:
+    """Mark the local events of the given kinds. Returns whether the window has such an event, or a fault."""
     inside = (rows.time >= begin) & (rows.time <= end) & (rows.node != NO_NODE)
     for kind in kinds:
         marker, colour, name = MARKS[kind]
@@ -328,6 +353,10 @@ def _draw_marks(
         ):
             name = f"note ({unlabelled} not labelled)"
         ax.plot(rows.time[here], y, marker, color=colour, markersize=size, linestyle="none", zorder=3, label=name)
+    for node, first, last, _ in lane_breaks(rows):
+        if node in lanes and rows.time[first] <= end and rows.time[last] >= begin:  # row -1 is the end of the trace
+            return True
+    return bool((inside & np.isin(rows.node, lanes) & np.isin(rows.kind, [*kinds, "fault"])).any())
 
 
 def _write_notes(ax: Axes, rows: Trace, notes: NDArray[np.int64], lanes: list[int]) -> int:

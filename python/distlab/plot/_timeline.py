@@ -1,38 +1,36 @@
-"""Plot of the role of each node over time, with the terms of leaders."""
+"""Plot of the roles and faults of each node over time."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import math
+from collections.abc import Collection, Iterable, Mapping
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
 
+from .. import units
+from .._core import nanoseconds
 from .._expect import LIST, NONE, NUMBER, expect
-from ..errors import ParameterError
+from ..errors import ParameterError, UnknownNode
 from . import _arguments as given
 from . import _style as style
-from ._records import LEADERSHIP, FaultInterval, column, columns_of, role_changes
+from ._empty import nothing_to_draw
+from ._lanes import MIN_VISIBLE_WIDTH, ROLE_STYLES, Lanes
+from ._records import FaultInterval, column, columns_of
+from ._run import DOWN, PAUSED, Run
+from ._sources import NOT_RUN, TRACE_OFF
 from ._text import legend, literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-#: The style of each role's bars. Other roles take the next colour of the palette.
-ROLE_STYLES: dict[str, dict[str, Any]] = {
-    "leader": {"facecolor": style.BLUE},
-    "candidate": {"facecolor": style.ORANGE},
-    "pre-candidate": {"facecolor": "#F5D38A"},
-    "follower": {"facecolor": style.PALE},
-    "learner": {"facecolor": "#EFEFEF"},
-    "joining": {"facecolor": "#F5D38A"},
-    "left out": {"facecolor": style.PALE},
-    "paused": {"facecolor": "white", "edgecolor": style.GREY, "hatch": "////", "linewidth": 0},
-    "down": {"facecolor": "white", "edgecolor": style.VERMILLION, "hatch": "xxxx", "linewidth": 0},
-}
+MAX_ROWS = 5_000
+"""The maximum number of rows in the timeline of a cluster or a trace."""
 
-MIN_VISIBLE_WIDTH = 1.0
-"""The width in points below which a bar is not visible."""
+MAX_HEIGHT = 9.0
+"""The maximum height of its figure, in inches."""
 
 
 @literal_text
@@ -41,25 +39,37 @@ def timeline(
     ax: Axes | None = None,
     *,
     faults: Iterable[FaultInterval | tuple[float, float, str]] = (),
-    until: float | None = None,
+    until: units.Duration | None = None,
+    window: tuple[units.Duration, units.Duration] | None = None,
+    nodes: Collection[str] | None = None,
     seed: int | None = None,
 ) -> Axes:
-    """Plot the role of every node over time, and the terms of leaders.
+    """Plot a row for each node over time: its roles, its downtime and other faults, and its side of each partition.
 
-    The legend omits roles whose bars are too short to be visible.
+    This works for every cluster, at the default trace level. A bar shows the node's role, or "up" if it has none, and
+    is hatched while the node is down or paused. The sides of a partition are tinted and lettered; a row without a tint
+    is on no side, and reaches all of them. An arrow points in each other direction that is cut. Strips below the bars
+    mark slow nodes and faults of clocks, disks and links. If rows are too thin for all names, the nodes with faults are
+    named first. The legend omits roles whose bars are too short to be visible.
 
     Parameters
     ----------
-    columns : mapping, cluster or trace
-        Columns ``time`` (seconds), ``node`` (index), ``role`` (text) and ``term``, with a row for each change of a
-        node's role or term, in order of time; and optionally the list ``names`` of the nodes. For a cluster or a trace,
-        these columns come from :func:`role_changes`. Nodes without a row are not drawn.
+    columns : Cluster, Trace or mapping
+        The run. A mapping has the columns of a trace, or those of :func:`role_changes`: ``time`` (seconds), ``node``
+        (index), ``role`` (text) and ``term``, with a row for each change of a node's role or term, in order of time,
+        and optionally the list ``names`` of the nodes. Of the latter, only roles and terms are drawn.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     faults : iterable of (start, end, label)
-        The faults to shade, with times in seconds; see :func:`fault_intervals`.
-    until : float, optional
-        The end of the time axis, in seconds. By default the cluster's current time, or shortly after the last row.
+        Periods to shade and label, with times in seconds; see :func:`fault_intervals`. Their labels replace those of
+        the run's own faults.
+    until : duration, optional
+        The end of the time axis. By default the cluster's current time, or shortly after the last row.
+    window : (duration, duration), optional
+        The start and the end of the time axis, in place of ``until``. Only for a cluster or a trace.
+    nodes : collection of str, optional
+        The nodes to draw, from top to bottom; at most 5,000. By default ``cluster.nodes``, and each client that a
+        fault hits. Only for a cluster or a trace.
     seed : int, optional
         The seed of the run, for the caption.
 
@@ -68,9 +78,23 @@ def timeline(
     matplotlib.axes.Axes
         ``ax``, or the new one.
 
+    Raises
+    ------
+    ParameterError, UnknownNode
+        If the window is empty or begins after the run, or there are no nodes, too many, or unknown ones.
+
+    Warns
+    -----
+    VacuousWarning
+        If there is nothing to draw, because the cluster has not run or its trace is off. The axes say so too.
+
     Examples
     --------
     >>> import distlab as dl
+    >>> dynamo = dl.Dynamo(4, seed=1)
+    >>> _ = dynamo.at("1s").partition(["n0"], ["n1", "n2", "n3"]).at("2s").heal().crash("n3").run(until="3s")
+    >>> [text.get_text() for text in dl.plot.timeline(dynamo).get_legend().get_texts()]
+    ['server', 'down', 'side A', 'side B']
     >>> rows = {"time": [0.0, 0.2, 0.0], "node": [0, 0, 1], "role": ["follower", "leader", "follower"],
     ...         "term": [0, 1, 0], "names": ["n0", "n1"]}
     >>> ax = dl.plot.timeline(rows, until=1.0)
@@ -78,10 +102,95 @@ def timeline(
     ['n0', 'n1']
     """
     expect(LIST, faults=faults)
+    expect(LIST, NONE, window=window, nodes=nodes)
+    if isinstance(until, str | timedelta | np.timedelta64):
+        until = units.seconds(nanoseconds(until, "until"))
     expect(NUMBER, NONE, until=until)
     given.check_common(ax, seed)
-    now = getattr(columns, "now", None)
-    columns = columns_of(_changes(columns), "columns")
+    source = getattr(columns, "trace", columns)
+    table = columns_of(source, "columns")
+    if "time" not in table:
+        raise ParameterError("columns", columns, "a cluster, a trace, or columns that include 'time'")
+    if "kind" in table and "role" not in table:
+        return _of_run(source, ax, list(faults), _limits(window, until), nodes, seed)
+    for name, value in (("window", window), ("nodes", nodes)):
+        if value is not None:
+            raise ParameterError(name, value, "None for columns of roles; pass the cluster or its trace instead")
+    return _of_roles(table, ax, faults, until, seed)
+
+
+def _limits(window: Any, until: float | None) -> tuple[float, float | None]:
+    """Return the start of the time axis and, if it is given, its end."""
+    if window is None:
+        if until is not None and not math.isfinite(until):
+            raise ParameterError("until", until, "a finite time")
+        return 0.0, until
+    if until is not None:
+        raise ParameterError("until", until, "None if there is a window")
+    times = [units.seconds(nanoseconds(it, "window")) for it in window]
+    if len(times) != 2 or times[0] >= times[1]:
+        raise ParameterError("window", window, "(from, until), from < until")
+    return times[0], times[1]
+
+
+def _of_run(
+    trace: Any, ax: Axes | None, faults: list[Any], limits: tuple[float, float | None], nodes: Any, seed: int | None
+) -> Axes:
+    """Plot the timeline of a trace."""
+    run = Run.of(trace)
+    names, (begin, end) = _rows(run, nodes), limits
+    now = run.last + max(0.05 * run.last, 1e-3) if run.now is None else run.now
+    if begin > 0 and begin >= now:
+        raise ParameterError("window", limits, f"a window that begins before the end of the run, {now:g} s")
+    ax = style.axes(ax, (8.0, min(1.5 + 0.36 * max(len(names), 3), MAX_HEIGHT)))
+    reason: str | None
+    if end is not None and end <= 0:
+        reason, end = f"until={end:g} leaves no time to show. The run lasts until {now:g} s.", None
+    else:
+        reason = _why_empty(trace, run, begin, now if end is None else end)
+    ax.set(xlim=(begin, end or now or 1e-3), xlabel="time (s)")
+    ax.spines["left"].set_visible(False)
+    remarks = Lanes(ax, run, names).draw(labels=not faults)
+    style.shade_faults(ax, faults)
+    style.caption(ax, *remarks, style.seed_text(seed))
+    if reason is not None:
+        nothing_to_draw(ax, reason)
+    return ax
+
+
+def _rows(run: Run, nodes: Any) -> list[str]:
+    """Return the names of the nodes to draw."""
+    if nodes is None:
+        hit = {name for name, spans in run.spans.items() if any(it.state in (DOWN, PAUSED) for it in spans)}
+        hit.update(name for it in run.episodes for name in it.nodes)
+        hit.update(name for it in run.splits for group in (it.isolated, *it.sides) for name in group)
+        names = list(dict.fromkeys([*run.members, *(it for it in run.names if it in hit)]))
+    else:
+        names, known = list(dict.fromkeys(units.members(nodes, "nodes", "a list of names of nodes"))), set(run.names)
+        if not names:
+            raise ParameterError("nodes", nodes, "at least one node")
+        for name in (it for it in names if it not in known):
+            raise UnknownNode(name, tuple(run.names))
+    if len(names) > MAX_ROWS:
+        raise ParameterError("nodes", f"{len(names):,} nodes", f"a list of at most {MAX_ROWS:,} nodes to draw")
+    return names
+
+
+def _why_empty(trace: Any, run: Run, begin: float, end: float) -> str | None:
+    """Return the reason why the timeline shows nothing, or None if it shows something."""
+    if not run.spans:
+        if getattr(trace, "level", None) == "off":
+            return TRACE_OFF.format("summary")
+        return "The trace records no start, role or fault of a node. Plot a cluster that has run with its trace on."
+    if run.now == 0:
+        return f"{NOT_RUN} In manual mode, dl.plot.spacetime(cluster, axis='order') shows the events."
+    if any(a <= begin and end <= b for a, b in run.gaps):
+        return f"The trace was off or cleared from {begin:g} s to {end:g} s. Choose another window."
+    return None
+
+
+def _of_roles(columns: Mapping[str, Any], ax: Axes | None, faults: Any, until: float | None, seed: int | None) -> Axes:
+    """Plot columns of role changes."""
     time = np.asarray(column(columns, "time"), dtype=np.float64)
     node = np.asarray(column(columns, "node"), dtype=np.int64)
     role = np.asarray(column(columns, "role"), dtype=np.str_)
@@ -92,10 +201,10 @@ def timeline(
     known = column(columns, "names", ())
     names = [str(known[it]) if it < len(known) else f"n{it}" for it in lanes]
     last = float(time.max(initial=0.0))
-    default_end = last + max(0.05 * last, 1e-3) if now is None else max(now, last + 1e-3)
-    end = until if until is not None else default_end
+    end = last + max(0.05 * last, 1e-3) if until is None else until
     ax = style.axes(ax, (7.2, 0.9 + 0.36 * max(len(names), 2)))
-    ax.set(xlim=(min(float(time.min(initial=0.0)), 0.0), end), ylim=(max(len(names), 1) - 0.4, -0.6))
+    begin = float(time.min(initial=0.0))
+    ax.set(xlim=(begin, end if end > begin else begin + 1e-3), ylim=(max(len(names), 1) - 0.4, -0.6))
     colours = _role_styles(role)
     seen: set[str] = set()
     for lane, it in enumerate(lanes):
@@ -108,15 +217,16 @@ def timeline(
     style.shade_faults(ax, faults)
     _draw_legend(ax, [name for name in colours if name in seen], colours)
     style.caption(ax, style.seed_text(seed))
+    if not len(time):
+        nothing_to_draw(
+            ax,
+            "There are no roles to draw. The trace may be off, or the nodes may have no roles: "
+            "dl.plot.timeline(cluster) draws every node of a cluster that has run with its trace on.",
+        )
+    elif end <= time.min():
+        reason = f"The first role begins at {time.min():g} s, and the axis ends at {end:g} s."
+        nothing_to_draw(ax, f"{reason} Run the cluster first, or pass a later until.")
     return ax
-
-
-def _changes(source: Any) -> Any:
-    """Return the role changes of a cluster or trace. Any other source is returned as it is."""
-    rows = getattr(source, "trace", source)
-    columns = rows if isinstance(rows, Mapping) else getattr(rows, "columns", None)
-    is_trace = isinstance(columns, Mapping) and "kind" in columns and "role" not in columns
-    return role_changes(rows, getattr(source, "_roles_taken", LEADERSHIP)) if is_trace else source
 
 
 def _role_styles(role: NDArray[np.str_]) -> dict[str, dict[str, Any]]:

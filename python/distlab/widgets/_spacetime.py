@@ -12,6 +12,7 @@ from .. import units
 from .._core import nanoseconds
 from ..cluster import Cluster
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
+from ..errors.vacuous import quietly
 from ..plot._causality import chain_of, cuts_of, event_of, order_of, ordered_trace
 from ..plot._style import SMALL
 from . import _encode
@@ -200,7 +201,8 @@ class SpaceTime(Picture):
         begin, end = self.payload["window"] or (-np.inf, np.inf)
         sent = time[(kind == list(self.trace.columns["kinds"]).index("send")) & (time >= begin) & (time <= end)]
         if len(sent) <= STILL_LIMIT:
-            return self.plot()
+            with quietly():  # the view and its still image already say what is missing
+                return self.plot()
         begin, end = float(sent[0]), float(sent[STILL_LIMIT])
         ax = self.plot(window=(begin, max(end, np.nextafter(begin, np.inf))), limit=len(self.trace))
         ax.set_title(f"the first {STILL_LIMIT:,} of {len(sent):,} messages", fontsize=SMALL, loc="left")

@@ -324,6 +324,7 @@ def test_each_draws_on_the_axes_it_is_given(name):
     ax.get_figure().canvas.draw()
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_empty_data_draws_an_empty_plot():
     empty = dict.fromkeys(("invoked", "completed", "latency", "status", "kind"), np.empty(0))
     for draw in (dl.plot.latency_cdf, dl.plot.latency_series, dl.plot.throughput):

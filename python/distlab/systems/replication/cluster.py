@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from types import MappingProxyType
 from typing import Any, ClassVar, Self, Unpack, cast
 
 import numpy as np
@@ -82,6 +83,7 @@ class ReplicatedCluster(StoreCluster):
     _kept = ("_client_config", "_servers")
     tolerance = TOLERANCE
     _roles_taken: ClassVar[tuple[str, ...]] = (LEFT_OUT, JOINING, *SERVING)  # the first is a server's initial role
+    _role_names = MappingProxyType({"outside": LEFT_OUT})
     _breaking_point = LIMIT
     _request_kinds = frozenset(REQUEST_MESSAGES)
     mutants: ClassVar[tuple[str, ...]] = COMMON_MUTANTS
