@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
 from .._expect import LIST, expect
-from ..errors import ParameterError
+from ..cluster import Cluster
+from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -29,15 +31,15 @@ MAX_SEGMENTS = 200
 
 
 @literal_text
-def segments(segments: Sequence[Any], ax: Axes | None = None, *, seed: int | None = None) -> Axes:
+def segments(segments: Sequence[Any] | Cluster, ax: Axes | None = None, *, seed: int | None = None) -> Axes:
     """Plot TCP segments between two hosts as a sequence diagram. Time runs down; lost segments end in a cross.
 
     Long pauses are drawn shortened. Each segment is labeled with the time at which it was sent.
 
     Parameters
     ----------
-    segments : sequence of Segment
-        From :attr:`distlab.Tcp.segments`: at most 200, between two hosts.
+    segments : sequence of Segment, Tcp or Rpc
+        From :attr:`distlab.Tcp.segments`, or the cluster: at most 200, between two hosts.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default a new figure.
     seed : int, optional
@@ -53,11 +55,15 @@ def segments(segments: Sequence[Any], ax: Axes | None = None, *, seed: int | Non
     >>> import distlab as dl
     >>> ax = dl.plot.segments(dl.Tcp().run().segments)
     """
+    if isinstance(segments, Cluster):
+        if not hasattr(type(segments), "segments"):
+            raise ParameterTypeError("segments", segments, "segments, or a cluster that uses TCP: Tcp or Rpc")
+        segments = cast("Sequence[Any]", segments.segments)  # type: ignore[attr-defined]
     expect(LIST, segments=segments)
     given.check_common(ax, seed)
     hosts = sorted({name for it in segments for name in (it.src, it.dst)})
     if len(hosts) != 2 or len(segments) > MAX_SEGMENTS:
-        found = f"{len(segments)} between {len(hosts)} hosts"
+        found = f"{len(segments)} between {len(hosts)} hosts" if len(segments) else "none: run the cluster first"
         raise ParameterError("segments", found, f"1 to {MAX_SEGMENTS} segments between two hosts")
     positions = _positions(segments)
     ax = style.axes(ax, (6.4, 0.6 + 0.34 * max(positions.values()) / STAGGER))
@@ -145,6 +151,8 @@ def call_stack(stack: Sequence[Any], ax: Axes | None = None, *, seed: int | None
     """
     expect(LIST, stack=stack)
     given.check_common(ax, seed)
+    if not len(stack):
+        raise ParameterError("stack", stack, "the stack of a call that was sent: run the cluster, then use call.stack")
     ax = style.axes(ax, (6.4, 3.2))
     colours = {"client": style.BLUE, "server": style.ORANGE}
     for position, it in enumerate(stack):
@@ -187,4 +195,6 @@ def call_stack(stack: Sequence[Any], ax: Axes | None = None, *, seed: int | None
     ax.spines["left"].set_visible(False)
     ax.tick_params(axis="y", length=0)
     style.caption(ax, getattr(stack, "name", None), style.seed_text(seed))
+    if not any(it.end == it.end for it in stack):
+        nothing_to_draw(ax, "No layer has finished with this call. Run the cluster until the call has a response.")
     return ax

@@ -13,6 +13,7 @@ from ..errors import ParameterError, ParameterTypeError
 from ..systems.timekeeping import ClockErrors
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._records import Floats
 from ._text import literal_text
 
@@ -93,6 +94,9 @@ def clock_error(
         found.plot(time, shown, label=label, color=colour, linewidth=0.9 if dashed else 1.4, ls="--" if dashed else "-")
     if bounds and isinstance(runs, ClockErrors) and of == "error":
         _bounds(found, runs, chosen)
+    if not any(np.isfinite(values).any() for _, _, values, _ in lines):
+        found.set_ylim(1e-6, 1e-3)
+        nothing_to_draw(found, "No clock has a sample: the nodes were down. Recover them before you take samples.")
     _label(found, of, isinstance(runs, Mapping), chosen)
     style.legend(found, loc="best", ncols=2 if len(lines) > 4 else 1)
     style.caption(found, style.seed_text(seed))

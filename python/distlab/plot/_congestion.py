@@ -6,9 +6,11 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from ..systems.tcp import Tcp
 from ..systems.tcp_congestion import CongestionWindow
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -22,7 +24,7 @@ MAX_MARKERS = 60
 
 @literal_text
 def congestion_window(
-    window: CongestionWindow, ax: Axes | None = None, *, label: str | None = None, seed: int | None = None
+    window: CongestionWindow | Tcp, ax: Axes | None = None, *, label: str | None = None, seed: int | None = None
 ) -> Axes:
     """Plot the congestion window of a TCP sender and, dashed, its slow start threshold, in segments.
 
@@ -30,8 +32,8 @@ def congestion_window(
 
     Parameters
     ----------
-    window : CongestionWindow
-        From :meth:`distlab.Tcp.congestion_window`.
+    window : CongestionWindow or Tcp
+        From :meth:`distlab.Tcp.congestion_window`; or the cluster, for the window of its host ``a``.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default a new figure.
     label : str, optional
@@ -52,6 +54,7 @@ def congestion_window(
     >>> ax.get_xlabel(), ax.get_ylabel()
     ('transmission round', 'congestion window (segments)')
     """
+    window = window.congestion_window() if isinstance(window, Tcp) else window
     given.instance(CongestionWindow, window, "window")
     given.check_common(ax, seed)
     name = given.optional_text(label, "label")
@@ -71,7 +74,7 @@ def congestion_window(
     else:
         _mark_losses(ax, window)
     if not len(x):
-        style.notice(ax, "This host has sent no data.")
+        nothing_to_draw(ax, "This host has sent no data. Run the cluster first, or choose the host that sends.")
     ax.set(xlabel="transmission round" if by_round else "time (s)", ylabel="congestion window (segments)")
     ax.update_datalim([(x[0] if len(x) else 0, 0)])
     ax.autoscale_view()

@@ -12,6 +12,7 @@ from .._expect import MAPPING, NONE, expect
 from ..errors import ParameterError
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._records import Floats
 from ._text import literal_text
 
@@ -104,6 +105,9 @@ def election_figure(
         )
     if points:
         ax.plot([], [], "o", color=style.BLACK, markerfacecolor="white", markersize=6, label="published")
+    if not points and not any(np.isfinite(np.asarray(it, dtype=np.float64)).any() for it in curves.values()):
+        ax.set_xlim(1e-2, 1)
+        nothing_to_draw(ax, "No trial has elected a leader. Pass the times of some trials, or let them run longer.")
     if scale == "log":
         style.log_durations(ax.xaxis)
         ax.set_xlabel("time without a leader")

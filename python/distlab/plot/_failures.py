@@ -8,11 +8,13 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from .. import units
-from ..systems.detection import Quality
+from ..errors import ParameterTypeError
+from ..systems.detection import DetectingCluster, Quality
 from ..systems.detectors import Phi
 from ..units import Duration
 from . import _arguments as arguments
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -62,13 +64,13 @@ def phi(detector: Phi, intervals: Iterable[Duration] = (), ax: Axes | None = Non
 
 
 @literal_text
-def suspicions(quality: Quality, ax: Axes | None = None) -> Axes:
+def suspicions(quality: Quality | DetectingCluster, ax: Axes | None = None) -> Axes:
     """Plot a timeline of suspicions: a lane for each node, with one line in it for each observer.
 
     Parameters
     ----------
-    quality : Quality
-        The result of :meth:`distlab.Heartbeats.quality`.
+    quality : Quality, Heartbeats or Swim
+        The result of :meth:`distlab.Heartbeats.quality`, or the cluster.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on. Defaults to a new figure.
 
@@ -84,7 +86,9 @@ def suspicions(quality: Quality, ax: Axes | None = None) -> Axes:
     >>> [label.get_text() for label in ax.get_yticklabels()]
     ['n0', 'n1', 'n2']
     """
-    arguments.instance(Quality, quality, "quality")
+    quality = quality.quality() if isinstance(quality, DetectingCluster) else quality
+    if not isinstance(quality, Quality):
+        raise ParameterTypeError("quality", quality, "a Quality, or a Heartbeats or Swim cluster")
     names = list(dict.fromkeys(map(str, quality["observer"])))
     ax = arguments.axes(ax, (7.2, 0.9 + 0.42 * max(len(names), 2)))
     found, down = quality.suspicions, quality.crashes
@@ -97,11 +101,14 @@ def suspicions(quality: Quality, ax: Axes | None = None) -> Axes:
         top = names.index(str(subject)) - 0.4 + height * names.index(str(observer))
         colour = style.VERMILLION if wrong else style.BLUE
         _bar(ax, top, 0.8 * height, start, quality.until if np.isnan(end) else end, colour)
-    ax.set(xlim=(0, quality.until), ylim=(len(names) - 0.4, -0.6), xlabel="time (s)")
+    ax.set(xlim=(0, quality.until or 1), ylim=(len(names) - 0.4, -0.6), xlabel="time (s)")
     ax.set_yticks(range(len(names)), names)
     ax.tick_params(axis="y", length=0)
     ax.spines["left"].set_visible(False)
     _add_legend(ax)
+    if not len(found["start"]) and not len(down["start"]):
+        reason = f"No node has crashed or been suspected until {quality.until:g} s."
+        nothing_to_draw(ax, f"{reason} Inject a fault, and run the cluster beyond the detector's timeout.")
     return ax
 
 

@@ -10,6 +10,7 @@ from ..errors import ParameterError
 from ..units import choice
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -109,6 +110,8 @@ def goroutines(found: Timeline, ax: Axes | None = None, *, by: str | None = None
     ax.set(xlabel=label, ylim=(max(len(kinds), 1) - 0.4, -0.6), xlim=(0 if timeless else -span / 100, span * 1.02 or 1))
     ax.tick_params(axis="y", length=0)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
+    if not len(found):
+        nothing_to_draw(ax, "The timeline is empty: no goroutine has had a turn. Run the program first.")
     if title:
         ax.set_title(title, fontsize="medium")
     return ax
@@ -203,6 +206,8 @@ def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | No
     ax.tick_params(length=0)
     if len(found) > len(steps):
         style.caption(ax, f"the first {len(steps)} of {len(found):,} steps")
+    if not steps:
+        nothing_to_draw(ax, "This interleaving has no steps: the program shares nothing between goroutines.")
     if title:
         ax.set_title(title, fontsize="medium")
     return ax
@@ -254,6 +259,8 @@ def tasks(found: Threads, ax: Axes | None = None, *, title: str | None = None) -
     ax.set(xlabel="time (s)", ylim=(found.cores - 0.4, -0.6), xlim=(0, found.makespan or 1))
     ax.tick_params(axis="y", length=0)
     style.caption(ax, f"{found.makespan:g} s", f"{found.utilization:.0%} busy")
+    if not found.runs:
+        nothing_to_draw(ax, 'No task has used a core. Give the tasks steps such as ("cpu", "1s").')
     if title:
         ax.set_title(title, fontsize="medium")
     return ax

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
@@ -14,11 +14,16 @@ from ..checkers.verdict import Classification, Verdict
 from ..errors import ParameterError
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw, outside_window
+from ._sources import history_of, why_no_operations
 from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.text import Text
+
+    from ..cluster import Cluster
+    from ..cluster.workload import Load
 
 LIMIT = 400
 """The maximum number of operations in a plot. A longer history needs a ``window``."""
@@ -46,7 +51,7 @@ _EDGE = {
 
 @literal_text
 def history_intervals(
-    history: History,
+    history: History | Cluster | Load,
     ax: Axes | None = None,
     *,
     points: Mapping[int, float] | None = None,
@@ -62,7 +67,7 @@ def history_intervals(
 
     Parameters
     ----------
-    history : History
+    history : History, Cluster or Load
         The operations.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
@@ -94,6 +99,7 @@ def history_intervals(
     >>> [label.get_text() for label in ax.get_yticklabels()]
     ['C1', 'C2']
     """
+    source, history = history, cast(History, history_of(history))
     expect(instance_of(History), history=history)
     expect(MAPPING, NONE, points=points, numbers=numbers, names=names)
     expect(LIST, stuck=stuck)
@@ -110,9 +116,9 @@ def history_intervals(
         raise ParameterError("window", window, f"a window with at most {LIMIT} operations (this one has {len(rows)})")
     lanes = list(dict.fromkeys(str(column["process"][i]) for i in rows))
     lanes.sort(key=_natural_key)
-    ax = style.axes(ax, (7.2, 0.9 + 0.52 * max(len(lanes), 1)))
+    ax = style.axes(ax, (7.2, 0.9 + 0.52 * (len(lanes) or 3)))
     ax.set_xlim(low - margin, high + 2 * margin)
-    ax.set_ylim(len(lanes) - 0.4, -0.6)
+    ax.set_ylim(max(len(lanes), 1) - 0.4, -0.6)
     for row in rows:
         lane = lanes.index(str(column["process"][row]))
         stop = end[row] if math.isfinite(end[row]) else high + 2 * margin
@@ -129,6 +135,10 @@ def history_intervals(
     ax.tick_params(axis="y", length=0)
     ax.spines["left"].set_visible(False)
     ax.set_xlabel("time (s)")
+    if not len(history):
+        nothing_to_draw(ax, why_no_operations(source))
+    elif not rows:
+        nothing_to_draw(ax, outside_window((low, high), float(begin.min()), last, "operation"))
     return ax
 
 

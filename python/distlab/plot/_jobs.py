@@ -11,6 +11,7 @@ from .._expect import MAPPING, NONE, expect
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -179,5 +180,7 @@ def job_rates(
             panel.tick_params(labelbottom=False)
         else:
             panel.set_xlabel("simulated time (s)")
+    if not curves and not any(np.any(found[name]) for name in PANELS):
+        nothing_to_draw(ax, "The job has transferred no data yet. Run the cluster, as with cluster.run_until(job).")
     style.caption(ax, style.seed_text(seed))
     return ax

@@ -11,6 +11,7 @@ from ..cluster.portrait import LogPortrait
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -80,7 +81,9 @@ def logs(
     if begin > max(end, 1):
         raise ParameterError("first", first, f"an index up to {end}")
     columns = max(end - begin + 1, 1)
-    ax = given.axes(ax, (min(1.2 + (0.62 if words else 0.36) * columns, 16.0), 0.6 + 0.42 * len(found)))
+    is_empty = all(it.last < begin for it in found.values())
+    width = 6.4 if is_empty else min(1.2 + (0.62 if words else 0.36) * columns, 16.0)
+    ax = given.axes(ax, (width, 0.6 + 0.42 * len(found)))
     for row, log in enumerate(found.values()):
         draw_boxes(ax, log, -row - 0.4, 0.8, (begin, end), lambda index: index - 0.5, words)
         if begin <= log.applied <= end:
@@ -91,6 +94,8 @@ def logs(
     ax.tick_params(length=0)
     ax.spines[:].set_visible(False)
     style.caption(ax, style.seed_text(seed))
+    if is_empty:
+        nothing_to_draw(ax, f"No log has an entry at index {begin} or later. Run the cluster, and send it requests.")
     return ax
 
 

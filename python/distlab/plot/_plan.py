@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from .._core import nanoseconds
 from .._expect import LIST, expect
+from ..cluster import Cluster
 from ..cluster.plan import Plan, named
 from ..units import Duration, seconds
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
+from ._run import CHANGES
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -32,13 +35,13 @@ COLOURS = {
 
 
 @literal_text
-def plan(faults: Iterable[Any], ax: Axes | None = None, *, until: Duration | None = None) -> Axes:
+def plan(faults: Iterable[Any] | Cluster, ax: Axes | None = None, *, until: Duration | None = None) -> Axes:
     """Plot a fault plan over time: a lane for each node, and one for faults that affect several nodes.
 
     Parameters
     ----------
-    faults : Plan, or iterable of (duration, fault)
-        The plan.
+    faults : Plan, Cluster, or iterable of (duration, fault)
+        The plan, or a cluster for the faults that were injected into it or are scheduled.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     until : duration, optional
@@ -56,25 +59,15 @@ def plan(faults: Iterable[Any], ax: Axes | None = None, *, until: Duration | Non
     >>> [label.get_text() for label in ax.get_yticklabels()]
     ['n0', 'n1', 'n2', 'network']
     """
+    faults = _plan_of(faults) if isinstance(faults, Cluster) else faults
     expect(LIST, faults=faults)
     given.check_common(ax)
     episodes = Plan(faults).episodes
-    last = max((at for begin, end, _ in episodes for at in (begin, end) if math.isfinite(at)), default=1.0)
-    end = 1.03 * last if until is None else seconds(nanoseconds(until, "until"))
-    lanes: dict[str, list[tuple[float, float, str]]] = {}
-    for start, stop, fault in episodes:
-        hit = named(fault)
-        kind = fault if isinstance(fault, str) else str(next(iter(fault)))
-        lanes.setdefault(hit[0] if len(hit) == 1 else NETWORK, []).append((start, min(stop, end), kind))
-    names = sorted(lanes, key=lambda name: (name == NETWORK, len(name), name))
-    ax = style.axes(ax, (7.2, 0.9 + 0.42 * max(len(names), 2)))
-    ax.set(xlim=(0, end), ylim=(max(len(names), 1) - 0.4, -0.6), xlabel="time (s)")
-    for lane, name in enumerate(names):
-        _lane(ax, lane, lanes[name])
-    ax.set_yticks(range(len(names)), names)
-    ax.tick_params(axis="y", length=0)
-    ax.spines["left"].set_visible(False)
-    _draw_legend(ax, {kind for bars in lanes.values() for _, _, kind in bars})
+    ax = _draw_episodes(episodes, ax, until)
+    if not episodes:
+        nothing_to_draw(ax, 'The plan has no faults. Add some, with at("1s").crash("n0") or cluster.nemesis(...).')
+    elif (first := min(start for start, _, _ in episodes)) > ax.get_xlim()[1]:
+        nothing_to_draw(ax, f"The first fault is at {first:g} s, after the end of the axis. Pass a later until.")
     return ax
 
 
@@ -106,14 +99,45 @@ def failure(found: Failure, ax: Axes | None = None, *, until: Duration | None = 
     from ..experiments.failure import Failure
 
     given.instance(Failure, found, "found")
+    given.check_common(ax)
     end_ns = nanoseconds(max(1.1 * found.time, 1e-3) if until is None else until, "until")
     faults = [it for it in found.plan if it[0] <= seconds(end_ns)]
-    ax = plan(faults, ax, until=seconds(end_ns))
+    ax = _draw_episodes(Plan(faults).episodes, ax, seconds(end_ns))
     ax.axvline(found.time, color=style.BLACK, linewidth=1.2, linestyle="--")
     if not faults:
         style.notice(ax, "No fault was injected up to this time.")
     style.caption(ax, f"dashed line: {found.broken} at {style.duration(found.time)}", style.seed_text(found.seed))
     return ax
+
+
+def _draw_episodes(episodes: Sequence[tuple[float, float, Any]], ax: Axes | None, until: Duration | None) -> Axes:
+    last = max((at for begin, end, _ in episodes for at in (begin, end) if math.isfinite(at)), default=1.0)
+    end = (1.03 * last or 1.0) if until is None else seconds(nanoseconds(until, "until"))
+    lanes: dict[str, list[tuple[float, float, str]]] = {}
+    for start, stop, fault in episodes:
+        hit = named(fault)
+        kind = fault if isinstance(fault, str) else str(next(iter(fault)))
+        lanes.setdefault(hit[0] if len(hit) == 1 else NETWORK, []).append((start, min(stop, end), kind))
+    names = sorted(lanes, key=lambda name: (name == NETWORK, len(name), name))
+    ax = style.axes(ax, (7.2, 0.9 + 0.42 * max(len(names), 2)))
+    ax.set(xlim=(0, end), ylim=(max(len(names), 1) - 0.4, -0.6), xlabel="time (s)")
+    for lane, name in enumerate(names):
+        _lane(ax, lane, lanes[name])
+    ax.set_yticks(range(len(names)), names)
+    ax.tick_params(axis="y", length=0)
+    ax.spines["left"].set_visible(False)
+    _draw_legend(ax, {kind for bars in lanes.values() for _, _, kind in bars})
+    return ax
+
+
+def _plan_of(cluster: Cluster) -> Plan:
+    """Return a cluster's faults. A loaded cluster has no record of its calls, so they are read from its trace."""
+    record = cluster._run_record()
+    if record.made is not None:
+        return record.plan
+    timeline = cluster._world.timeline()
+    times = timeline["time_ns"][timeline["kind"] == CHANGES.index("fault")].tolist()
+    return Plan(zip(map(seconds, times), timeline["faults"], strict=True))
 
 
 def _family(kind: str) -> str:

@@ -11,6 +11,7 @@ from .._expect import NONE, TEXT, expect, instance_of
 from ..errors import ParameterError
 from . import _arguments as given
 from . import _style as style
+from ._empty import nothing_to_draw
 from ._heatmap import heatmap
 from ._text import legend, literal_text
 
@@ -103,6 +104,8 @@ def sweep(
         ax.set_xticks(positions, ticks)
     if by is not None:
         legend(ax, frameon=False)
+    if np.isnan(result).all():
+        nothing_to_draw(ax, f"Every value of {ax.get_ylabel()!r} is nan or missing. Plot another result of the sweep.")
     runs = found.runs // max(len(positions) * len(lines), 1)
     style.caption(ax, f"mean of {runs:,} runs each; shaded: from the {SPREAD[0]}th to the {SPREAD[1]}th percentile")
     return ax
