@@ -52,6 +52,9 @@ class RecordedCall(NamedTuple):
         The simulated time at which the call returned, if it ran the cluster.
     inside : bool
         Whether scheduled code made the call while an earlier call was running.
+    events_before, events_after : int or None
+        The number of events before the call, and when it returned. They tell whether the cluster ran between two calls
+        of one instant.
     """
 
     now_ns: int
@@ -62,6 +65,8 @@ class RecordedCall(NamedTuple):
     again: Callable[[Any], object] | None = None
     ended_ns: int = 0
     inside: bool = False
+    events_before: int | None = None
+    events_after: int | None = None
 
     def do(self, cluster: Cluster) -> None:
         """Repeat the call on a cluster."""
@@ -146,7 +151,7 @@ class Journal:
         if count < MAX_CALLS:
             events = MANUAL if world.manual else world.events if self._is_between else None
             self._recorded_calls.append(
-                RecordedCall(world.now, events, name, arguments, options, again, 0, self._is_inside)
+                RecordedCall(world.now, events, name, arguments, options, again, 0, self._is_inside, world.events)
             )
         else:
             self._left_out += 1
@@ -163,8 +168,10 @@ class Journal:
             raise
         finally:
             self._is_recording = False
-        if again is not None and count < MAX_CALLS:
-            self._recorded_calls[count] = self._recorded_calls[count]._replace(ended_ns=world.now)
+        if count < MAX_CALLS:
+            ended_ns = 0 if again is None else world.now
+            call = self._recorded_calls[count]
+            self._recorded_calls[count] = call._replace(ended_ns=ended_ns, events_after=world.events)
 
     def _record(self, name: str, options: Mapping[str, Any]) -> None:
         """Record a call that has already been made."""
@@ -236,7 +243,7 @@ class RunRecord(NamedTuple):
             lines.append(f"cluster = {source.code(self.kind)}({source.arguments(*self.made)})")
         if self.tolerance is not None:
             lines.append(f"cluster.tolerance = {source.code(self.tolerance)}")
-        deeds = [it for it in self.deeds if it.name]
+        deeds, events = [it for it in self.deeds if it.name], None
         for index, call in enumerate(deeds):
             if call.inside:
                 continue
@@ -249,9 +256,9 @@ class RunRecord(NamedTuple):
                     f'cluster.now >= {units.seconds(call.now_ns)!r} and cluster.metrics["events"] >= {call.events}'
                 )
                 lines.append(f"cluster.run_until(lambda: {reached})")
-            elif call.now_ns > now:
+            elif call.now_ns > now or (events is not None and (call.events_before or 0) > events):
                 lines.append(f"cluster.run(until={units.seconds(call.now_ns)!r})")
-            now = max(call.now_ns, call.ended_ns)
+            now, events = max(call.now_ns, call.ended_ns), call.events_after
             for inner in takewhile(lambda it: it.inside, deeds[index + 1 :]):
                 lines.append(f"cluster.at({units.seconds(inner.now_ns)!r}).do(lambda cluster: {inner.code(source)})")
             lines.append(call.code(source))
@@ -284,7 +291,7 @@ class RunRecord(NamedTuple):
 
         for call in self.deeds:
             if call.events != MANUAL:
-                advance(call.now_ns, call.events)
+                advance(call.now_ns, call.events if call.events_before is None else call.events_before)
             if cluster._world.events < events:
                 call.do(cluster)
             else:

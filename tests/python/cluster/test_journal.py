@@ -67,6 +67,17 @@ def test_transactions_and_their_clients_are_in_the_replay(facade):
     assert bank.again().fingerprint == bank.fingerprint
 
 
+@pytest.mark.parametrize("between", [lambda it: it, lambda it: it.run_for(0)], ids=["at once", "with a run between"])
+def test_calls_of_one_instant_are_repeated_in_their_order_with_its_events(between):
+    rpc = dl.Rpc("counter").run_for("1s")
+    rpc.client("ann").call("Counter.Add", 1)
+    between(rpc).client("bob").call("Counter.Add", 2)
+    assert rpc.run_for("1s").again().fingerprint == rpc.fingerprint
+    replayed = {}
+    exec(rpc._run_record().replay, replayed)
+    assert replayed["cluster"].fingerprint == rpc.fingerprint
+
+
 def test_clients_that_call_are_in_the_replay():
     rpc = dl.Rpc("counter")
     rpc.client("alice").call("Counter.Add", 1)
