@@ -179,6 +179,9 @@ SYSTEMS: Mapping[str, Entry] = {
     "Heartbeats": Entry(
         periodic(dl.Heartbeats, 0.1, heartbeat="100ms"), TIMERS, {"nodes": {"nodes": 10, "operations": 20}}
     ),
+    "LoadBalancer": Entry(
+        store(dl.LoadBalancer, policy="two-choices", cache=100), sizes={"nodes": {"nodes": 100, "operations": 2_000}}
+    ),
     "MapReduce": Entry(map_reduce, TIMERS, {"operations": {"operations": 200}, "nodes": {"nodes": 20}}),
     "MutualExclusion": Entry(lambda size, options: loaded(dl.MutualExclusion(size.nodes, **options), size), TIMERS),
     "Ntp": Entry(ntp, TIMERS, MANY_NODES),

@@ -172,6 +172,16 @@ from .systems.replication import ReplicaClient as ReplicaClient
 from .systems.replication.active_replication import ActiveReplication as ActiveReplication
 from .systems.replication.chain import Chain as Chain
 from .systems.replication.primary_backup import PrimaryBackup as PrimaryBackup
+from .systems.load_balancer import CircuitBreaker as CircuitBreaker
+from .systems.load_balancer import HealthCheck as HealthCheck
+from .systems.load_balancer import LoadBalancer as LoadBalancer
+from .systems.load_balancer import LoadBalancerClient as LoadBalancerClient
+from .systems.load_balancer import OutlierEjection as OutlierEjection
+from .systems.load_balancer import PoolRequest as PoolRequest
+from .systems.load_balancer import PoolSchedule as PoolSchedule
+from .systems.load_balancer import PoolSettings as PoolSettings
+from .systems.load_balancer import RequestView as RequestView
+from .systems.load_balancer import ServerView as ServerView
 from .systems.rpc import CallStack as CallStack
 from .systems.rpc import Retry as Retry
 from .systems.rpc import Rpc as Rpc

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -187,6 +187,36 @@ def distribution(value: Any, parameter: str) -> Any:
     if isinstance(value, Mapping | tuple | list) or value is None:
         raise ParameterTypeError(parameter, value, "a distribution, a duration, or a pair (low, high) of durations")
     return {"constant": nanoseconds(value, parameter)}
+
+
+def in_seconds(value: Any, parameter: str) -> Distribution:
+    """Return a distribution, a duration, or a pair of durations as a distribution whose durations are floats."""
+    return _from_data(distribution(value, parameter))
+
+
+def _from_data(data: Mapping[str, Any]) -> Distribution:
+    """Invert ``to_data``."""
+    ((kind, fields),) = data.items()
+    match kind:
+        case "constant":
+            return Constant(units.seconds(fields))
+        case "empirical":
+            return Empirical(tuple(map(units.seconds, fields)))
+        case "mixture":
+            return Mixture(*((weight, _from_data(part)) for weight, part in fields))
+        case "shifted":
+            return Shifted(units.seconds(fields["offset"]), _from_data(fields["of"]))
+    return _BY_KIND[kind](*(it if name in ("sigma", "shape") else units.seconds(it) for name, it in fields.items()))
+
+
+_BY_KIND: Mapping[str, Callable[..., Distribution]] = {
+    "uniform": Uniform,
+    "normal": Normal,
+    "log_normal": LogNormal,
+    "exponential": Exponential,
+    "pareto": Pareto,
+    "weibull": Weibull,
+}
 
 
 def plain_numbers(values: Any) -> Any:

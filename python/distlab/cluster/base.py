@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack, cast
 
 from .. import units
@@ -12,7 +12,14 @@ from .._core import World, nanoseconds
 from .._room import fits
 from .._saved import refuse_later, write_whole
 from ..checkers.records import table
-from ..errors import InvariantViolation, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
+from ..errors import (
+    InvariantViolation,
+    ParameterError,
+    ParameterTypeError,
+    SaveFileError,
+    SerializationError,
+    UnknownNode,
+)
 from ..units import Duration
 from ._durations import in_nanoseconds
 from .by_hand import ByHand
@@ -654,7 +661,7 @@ def load(source: bytes | str | os.PathLike[str], nodes: Sequence[type] = ()) -> 
     >>> again.run_for("1s").fingerprint == raft.run_for("1s").fingerprint
     True
     """
-    world, notes = opened(source, nodes)
+    world, notes = _opened_with_systems(source, nodes)
     plain = Cluster._of(world, notes)
     system = _guessed_class(plain) if _SYSTEM not in notes else _class_of_protocol(notes[_SYSTEM])
     system._refuse_later(notes)
@@ -677,6 +684,19 @@ _PREDICATES = "predicates"
 
 _classes: dict[str, type[Cluster]] = {}
 """The cluster class of each protocol, for the systems that have been imported."""
+
+
+def _opened_with_systems(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tuple[World, dict[str, Any]]:
+    """Open a saved cluster. If it names an unknown class, which may be a system's, import all systems and try again."""
+    from ..systems import import_all
+
+    if isinstance(source, str | os.PathLike):  # a pipe can be read only once
+        source = units.path(source, "source").read_bytes()
+    classes = units.listed(nodes, "nodes", "a list of classes")
+    with suppress(SerializationError):
+        return opened(source, classes)
+    import_all()
+    return opened(source, classes)
 
 
 def _class_of_protocol(protocol: str) -> type[Cluster]:

@@ -26,6 +26,7 @@ OTHER_MEANINGS = {
     dl.Bank: {"every"},  # the interval between transfers
     dl.Cristian: {"retry"},  # the pause after a rejected response
     dl.Gfs: {"replicas"},  # the number of copies of a chunk
+    dl.LoadBalancer: {"retry", "servers"},  # a retry policy; the servers without the balancers
     dl.MapReduce: {"replicas"},
     dl.Pbft: {"retry"},  # the clients' timeout; `timeout` is that of replicas
     dl.Rpc: {"retry"},  # a retry policy, not a duration

@@ -139,7 +139,11 @@ def test_load_equals_a_replay_of_the_full_trace_under_faults(seed):
 @pytest.mark.parametrize("system", CLUSTERS, ids=lambda it: it.__name__)
 def test_every_cluster_has_its_load(system):
     cluster = started(system, seed=1, trace="full", service="10us").run(until="1.5s")
-    load = assert_matches_trace(cluster, defaultdict(lambda: 10_000), every="500ms")
+    if system is dl.LoadBalancer:  # its nodes report their own requests and queues, which no trace row shows
+        load = cluster.node_load("500ms", clients=True)
+        assert cluster.served().items() <= load.totals("requests").items()
+    else:
+        load = assert_matches_trace(cluster, defaultdict(lambda: 10_000), every="500ms")
     assert sum(load.totals("sent").values()) == cluster.metrics["sent"] > 0
     assert sum(load.totals("received").values()) == cluster.metrics["delivered"]
     assert cluster.node_load().nodes == cluster.nodes

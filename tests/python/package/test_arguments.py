@@ -153,6 +153,7 @@ SUPPLIED: dict[str, Callable[[], Any]] = {
     "MovementPlan": lambda: called(Call("hashing", "movement_plan")),
     "Placement": lambda: dl.hashing.Jump(["a", "b"]),
     "Schedule": lambda: dl.Raft(2).at("1s"),
+    "PoolSchedule": lambda: dl.LoadBalancer(2).at("1s"),
     "Hazard": lambda: dl.Hazard("crash"),
     "Retry": lambda: dl.Retry("10ms"),
     "Comparison": lambda: dl.hashing.compare(2, 10, ["jump"]),

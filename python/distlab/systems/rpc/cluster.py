@@ -27,7 +27,7 @@ from ...units import Duration
 from ..sizes import KEY_ENTRIES, client_names, new_clients
 from ..tcp import Segments, captured
 from .exploring import ends, example, has_calls
-from .retry import Retry
+from .retry import DEFAULT_TRIES, Retry
 from .service import Service, attributes, methods, plain, refuse_async, state_of
 from .stack import LAYERS, CallStack, traced
 from .waiting import Waiting
@@ -55,8 +55,6 @@ SHAPES: Mapping[type, str] = {bool: "bool", int: "int", float: "float", str: "te
 
 INSISTING = ("at_least_once", "exactly_once")
 """The semantics that retry until a reply arrives, by their names in the native module."""
-
-_DEFAULT_TRIES = 5  # the limit in gRPC
 
 
 class RpcCall(Op):
@@ -621,7 +619,7 @@ def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> tuple[dict[s
     if semantics == "maybe" and data["tries"] not in (None, 1):
         raise ParameterError(f"{prefix}tries", retry.tries, "None, since requests are never retried (maybe)")
     if semantics == "at-most-once" and data["tries"] is None:
-        data["tries"] = max(_DEFAULT_TRIES, options["more_hedges"] + 2)
+        data["tries"] = max(DEFAULT_TRIES, options["more_hedges"] + 2)
     return data, options
 
 

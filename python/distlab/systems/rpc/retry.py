@@ -14,6 +14,9 @@ from ...units import Duration
 
 __all__ = ["Retry"]
 
+DEFAULT_TRIES = 5
+"""The number of tries if a policy gives none: the limit in gRPC."""
+
 _THOUSAND = 1_000
 _DEFAULT_FIRST_NS = 100_000_000
 _LONGEST_NS = 2**62

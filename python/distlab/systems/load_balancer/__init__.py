@@ -1,0 +1,21 @@
+"""Load balancing: requests to a pool of servers, with queues, timeouts, retries and overload protection."""
+
+from .client import LoadBalancerClient, PoolRequest
+from .cluster import LoadBalancer
+from .policy import RequestView, ServerView
+from .protection import CircuitBreaker, HealthCheck, OutlierEjection
+from .schedule import PoolSchedule
+from .settings import PoolSettings
+
+__all__ = [
+    "CircuitBreaker",
+    "HealthCheck",
+    "LoadBalancer",
+    "LoadBalancerClient",
+    "OutlierEjection",
+    "PoolRequest",
+    "PoolSchedule",
+    "PoolSettings",
+    "RequestView",
+    "ServerView",
+]

@@ -1,0 +1,498 @@
+"""The ``LoadBalancer`` cluster."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, ClassVar, Literal, Self, Unpack
+
+from ... import units
+from ...checkers.records import table
+from ...cluster import Cluster
+from ...cluster.journal import journaled
+from ...cluster.options import ClusterOptions
+from ...cluster.portrait import Portrait
+from ...cluster.scenarios import Limit, MutantScenario
+from ...cluster.workload import Load
+from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ...distributions import Distribution, Exponential, in_seconds
+from ...errors import ParameterError, UnexplorableError
+from ...exploring.exploration import Exploration
+from ...units import Duration
+from ..rpc.retry import Retry
+from ..sizes import client_names, limited_names, new_clients
+from .client import LoadBalancerClient, PoolRequest
+from .fault_model import MUTANT_SCENARIOS, TOLERANCE, tolerance_of
+from .measurements import Measured
+from .nodes import PROTOCOL, balancer_node, client_node, member, parts_per_million, server_nodes
+from .policy import PolicyFunction, function_named, machine_data, machine_of, title_of
+from .protection import CircuitBreaker, HealthCheck, OutlierEjection
+from .schedule import PoolSchedule
+from .settings import (
+    CUSTOM,
+    MAX_PAIRS,
+    MAX_SERVERS,
+    OPERATOR,
+    PoolSettings,
+    check_ring,
+    check_weight,
+    listing,
+    read_weight,
+    validated,
+    weight_scale,
+)
+
+__all__ = ["LoadBalancer"]
+
+PolicyName = Literal["random", "round-robin", "least-connections", "two-choices", "peak-ewma", "hash", "queue"]
+
+DEFAULT_SERVERS = 10
+DEFAULT_WORK = Exponential("10ms")
+FIRST_CLIENT = "c0"
+
+
+class LoadBalancer(Measured, Cluster):
+    """A pool of servers with queues behind load balancers, and clients with timeouts and retries.
+
+    Parameters
+    ----------
+    servers : int or list of str, optional
+        The number of servers (``s0, s1, ...``; 10 by default, at most 10,000), or their names.
+    nodes : int or list of str, optional
+        The same as ``servers``, under the name that every system accepts.
+    work : Distribution, duration, pair of durations, or mapping
+        The service time of a request. A mapping sets it by server, with ``"*"`` for all others.
+        ``slow(server, factor=...)`` stretches it.
+    workers : int
+        The number of requests that a server serves at once.
+    discipline : {"fifo", "lifo", "processor-sharing"}
+        The order in which waiting requests are served. Under processor sharing none waits: all share the workers.
+    capacity : int, optional
+        The maximum number of requests in a server, waiting or in service. One more is refused at once, and its try
+        fails. Unlimited by default.
+    policy : str or callable
+        The rule by which a balancer picks a server: ``"round-robin"`` (nginx's smooth weighted order), ``"random"``
+        (by weight), ``"least-connections"`` (fewest outstanding requests for its weight; ties at random),
+        ``"two-choices"`` (the same among ``choices`` random servers), ``"peak-ewma"`` (of two servers, the lower
+        product of latency and outstanding requests plus one, as in Finagle), ``"hash"`` (by key, on a
+        :class:`distlab.hashing.HashRing`), or ``"queue"`` (requests wait at the balancer until a worker is free). Or a
+        function ``policy(request, servers)`` that returns a name; see Notes.
+    weights : mapping of str to float, or list of float, optional
+        The weight of each server; 1 for those that are left out. A server with weight 0 gets no requests.
+    choices : int, optional
+        For ``"two-choices"``: the number of distinct servers that are compared; 2 by default.
+    decay : duration, optional
+        For ``"peak-ewma"``: the time constant with which a peak of latency is forgotten; 10 s by default.
+    bound : float, optional
+        For ``"hash"``: consistent hashing with bounded loads. A server that has this multiple of the mean number of
+        outstanding requests, such as 1.25, passes further ones to the next server on the ring.
+    backlog : int, optional
+        For ``"queue"``: the maximum number of requests that wait at a balancer; unlimited by default.
+    balancers : int or list of str
+        The number of balancers (``lb0, lb1, ...``), or their names. Each request goes to a random one, and each
+        balancer knows only the requests that it has sent itself.
+    report_every : duration, optional
+        The interval at which all servers report their queue length, at the same moment. The policy then uses only the
+        last report, in place of the outstanding requests.
+    timeout : duration, optional
+        The time for which a client waits for one try; unlimited by default. The server still does the work.
+    retry : Retry, optional
+        Retries after every kind of failure, with backoff, jitter, hedging and a budget; at most 5 tries by default.
+        With ``timeout``, ``retry.first`` is the pause after a failed try. Without it, the next try is also sent when
+        that time has passed without a response. Without ``retry``, a request has one try.
+    fanout : int
+        The number of distinct servers to which a request goes. It succeeds when all have responded.
+    cache : int, optional
+        The number of keys in each server's LRU cache; no cache by default.
+    hit_work : Distribution, duration, or pair of durations, optional
+        The service time of a request whose key is in the cache; 0 by default.
+    errors : float, or mapping of str to float, optional
+        The probability that a server fails a request at once, without doing its work. See also :meth:`fail_fast`.
+    health_check : HealthCheck or duration, optional
+        Active health checks, or only their interval.
+    ejection : OutlierEjection, optional
+        The ejection of servers whose requests keep failing.
+    breaker : CircuitBreaker, optional
+        A circuit breaker in each client.
+    slow_start : duration, optional
+        The time over which the weight of a server grows from a tenth to its full value, after it was added, became
+        healthy again, or returned from an ejection.
+    drop_expired : bool or duration
+        Whether a waiting request is dropped if its client has given up when its turn comes. With a duration, it is
+        also dropped if no more than that is left of its timeout.
+    mutant : str, optional
+        A deliberate bug, for mutation testing: one of ``LoadBalancer.mutants``.
+    **options
+        As for :class:`distlab.Cluster`.
+
+    Raises
+    ------
+    ParameterError
+        If ``choices`` or ``fanout`` exceeds the number of servers, a mapping names an unknown server, all weights are
+        0, or an option is given that the policy does not use.
+
+    Notes
+    -----
+    A policy function gets a :class:`RequestView`, and a dict with a :class:`ServerView` of each server that may be
+    picked. It must be deterministic: take random numbers from ``request.rng``. To keep state, pass a callable object:
+    each balancer gets its own copy, which is forked and saved with the cluster, and reset by a crash. To load such a
+    cluster in another process, pass the function or class as ``dl.load(path, nodes=[policy])``.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> pool = dl.LoadBalancer(servers=10, policy="two-choices", work=dl.Exponential("10ms"), seed=1)
+    >>> load = pool.workload(rate=800, until="2s")
+    >>> pool.slow("s3", factor=10).run(until="5s")
+    <LoadBalancer of 10 servers, two-choices, at 5 s, seed 1>
+    >>> served = pool.served()
+    >>> min(served, key=served.get), sum(served.values()) == len(load)
+    ('s3', True)
+    """
+
+    _protocol = PROTOCOL
+    _breaking_point = Limit()
+    _request_kinds = ("request", "forward", "finished", "response")
+    _kept = ("_settings", "_scale", "_added_ns", "_policy_title", "_function")
+    _scale: float  # converts weights to the simulator's integers
+    _policy_title: str
+    _function: tuple[str, int] | None  # identifies a policy function, or the class of a policy object
+    tolerance = TOLERANCE
+    mutants: ClassVar[tuple[str, ...]] = tuple(MUTANT_SCENARIOS)
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = MUTANT_SCENARIOS
+
+    def __init__(
+        self,
+        servers: int | Sequence[str] | None = None,
+        *,
+        nodes: int | Sequence[str] | None = None,
+        work: Any = DEFAULT_WORK,
+        workers: int = 1,
+        discipline: Literal["fifo", "lifo", "processor-sharing"] = "fifo",
+        capacity: int | None = None,
+        policy: PolicyName | PolicyFunction = "round-robin",
+        weights: Mapping[str, float] | Sequence[float] | None = None,
+        choices: int | None = None,
+        decay: Duration | None = None,
+        bound: float | None = None,
+        backlog: int | None = None,
+        balancers: int | Sequence[str] = 1,
+        report_every: Duration | None = None,
+        timeout: Duration | None = None,
+        retry: Retry | None = None,
+        fanout: int = 1,
+        cache: int | None = None,
+        hit_work: Any = None,
+        errors: float | Mapping[str, float] | None = None,
+        health_check: HealthCheck | Duration | None = None,
+        ejection: OutlierEjection | None = None,
+        breaker: CircuitBreaker | None = None,
+        slow_start: Duration | None = None,
+        drop_expired: bool | Duration = False,
+        mutant: str | None = None,
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        given = dict(locals())
+        if mutant is not None:
+            given["mutant"] = units.choice(mutant, "mutant", self.mutants)
+        names = _server_names(servers, nodes)
+        self._settings = settings = validated(names, given)
+        self._scale, self._added_ns = weight_scale(settings.weights), {}
+        machine = machine_of(policy, self._scale) if settings.policy == CUSTOM else None
+        self._policy_title = settings.policy if machine is None else title_of(policy)
+        self._function = None if machine is None else (machine.name, machine.number)
+        balancer = balancer_node(settings, self._scale, None if machine is None else machine_data(machine))
+        super().__init__(server_nodes(settings, names) | dict.fromkeys(settings.balancers, balancer), **options)
+        if (tolerance := tolerance_of(settings)) != TOLERANCE:
+            self.tolerance = tolerance
+
+    def _restore(self) -> None:
+        super()._restore()
+        if self._function is not None:
+            function_named(*self._function)  # fails now, and not at the first request
+
+    # -- nodes and settings ---------------------------------------------------------------------------
+
+    @property
+    def servers(self) -> list[str]:
+        """The names of the servers, including drained ones."""
+        return list(self._settings.work)
+
+    @property
+    def balancers(self) -> list[str]:
+        """The names of the balancers."""
+        return list(self._settings.balancers)
+
+    @property
+    def nodes(self) -> list[str]:
+        """The names of the servers and of the balancers."""
+        return [*self._settings.work, *self._settings.balancers]
+
+    @property
+    def clients(self) -> list[str]:
+        """The names of the clients."""
+        others = {*self.nodes, OPERATOR}
+        return [name for name in self._world.names if name not in others]
+
+    @property
+    def policy(self) -> str:
+        """The name of the policy, or of the policy function."""
+        return self._policy_title
+
+    @property
+    def settings(self) -> PoolSettings:
+        """The validated arguments, with the servers and weights as they are now."""
+        it = self._settings
+        return replace(it, work=dict(it.work), weights=dict(it.weights), errors=dict(it.errors))
+
+    # -- requests -------------------------------------------------------------------------------------
+
+    @journaled
+    def client(self, name: str) -> LoadBalancerClient:
+        """Return the client with this name. The first call with a name adds it to the cluster."""
+        name = units.name(name, "name", "the name of a client")
+        if name in self._settings.work or name in self._settings.balancers or name == OPERATOR:
+            raise ParameterError("name", name, f"a name other than those of servers, balancers and {OPERATOR!r}")
+        if not self._world.has_node(name):
+            self._join({name: client_node(self._settings)})
+        return LoadBalancerClient(self, name)
+
+    @journaled
+    def request(self, key: str | None = None) -> PoolRequest:
+        """Send one request from the client ``c0``, as :meth:`LoadBalancerClient.request` does.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(5, policy="hash")
+        >>> request = pool.request("cart:17")
+        >>> pool.run_until(request), request.server == dl.hashing.HashRing(pool.servers).lookup("cart:17")
+        (True, True)
+        """
+        key = None if key is None else units.text(key, "key")
+        return self.client(FIRST_CLIENT).request(key)
+
+    @workload_method(unused=("reads", "mix", "width"))
+    def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
+        """Start a workload of requests: an open loop with ``rate``, and a closed loop without it.
+
+        A closed loop slows down with the pool, so its latencies hide overload (coordinated omission).
+
+        Parameters
+        ----------
+        clients : int or list of str, optional
+            The number of clients, or their names; one by default. Each has its own retry budget and circuit breaker.
+        **options
+            As for :class:`distlab.Workload`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(4, work="10ms", policy="hash", cache=50)
+        >>> load = pool.workload(clients=2, rate=200, keys=dl.Zipf(100), limit=500)
+        >>> pool.run().hit_rate() > 0.8, load.within("100ms")
+        (True, 1.0)
+        """
+        names = client_names(clients, len(self._settings.balancers))
+        workload = workload_of(self, names, options)
+        if new := new_clients(names, [*self.nodes, OPERATOR], self._world):
+            self._join(dict.fromkeys(new, client_node(self._settings)))
+        return self.load(workload)
+
+    # -- changes of the pool --------------------------------------------------------------------------
+
+    def at(self, time: Duration) -> PoolSchedule:
+        """Schedule faults and changes of the pool: ``pool.at("5s").add_server().at("9s").drain("s0")``.
+
+        Raises
+        ------
+        ParameterError
+            If the time is in the past.
+        """
+        return PoolSchedule(self, super().at(time)._time_ns)
+
+    @journaled
+    def add_server(self, name: str | None = None, work: Any = None, weight: float = 1.0) -> Self:
+        """Start a new server, and return the cluster. Each balancer uses it once a message has told it so.
+
+        Parameters
+        ----------
+        name : str, optional
+            Its name; by default the next free one of ``s0, s1, ...``.
+        work : Distribution, duration, or pair of durations, optional
+            Its service time; by default that of the other servers, which must then be equal.
+        weight : float
+            Its weight.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.LoadBalancer(2).add_server().run().available()
+        ['s0', 's1', 's2']
+        """
+        name, work, weight = self._new_server(name, work, weight, ())
+        it = self._settings
+        settings = replace(it, work={**it.work, name: work}, errors={**it.errors, name: 0.0})
+        self._join(server_nodes(settings, [name]))
+        self._settings, self._added_ns = settings, {**self._added_ns, name: self._world.now}
+        return self._configure(name, weight)
+
+    @journaled
+    def drain(self, server: str) -> Self:
+        """Stop sending requests to a server, which finishes those that it has. :meth:`set_weight` puts it back.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.LoadBalancer(3).drain("s1").run().available()
+        ['s0', 's2']
+        """
+        return self._configure(self._server(server), 0.0)
+
+    @journaled
+    def set_weight(self, server: str, weight: float) -> Self:
+        """Change the weight of a server, and return the cluster. A weight of 0 drains it.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.LoadBalancer(2, weights=[1, 0]).set_weight("s1", 2).run().available()
+        ['s0', 's1']
+        """
+        return self._configure(self._server(server), self._new_weight(server, weight))
+
+    @journaled
+    def fail_fast(self, server: str, probability: float = 1.0) -> Self:
+        """Make a running server fail requests at once, with this probability, until it restarts. 0 ends the fault.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(1).fail_fast("s0")
+        >>> request = pool.request()
+        >>> pool.run_until(request), request.error
+        (True, 'error')
+        """
+        server, probability = self._server(server), units.probability(probability, "probability")
+        self.call(server, {PROTOCOL: {"set_errors": parts_per_million(probability)}})
+        return self
+
+    def _configure(self, server: str, weight: float) -> Self:
+        """Send a server's weight to the balancers."""
+        self._settings = settings = replace(self._settings, weights={**self._settings.weights, server: weight})
+        if not self._world.has_node(OPERATOR):
+            self._join({OPERATOR: client_node(PoolSettings(balancers=settings.balancers))})
+        self.call(OPERATOR, {PROTOCOL: {"configure": member(settings, server, self._scale)}})
+        return self
+
+    def _server(self, name: Any, planned: Collection[str] = ()) -> str:
+        """Validate the name of a server that exists, or is among the ``planned`` ones."""
+        name = units.text(name, "server", "the name of a server")
+        if name not in self._settings.work and name not in planned:
+            raise ParameterError("server", name, f"the name of a server ({listing([*self.servers, *planned])})")
+        return str(name)
+
+    def _new_weight(self, server: str, value: Any) -> float:
+        """Validate a new weight of a server."""
+        settings, weight = self._settings, read_weight(value, "weight")
+        if settings.policy == "queue" and weight not in (0, 1):
+            raise ParameterError("weight", value, "0 or 1, since the policy 'queue' does not use weights")
+        check_weight(weight, self._scale, "weight")
+        if settings.policy == "hash":
+            check_ring({**settings.weights, server: weight}, len(settings.balancers), "weight", {"weight": value})
+        return weight
+
+    def _new_server(
+        self, name: Any, work: Any, weight: Any, planned: Collection[str]
+    ) -> tuple[str, Distribution, float]:
+        """Validate the arguments of :meth:`add_server`, and fill in their defaults."""
+        settings = self._settings
+
+        def is_free(name: str) -> bool:
+            return not self._world.has_node(name) and name not in planned and name != OPERATOR
+
+        if name is None:
+            name = next(filter(is_free, (f"s{it}" for it in itertools.count(len(settings.work)))))
+        elif not is_free(name := units.name(name, "name", "the name of a new server")):
+            raise ParameterError("name", name, "a name that no node has (set_weight puts a drained server back)")
+        if len(settings.work) + len(planned) >= (most := min(MAX_SERVERS, MAX_PAIRS // len(settings.balancers))):
+            raise ParameterError("name", name, f"no further server, since this pool can have at most {most:,}")
+        if work is None:
+            first = next(iter(settings.work.values()))
+            if any(it is not first and it != first for it in settings.work.values()):
+                raise ParameterError("work", None, "the service time of the new server, since the others differ")
+            return name, first, self._new_weight(name, weight)
+        return name, in_seconds(work, "work"), self._new_weight(name, weight)
+
+    # -- model checking and display -------------------------------------------------------------------
+
+    def explore(self, depth: int | None = None, **options: Any) -> Exploration:
+        """Model check the pending requests as :meth:`distlab.Cluster.explore` does, with frozen clocks.
+
+        If no request is pending and ``calls`` is not given, the client ``c0`` sends one.
+
+        Raises
+        ------
+        UnexplorableError
+            If the policy is a Python function.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(2, work="10ms", mutant="forward_duplicates")
+        >>> pool.explore(faults=dl.Budget(duplicates=1)).violation.property
+        'ServedOnce'
+        """
+        if self._settings.policy == CUSTOM:
+            raise UnexplorableError(
+                "the random numbers of a policy function cannot be enumerated: use a built-in policy"
+            )
+        pool = self
+        if not options.get("calls") and not (self._world.outcomes()["replied_ns"] < 0).any():
+            pool = self.fork()
+            pool.request()
+        return Cluster.explore(pool, depth, **{"clock": "frozen", **options})
+
+    def portrait(self, node: str) -> Portrait:
+        """Return the summary of a node for plots and the player. Its badge is the number of requests that it holds.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(1, work="1s")
+        >>> _ = pool.request(), pool.request()
+        >>> face = pool.run_for("0.5s").portrait("s0")
+        >>> face.role, face.badge
+        ('busy', '2')
+        """
+        facts = self.status(node)
+        role = str(facts.pop("role", "down"))
+        if role == "server":
+            role = "drained" if not self._settings.weights[node] else "busy" if facts["queue"] else "idle"
+        held = sum(facts.get(it, 0) for it in ("queue", "outstanding", "waiting", "open"))
+        badge = "" if role == "down" else str(held) if held < 100_000 else f"{min(held // 1_000, 9_999)}k"
+        return Portrait(role, "running" if role == "busy" else "calm" if role == "idle" else "", badge, facts=facts)
+
+    def __repr__(self) -> str:
+        count, load = len(self._settings.work), self.offered_load()
+        servers = f"{count} server{'s' if count != 1 else ''}"
+        overload = f", overloaded: utilization {load:.4g} is above 1" if load > 1 else ""
+        return f"<{type(self).__name__} of {servers}, {self.policy}, at {self.now:g} s, seed {self.seed}{overload}>"
+
+    def _repr_html_(self) -> str:
+        weights, busy = self._settings.weights, self.utilization()
+        counts = {"queue": self.queue_lengths(), "served": self.served(), "refused": self.refused()}
+        rows = [
+            [it, self.portrait(it).role, f"{weights[it]:g}", *(of[it] for of in counts.values()), f"{busy[it]:.1%}"]
+            for it in self.servers
+        ]
+        return table(["server", "state", "weight", *counts, "utilization"], rows, repr(self))
+
+
+def _server_names(servers: Any, nodes: Any) -> list[str]:
+    if nodes is None:
+        return limited_names(DEFAULT_SERVERS if servers is None else servers, "servers", "s", MAX_SERVERS)
+    if servers is not None:
+        raise ParameterError("nodes", nodes, "None if servers is given, because both mean the same")
+    return limited_names(nodes, "nodes", "s", MAX_SERVERS)

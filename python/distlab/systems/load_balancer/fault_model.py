@@ -1,0 +1,67 @@
+"""The fault model of a load balancer, and the scenarios that expose its mutants."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from ... import units
+from ...cluster.network import Network
+from ...cluster.scenarios import MutantScenario
+from ...cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
+from .._limits import MAX_RECOVERY
+from ..rpc.retry import Retry
+from .nodes import audit_interval, longest_work
+from .settings import PoolSettings
+
+_MAX_RATE = 40.0
+
+TOLERANCE = Tolerance(
+    hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
+    most_down=ALL,
+    heals="60s",
+    idle=("queue", "outstanding", "waiting"),
+    load={"rate": _MAX_RATE},
+    amid={"with requests in a server": Amid("queue"), "with requests outstanding": Amid("outstanding")},
+)
+"""The fault model of a pool with the default settings."""
+
+_LONGEST_EJECTION = 10  # as a multiple of the first
+
+
+def tolerance_of(settings: PoolSettings) -> Tolerance:
+    """Return the fault model of a pool: a load that even its slowest server can take alone, and time to recover."""
+    work, retry = longest_work(settings), settings.retry or Retry(tries=1)
+    tries = retry.tries or 1
+    rate = min(_MAX_RATE, settings.workers / (2 * tries * work)) if work else _MAX_RATE
+    # A balancer needs three audits to find a lost request, and a queue needs time to drain.
+    needed = tries * (4 * audit_interval(settings) + (settings.timeout or 0)) + 2 * sum(retry.waits(tries - 1))
+    for setting, name, times in (
+        (settings.ejection, "duration", _LONGEST_EJECTION),
+        (settings.breaker, "duration", 2),
+        (settings.health_check, "every", 1 + settings.health_check.rise if settings.health_check else 0),
+    ):
+        needed += 0 if setting is None else times * getattr(setting, name)
+    heals = TOLERANCE.heals if needed <= 30 else min(30 + needed, units.seconds(MAX_RECOVERY))
+    # Without a timeout, a client waits forever for a request that never reached a balancer.
+    idle = TOLERANCE.idle if settings.timeout is None else (*TOLERANCE.idle, "open")
+    # At a low rate, Poisson arrivals might leave a short run without any request.
+    load = {"rate": rate} if rate >= 5 else {"rate": rate, "arrivals": "fixed"}
+    return replace(TOLERANCE, heals=heals, idle=idle, load=load)
+
+
+def _overload(pool: Any) -> None:
+    pool.workload(rate=200, until="1s")
+
+
+MUTANT_SCENARIOS: Mapping[str, MutantScenario] = {
+    **dict.fromkeys(
+        ("serve_duplicates", "forward_duplicates"), MutantScenario({"servers": 3, "network": Network(duplicate=0.2)})
+    ),
+    **dict.fromkeys(
+        ("evict_silently", "count_only_waiting"), MutantScenario({"servers": 1, "capacity": 3}, begin=_overload)
+    ),
+    "extra_worker": MutantScenario({"servers": 1}, begin=_overload),
+    "assume_done": MutantScenario({"servers": 1, "capacity": 3, "timeout": "1s"}, begin=_overload),
+}

@@ -1,0 +1,206 @@
+"""The measurements of a pool: where requests went, and how busy its servers were."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Any, cast
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ... import units
+from ..._core import World
+from ...errors import ParameterError
+from .nodes import PROTOCOL, mean_of, mean_work
+from .settings import PoolSettings, listing
+
+if TYPE_CHECKING:
+    from ...cluster import Cluster
+
+__all__ = ["Measured"]
+
+
+class Measured:
+    """Reads the counters of servers and balancers. They need no trace and survive crashes, but not ``wipe``."""
+
+    _world: World
+    _settings: PoolSettings
+    _added_ns: dict[str, int]  # the time at which each later server was added
+
+    def _stats(self, node: str, *names: str) -> dict[str, Any]:
+        _, disk = self._world.state(node, {"disk": {PROTOCOL: {"stats": dict.fromkeys(names, True)}}})
+        return dict(disk[PROTOCOL]["stats"])
+
+    def _counter(self, name: str) -> dict[str, int]:
+        return {server: self._stats(server, name)[name] for server in self._settings.work}
+
+    def _turned_away(self, name: str) -> dict[str, int]:
+        """Return a counter of the servers and, if they have a queue, of the balancers."""
+        balancers = self._settings.balancers if self._settings.policy == "queue" else ()
+        return self._counter(name) | {it: self._stats(it, name)[name] for it in balancers}
+
+    def served(self) -> dict[str, int]:
+        """Return the number of tries whose work each server has finished, even if their client had given up.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(["a", "b"], weights={"a": 3})
+        >>> _ = pool.workload(rate=50, limit=100)
+        >>> pool.run().served()
+        {'a': 75, 'b': 25}
+        """
+        return self._counter("served")
+
+    def refused(self) -> dict[str, int]:
+        """Return the number of tries that each server has refused because it was full.
+
+        Under the policy ``"queue"``, the balancers follow, with the tries that exceeded their ``backlog``.
+        """
+        return self._turned_away("refused")
+
+    def dropped(self) -> dict[str, int]:
+        """Return the number of tries that each server has dropped because of ``drop_expired``.
+
+        Under the policy ``"queue"``, the balancers follow, with the tries that expired in their queue.
+        """
+        return self._turned_away("dropped")
+
+    def hit_rate(self) -> float:
+        """Return the fraction of cache lookups that were hits, on all servers together; nan before the first.
+
+        Raises
+        ------
+        ParameterError
+            If the servers have no cache.
+        """
+        if self._settings.cache is None:
+            raise ParameterError("cache", None, "a number of keys, since a pool without caches has no hit rate")
+        hits, misses = (sum(self._counter(it).values()) for it in ("hits", "misses"))
+        return hits / (hits + misses) if hits + misses else math.nan
+
+    def utilization(self) -> dict[str, float]:
+        """Return the fraction of time for which each server's workers have been busy since it started, from 0 to 1.
+
+        :meth:`offered_load` is the utilization that the workloads ask for, which can be above 1.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(2, work="1s", workers=2)
+        >>> _ = pool.request()
+        >>> pool.run(until="2s").utilization()
+        {'s0': 0.25, 's1': 0.0}
+        """
+        now = self._world.now
+        if not now:
+            return dict.fromkeys(self._settings.work, 0.0)
+        busy = cast("Cluster", self).node_load(nodes=list(self._settings.work)).totals("utilization")
+        lifetimes = {it: now - self._added_ns.get(it, 0) for it in self._settings.work}
+        return {it: round(busy[it] * now / lifetime, 12) if lifetime else 0.0 for it, lifetime in lifetimes.items()}
+
+    def offered_load(self) -> float:
+        """Return the work that open-loop workloads ask for per second, divided by the workers that can do it.
+
+        This is the utilization of queueing theory. Above 1, queues grow without limit. Rates that overlap in time are
+        added, and the highest sum counts; a changing rate counts with its mean. Retries and faults are left out,
+        drained servers too, and caches count with their hit rate so far. The result is nan without an open loop.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(10, work="10ms")
+        >>> _ = pool.workload(rate=1_200)
+        >>> pool.offered_load()
+        1.2
+        """
+        settings, rate = self._settings, _peak_rate(self._world.workloads())
+        if not rate:
+            return math.nan
+        means = [mean for name, mean in mean_work(settings).items() if settings.weights[name]]
+        if settings.hit_work is not None and (hits := self.hit_rate()) > 0:
+            hit_work = hits * mean_of(settings.hit_work)
+            means = [hit_work + ((1 - hits) * mean if hits < 1 else 0) for mean in means]
+        throughput = math.fsum(settings.workers / mean if mean else math.inf for mean in means)
+        return round(rate * settings.fanout / throughput, 12) if throughput else math.inf
+
+    def queue_lengths(self) -> dict[str, int]:
+        """Return the number of requests in each server now, waiting or in service. A server that is down has none."""
+        world = self._world
+        return {it: int(world.status(it)["queue"]) if world.is_up(it) else 0 for it in self._settings.work}
+
+    def available(self, balancer: str | None = None) -> list[str]:
+        """Return the servers that a balancer may pick now: those that are not drained, unhealthy or ejected.
+
+        Parameters
+        ----------
+        balancer : str, optional
+            The name of the balancer; the first by default. One that is down picks no server.
+        """
+        balancers = self._settings.balancers
+        name = balancers[0] if balancer is None else units.text(balancer, "balancer", "the name of a balancer")
+        if name not in balancers:
+            raise ParameterError("balancer", balancer, f"the name of a balancer ({listing(balancers)})")
+        fields = {"member": True, "healthy": True, "ejected": True}
+        state, _ = self._world.state(name, {"state": {PROTOCOL: {"balancer": {"backends": fields}}}})
+        backends = [] if state is None else state[PROTOCOL]["balancer"]["backends"]
+        return [
+            it["member"]["name"] for it in backends if it["member"]["weight"] and it["healthy"] and not it["ejected"]
+        ]
+
+    def assigned(self) -> NDArray[np.str_]:
+        """Return the name of the server that each try was sent to, in order. With a fanout, a try has several entries.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(["a", "b", "c"], weights={"a": 5})
+        >>> _ = pool.workload(limit=7)
+        >>> " ".join(pool.run().assigned())
+        'a a b a c a a'
+        """
+        rows = np.concatenate([self._rows(it, "assigned") for it in self._settings.balancers])
+        order = np.argsort(rows[:, 0], kind="stable")  # by event number
+        names = [it if it in self._settings.work else "" for it in self._world.names]
+        return np.take(np.array(names, dtype=np.str_), rows[order, 3])
+
+    def visits(self) -> dict[str, NDArray[Any]]:
+        """Return the tries that servers have finished, in the order of their end.
+
+        Returns
+        -------
+        dict of str to numpy array
+            ``request`` (the number of the operation), ``server``, and the times in seconds at which the try
+            ``arrived`` at the server, and its work ``started`` and ``ended``.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(1, work="1s", network=dl.Network(latency=0))
+        >>> _ = pool.request(), pool.request()
+        >>> visits = pool.run().visits()
+        >>> visits["started"] - visits["arrived"]
+        array([0., 1.])
+        """
+        parts = {it: self._rows(it, "visits") for it in self._settings.work}
+        rows = np.concatenate(list(parts.values()))
+        servers = np.repeat(np.array(list(parts), dtype=np.str_), [len(it) for it in parts.values()])
+        order = np.argsort(rows[:, 3], kind="stable")
+        times = {name: rows[order, at] / units.SECOND for at, name in enumerate(("arrived", "started", "ended"), 1)}
+        return {"request": rows[order, 0], "server": servers[order], **times}
+
+    def _rows(self, node: str, log: str) -> NDArray[np.int64]:
+        """Return a log of a node, which has four numbers for each entry."""
+        return np.array(self._stats(node, log)[log], dtype=np.int64).reshape(-1, 4)
+
+
+def _peak_rate(workloads: list[dict[str, Any]]) -> float:
+    """Return the highest sum of the rates of open-loop workloads that run at the same time."""
+    spans = []
+    for it in workloads:
+        ((kind, arrivals),) = it["arrivals"].items()
+        if kind != "closed":
+            rate, start = arrivals["rate"], it["from"]
+            last = math.inf if it["limit"] is None else start + it["limit"] / rate * units.SECOND
+            spans.append((start, min(last, it["until"] or math.inf), rate))
+    return max((sum(rate for start, end, rate in spans if start <= at < end) for at, _, _ in spans), default=0.0)

@@ -1,0 +1,124 @@
+"""The servers, balancers and clients of a pool, as data for the simulator."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ... import units
+from ..._core import nanoseconds
+from ...distributions import Distribution, moments
+from .protection import data_of
+from .settings import PoolSettings, points_of
+
+PROTOCOL = "load_balancer"
+
+MAX_MEAN_WORK = 86_400.0
+"""The mean work, in seconds, that timers and deadlines assume if the true mean is larger or infinite."""
+
+
+def mean_work(settings: PoolSettings) -> dict[str, float]:
+    """Return the mean work of each server in seconds, without a cache. It can be infinite."""
+    distinct = {id(it): it for it in settings.work.values()}
+    means = {key: mean_of(it) for key, it in distinct.items()}
+    return {name: means[id(it)] for name, it in settings.work.items()}
+
+
+def mean_of(work: Distribution) -> float:
+    """Return the mean of a distribution, in seconds."""
+    return moments(work, "work")[0]
+
+
+def longest_work(settings: PoolSettings) -> float:
+    """Return the mean work of the slowest server, in seconds. It is finite."""
+    hit = 0.0 if settings.hit_work is None else mean_of(settings.hit_work)
+    return min(max(hit, *mean_work(settings).values()), MAX_MEAN_WORK)
+
+
+def audit_interval(settings: PoolSettings) -> float:
+    """Return the interval in seconds at which balancers look for lost requests: long, so that it costs little."""
+    return max(1.0, 20 * longest_work(settings))
+
+
+def parts_per_million(probability: float) -> int:
+    """Convert a probability to the integer that the simulator uses."""
+    return round(probability * 1_000_000)
+
+
+def server_nodes(settings: PoolSettings, names: list[str]) -> dict[str, Any]:
+    """Return these servers. Equal ones are the same object, so that the simulator parses their settings once."""
+    cache = settings.cache and {"entries": settings.cache, "hit_work": data_of(settings.hit_work)}
+    common = {
+        "workers": settings.workers,
+        "discipline": settings.discipline.replace("-", "_"),
+        "capacity": settings.capacity,
+        "cache": cache,
+        "drop_expired": _ns(settings.drop_expired),
+        "report_every": _ns(settings.report_every),
+        "report_to": [] if settings.report_every is None else list(settings.balancers),
+        "mutant": settings.mutant,
+    }
+    made: dict[tuple[int, float], Any] = {}
+    nodes = {}
+    for name in names:
+        work, errors = settings.work[name], settings.errors[name]
+        if (id(work), errors) not in made:
+            config = {**common, "work": work.to_data(), "errors": parts_per_million(errors)}
+            made[id(work), errors] = {PROTOCOL: {"server": {"config": config}}}
+        nodes[name] = made[id(work), errors]
+    return nodes
+
+
+def member(settings: PoolSettings, name: str, scale: float) -> dict[str, Any]:
+    """Return a balancer's entry for a server. ``scale`` converts its weight to an integer."""
+    weight = settings.weights[name]
+    points = points_of(weight) if settings.policy == "hash" else 0
+    return {"node": name, "name": name, "weight": round(weight * scale), "workers": settings.workers, "points": points}
+
+
+def balancer_node(settings: PoolSettings, scale: float, machine: tuple[str, bytes] | None) -> dict[str, Any]:
+    """Return a balancer. ``machine`` is the kind and state of the state machine that calls a Python policy."""
+    config = {
+        "servers": [member(settings, name, scale) for name in settings.work],
+        "policy": _policy(settings) if machine is None else {"custom": machine},
+        "fanout": settings.fanout,
+        "timeout": _ns(settings.timeout),
+        "reports": settings.report_every is not None,
+        "health_check": data_of(settings.health_check),
+        "ejection": data_of(settings.ejection),
+        "slow_start": _ns(settings.slow_start),
+        "audit_every": _ns(audit_interval(settings)),
+        "mutant": settings.mutant,
+    }
+    return {PROTOCOL: {"balancer": {"config": config}}}
+
+
+def client_node(settings: PoolSettings) -> dict[str, Any]:
+    """Return a client."""
+    config = {
+        "balancers": list(settings.balancers),
+        "fanout": settings.fanout,
+        "timeout": _ns(settings.timeout),
+        "retry": data_of(settings.retry),
+        "more_hedges": 0 if settings.retry is None else settings.retry._options()["more_hedges"],
+        "breaker": data_of(settings.breaker),
+        "mutant": settings.mutant,
+    }
+    return {PROTOCOL: {"client": {"config": config}}}
+
+
+def _policy(settings: PoolSettings) -> Any:
+    match settings.policy:
+        case "two-choices":
+            return {"choices": settings.choices}
+        case "peak-ewma":
+            return {"peak_ewma": {"decay": _ns(settings.decay)}}
+        case "hash":
+            return {"hash": {"bound": None if settings.bound is None else round(settings.bound * 1_000)}}
+        case "queue":
+            is_lifo = settings.discipline == "lifo"
+            return {"queue": {"lifo": is_lifo, "limit": settings.backlog, "drop_expired": _ns(settings.drop_expired)}}
+    return settings.policy.replace("-", "_")
+
+
+def _ns(seconds: units.Duration | None) -> int | None:
+    return None if seconds is None else nanoseconds(seconds, "duration")

@@ -1,0 +1,121 @@
+"""Settings that keep requests away from failing servers: health checks, outlier ejection and circuit breakers."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from ... import units
+from ..._setting import Setting
+from ...units import Duration
+
+__all__ = ["CircuitBreaker", "HealthCheck", "OutlierEjection"]
+
+MAX_IN_A_ROW = 1_000_000
+"""The maximum threshold of consecutive failures or successes."""
+
+
+@dataclass(frozen=True)
+class HealthCheck(Setting):
+    """Active health checks, as in HAProxy: each balancer probes every server, and avoids those that do not respond.
+
+    Parameters
+    ----------
+    every : duration
+        The interval between probes. A probe fails if it has no response when the next one is due.
+    fall : int
+        The number of consecutive failed probes after which a server is unhealthy.
+    rise : int
+        The number of consecutive successful probes after which it is healthy again.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> pool = dl.LoadBalancer(3, health_check=dl.HealthCheck("100ms", fall=2))
+    >>> pool.crash("s1").run_for("1s").available()
+    ['s0', 's2']
+    """
+
+    every: Duration = "1s"
+    fall: int = 3
+    rise: int = 2
+
+    def to_data(self) -> dict[str, int]:
+        """Return the settings as data for the simulator."""
+        return {
+            "every": units.positive(self.every, "health_check.every"),
+            "fall": units.count(self.fall, "health_check.fall", most=MAX_IN_A_ROW),
+            "rise": units.count(self.rise, "health_check.rise", most=MAX_IN_A_ROW),
+        }
+
+
+@dataclass(frozen=True)
+class OutlierEjection(Setting):
+    """Passive health checks, as in Envoy: a balancer stops using a server whose requests keep failing.
+
+    Parameters
+    ----------
+    failures : int
+        The number of consecutive failures (refusals, errors, timeouts and lost requests) that eject a server.
+    duration : duration
+        The length of a server's first ejection. The n-th lasts n times as long, up to ten times.
+    share : float
+        The largest fraction of the servers that is ejected at once. One server may always be ejected, unless it is the
+        last available one.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> pool = dl.LoadBalancer(3, errors={"s1": 1.0}, ejection=dl.OutlierEjection(failures=2))
+    >>> load = pool.workload(rate=50, limit=100)
+    >>> pool.run_for("5s").available(), load.counts()["fail"]
+    (['s0', 's2'], 2)
+    """
+
+    failures: int = 5
+    duration: Duration = "30s"
+    share: float = 0.5
+
+    def to_data(self) -> dict[str, int]:
+        """Return the settings as data for the simulator."""
+        return {
+            "failures": units.count(self.failures, "ejection.failures", most=MAX_IN_A_ROW),
+            "duration": units.positive(self.duration, "ejection.duration"),
+            "share": round(units.probability(self.share, "ejection.share") * 1_000),
+        }
+
+
+@dataclass(frozen=True)
+class CircuitBreaker(Setting):
+    """A circuit breaker in each client: after consecutive failures, requests fail without being sent.
+
+    Parameters
+    ----------
+    failures : int
+        The number of consecutive failed tries that open the breaker.
+    duration : duration
+        The time for which it stays open. Then one trial request is sent, and closes the breaker if it succeeds.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> pool = dl.LoadBalancer(1, errors=1.0, breaker=dl.CircuitBreaker(failures=3))
+    >>> load = pool.workload(rate=10, arrivals="fixed", limit=20)
+    >>> len(pool.run().assigned()), load.counts()["fail"]
+    (3, 20)
+    """
+
+    failures: int = 5
+    duration: Duration = "5s"
+
+    def to_data(self) -> dict[str, int]:
+        """Return the settings as data for the simulator."""
+        return {
+            "failures": units.count(self.failures, "breaker.failures", most=MAX_IN_A_ROW),
+            "duration": units.positive(self.duration, "breaker.duration"),
+        }
+
+
+def data_of(setting: Setting | None) -> Any:
+    """Return an optional setting as data for the simulator."""
+    return None if setting is None else setting.to_data()
