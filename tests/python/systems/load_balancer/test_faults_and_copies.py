@@ -1,0 +1,156 @@
+"""Tests pools under random faults, their mutants, model checking, copies of a run, and how they are displayed."""
+
+import pickle
+
+import pytest
+
+import distlab as dl
+from distlab.systems.load_balancer.settings import POLICIES
+from support.drawn_options import Draw, survives
+from support.tiers import scaled
+
+
+def shortest(request, servers):
+    return min(servers, key=lambda name: (servers[name].outstanding, request.rng.random()))
+
+
+def drawn_pool(seed):
+    """Return a pool with options, and changes of its servers, that are drawn from the seed."""
+    draw = Draw(seed)
+    count, policy, timeout = draw.of(1, 2, 3, 7), draw.of(*POLICIES, shortest), draw.of(None, "30ms", "1s")
+    discipline = draw.of("fifo", "lifo", "processor-sharing")
+    options = {
+        "two-choices": {"choices": draw.of(1, min(2, count), count)},
+        "peak-ewma": {"decay": draw.of(None, "50ms")},
+        "hash": {"bound": draw.of(None, 1, 1.25)},
+        "queue": {"backlog": draw.of(None, 0, 5)},
+    }.get(policy, {})
+    if policy != "queue":
+        options["weights"] = draw.of(None, {"s0": 5}, {"s0": 0.25})
+    if policy != "queue" and options.get("bound", 1):
+        options["slow_start"] = draw.of(None, "1s")
+        options["report_every"] = None if policy in ("random", "round-robin") else draw.of(None, "100ms")
+    retries = (dl.Retry("1ms", tries=3), dl.Retry("20ms", factor=2, jitter=0.5, budget=10), dl.Retry(hedge="5ms"))
+    pool = dl.LoadBalancer(
+        count,
+        work=draw.of("2ms", 0, dl.Exponential("3ms"), dl.LogNormal("1ms", 1.5)),
+        workers=draw.of(1, 3),
+        discipline=discipline,
+        capacity=draw.of(None, 1, 4),
+        policy=policy,
+        balancers=draw.of(1, 3),
+        timeout=None if timeout is None else draw.of("200ms", timeout),
+        retry=draw.of(None, *retries),
+        fanout=draw.of(1, 1, min(2, count), count),
+        cache=draw.of(None, 5),
+        errors=draw.of(None, None, {"s0": 0.1}),
+        health_check=draw.of(None, "200ms"),
+        ejection=draw.of(None, dl.OutlierEjection(2, "200ms")),
+        breaker=draw.of(None, dl.CircuitBreaker(3, "200ms")),
+        drop_expired=timeout is not None and discipline != "processor-sharing" and draw.of(False, True, "5ms"),
+        seed=seed,
+        **options,
+        **draw.environment(loss=timeout is not None),  # without a timeout, a lost request is never answered
+    )
+    if draw.of(False, True):
+        pool.at("0.5s").add_server().at("1s").drain("s0")
+    return pool
+
+
+def test_a_pool_survives_with_drawn_options():
+    survives(drawn_pool, scaled(100, 1_000), until="2s")
+
+
+@pytest.mark.parametrize("options", [{"work": "2s"}, {"work": "1min", "timeout": "1h", "retry": dl.Retry("1min")}])
+def test_the_fault_model_fits_slow_servers(options):
+    survives(lambda seed: dl.LoadBalancer(2, seed=seed, **options), 5, until="20s")
+
+
+def test_every_mutant_is_found():
+    card = dl.scorecard(dl.LoadBalancer, runs=10, until="2s")
+    assert {it.mutant: it.found for it in card.scores} == {
+        "serve_duplicates": "ServedOnce",
+        "forward_duplicates": "ServedOnce",
+        "evict_silently": "NoneLost",
+        "count_only_waiting": "WithinCapacity",
+        "extra_worker": "WithinWorkers",
+        "assume_done": "DoneWasServed",
+    }
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+def test_model_checking_finds_no_violation_and_leaves_the_pool_alone(policy):
+    pool = dl.LoadBalancer(2, policy=policy)
+    found = pool.explore(faults=dl.Budget(duplicates=1, drops=1))
+    assert found.ok and found.complete and found.distinct > 10 and pool.clients == []
+
+
+def test_model_checking_refuses_a_policy_function():
+    with pytest.raises(dl.UnexplorableError, match="policy function"):
+        dl.LoadBalancer(2, policy=shortest).explore()
+
+
+def test_model_checking_takes_the_pending_requests():
+    def explored(requests, mutant):
+        pool = dl.LoadBalancer(1, mutant=mutant)
+        for _ in range(requests):
+            pool.request()
+        return pool.explore(timing="synchronous")
+
+    assert explored(1, "extra_worker").ok and explored(2, None).ok
+    assert explored(2, "extra_worker").violation.property == "WithinWorkers"
+
+
+def stormy(policy="two-choices", seed=3):
+    """Return a pool with most features, a workload, scheduled changes and random faults."""
+    pool = dl.LoadBalancer(
+        4,
+        policy=policy,
+        balancers=2,
+        capacity=8,
+        cache=10,
+        timeout="100ms",
+        retry=dl.Retry("5ms", jitter=0.5, tries=3),
+        health_check="200ms",
+        ejection=dl.OutlierEjection(3, "300ms"),
+        breaker=dl.CircuitBreaker(10, "100ms"),
+        check_invariants=True,
+        seed=seed,
+    )
+    pool.workload(clients=3, rate=200, keys=dl.Zipf(50), until="2s")
+    pool.nemesis("crash", "pause", "lossy", until="2s")
+    pool.at("0.5s").add_server().fail_fast("s1", 0.5).at("1.5s").drain("s0").add_server("big", work="1ms")
+    return pool
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+def test_copies_of_a_run_continue_alike(policy):
+    pool = stormy(policy).run(until="1s").drain("s2")
+    pool.request("k"), pool.client("ann").request()
+    copies = [pool.fork(), dl.load(pool.save()), pickle.loads(pickle.dumps(pool)), pool]
+    copies = [it.run(until="3s") for it in copies] + [pool.again()]
+    assert len({repr((it.fingerprint, it.served(), it.utilization(), it.settings, it)) for it in copies}) == 1
+    replayed = {}
+    exec(pool._run_record().replay, replayed)
+    assert replayed["cluster"].fingerprint == pool.fingerprint
+
+
+def test_a_fork_has_its_own_servers():
+    pool = dl.LoadBalancer(2)
+    pool.fork().add_server().drain("s0")
+    pool.settings.weights.clear()
+    assert pool.servers == ["s0", "s1"] and pool.settings.weights == {"s0": 1, "s1": 1}
+
+
+def test_portraits_and_the_table_show_the_state_of_each_node():
+    pool = dl.LoadBalancer(["<b>", "idle", "old", "dead"], work="1s").drain("old").crash("dead").run_for("0.1s")
+    pool.request()
+    pool.run_for("0.1s")
+    faces = [(it.role, it.badge) for it in map(pool.portrait, [*pool.nodes, "c0"])]
+    assert faces == [("busy", "1"), ("idle", "0"), ("drained", "0"), ("down", ""), ("balancer", "1"), ("client", "1")]
+    assert "<tr><td>&lt;b&gt;</td><td>busy</td><td>1</td><td>1</td><td>0</td><td>0</td>" in pool._repr_html_()
+
+
+def test_the_player_records_a_pool():
+    pool = stormy()
+    assert dl.player(pool, until="0.6s").cluster(0.6).fingerprint == pool.run(until="0.6s").fingerprint
