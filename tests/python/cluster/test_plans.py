@@ -123,7 +123,9 @@ def test_a_plan_can_be_plotted():
     plan = plan_of(hazards=list(HAZARD_KINDS))
     ax = plan.plot()
     assert [it.get_text() for it in ax.get_yticklabels()] == ["n0", "n1", "n2", "n3", "n4", "network"]
-    assert "<table" in plan._repr_html_() and dl.Plan().plot() is not None
+    assert "<table" in plan._repr_html_()
+    with pytest.warns(dl.VacuousWarning, match="no faults"):
+        dl.Plan().plot()
 
 
 # -- roles --------------------------------------------------------------------------------------------

@@ -213,7 +213,8 @@ def test_plot_shows_window_threshold_and_losses():
     ax = tcp.congestion_window(per="round").plot(label="NewReno")
     transfer("tahoe", **FIGURE).congestion_window(per="round").plot(ax, label="Tahoe")
     assert len({it.get_color() for it in ax.lines}) == 2
-    assert "no data" in tcp.congestion_window("b", per="round").plot().texts[0].get_text()
+    with pytest.warns(dl.VacuousWarning):
+        assert "no data" in tcp.congestion_window("b", per="round").plot().texts[0].get_text()
     plt.close("all")
 
 
