@@ -18,14 +18,14 @@ from support.public_calls import MODULES
 WITHOUT_PLOT = {
     "an input of a run, not a result": """
         Amid Budget Content DriftingClock Job Quorum Tolerance mapreduce.Hardware memory.Geometry memory.Nested
-        memory.Swap memory.Tlb memory.TlbHierarchy memory.WalkCache widgets.Lasting
+        memory.Swap memory.Tlb memory.TlbHierarchy memory.WalkCache widgets.Lasting PoolSettings
     """,
     "a base class or an interface for users' code": """
-        Context Node Service Spec View concurrency.Go dsm.Array dsm.ProgramMachine specs.BuiltIn
+        Context Node Service Spec View concurrency.Go dsm.Array dsm.ProgramMachine specs.BuiltIn RequestView ServerView
     """,
     "a handle that acts on a cluster, which has the plot": """
         Client CommitClient DsmMachine DynamoClient FaultVerbs GfsClient ReplicaClient RpcClient Session SpannerClient
-        SpannerSteps TransactionClient
+        SpannerSteps TransactionClient LoadBalancerClient
     """,
     "one operation; the history and the load have the plot": "Op Operation StaleRead",
     "a mechanism whose results have the plot: load(), moved(), diff(), replay(), translate()": """
