@@ -33,7 +33,7 @@ def copy(folder: str | Path, *, force: bool = False) -> tuple[list[Path], list[P
     >>> with tempfile.TemporaryDirectory() as folder:
     ...     copied, kept = notebooks.copy(folder)
     >>> copied[0].name, kept
-    ('01_raft_under_faults.ipynb', [])
+    ('00_tour.ipynb', [])
     """
     folder = Path(folder)
     folder.mkdir(parents=True, exist_ok=True)

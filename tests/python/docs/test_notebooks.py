@@ -1,10 +1,11 @@
 """Every notebook runs from top to bottom without warnings, and its stored outputs include all of its plots.
 
-The default tier runs the first one. ``UPDATE=1`` runs all, and stores their new outputs.
+The default tier runs the tour. ``UPDATE=1`` runs all, and stores their new outputs.
 """
 
 import base64
 import io
+import json
 import os
 import re
 import time
@@ -110,6 +111,11 @@ def test_a_stored_line_plot_is_half_the_size_and_changes_only_slightly():
 
 def test_there_are_notebooks():
     assert NOTEBOOKS
+
+
+def test_the_tour_comes_first_and_has_ten_cells():
+    assert NOTEBOOKS[0].name == "00_tour.ipynb"
+    assert len(json.loads(NOTEBOOKS[0].read_text(encoding="utf-8"))["cells"]) == 10
 
 
 def test_the_index_lists_every_notebook_with_a_question():
