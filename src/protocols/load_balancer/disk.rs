@@ -1,6 +1,6 @@
 //! The persistent state: a balancer's changes to its pool, and the statistics of a node.
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Chunked, Ghost, NodeId, OpId, SortedMap, Storage, Time};
+use distlab_sim::{Chunked, Ghost, NodeId, OpId, SortedMap, Storage};
 
 use super::Context;
 use super::config::Member;
@@ -45,25 +45,11 @@ pub(super) struct Stats {
     pub hits: u64,
     /// Number of cache misses.
     pub misses: u64,
-    /// The sum of the workers' busy times, up to `since`.
-    pub busy: Time,
-    /// The time at which `working` last changed.
-    pub since: Time,
-    /// Number of busy workers.
-    pub working: u64,
     /// Four numbers for each request served: its operation, and the times of its arrival, start and end.
     pub visits: Chunked<u64>,
     /// Four numbers for each forward: the number of the event that sent it, its operation, the time that it
     /// waited at the balancer, and its server's node.
     pub assigned: Chunked<u64>,
-}
-
-impl Stats {
-    /// Records that `working` workers are busy from `now` on.
-    pub fn set_working(&mut self, now: Time, working: u64) {
-        self.busy = self.busy.saturating_add(self.working.saturating_mul(now.saturating_sub(self.since)));
-        (self.since, self.working) = (now, working);
-    }
 }
 
 /// Changes the node's statistics.

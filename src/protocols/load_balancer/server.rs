@@ -86,7 +86,6 @@ struct Sharing {
 impl Server {
     pub(super) fn on_start(&mut self, cx: &mut Context<'_>) {
         self.cache = self.config.cache.as_ref().map(|it| Cache::new(it.entries as usize));
-        record(cx, |stats| stats.working = 0);
         self.arm_report(cx);
         self.measure(cx);
     }
@@ -289,9 +288,7 @@ impl Server {
 
     /// Records the queue length and the number of busy workers.
     fn measure(&self, cx: &mut Context<'_>) {
-        let (now, busy) = (cx.instant().time(), self.busy());
-        record(cx, |stats| stats.set_working(*now, busy as u64));
-        cx.report_queue(self.len() as u32, busy as u32, self.workers() as u32);
+        cx.report_queue(self.len() as u32, self.busy() as u32, self.workers() as u32);
     }
 
     fn arm_report(&self, cx: &mut Context<'_>) {

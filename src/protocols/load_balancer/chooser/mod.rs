@@ -55,8 +55,9 @@ pub(super) struct Chooser {
 enum Index {
     #[default]
     None,
-    /// All servers tie, and have as many tickets as their weight.
-    ByWeight(Lowest),
+    /// All servers tie, and have as many tickets as their weight. The number is a common divisor of the
+    /// weights. Tickets are drawn in multiples of it, which leaves the model checker fewer outcomes.
+    ByWeight(Lowest, u32),
     ByLoad(Lowest),
     Smooth(Smooth),
 }
@@ -65,7 +66,7 @@ impl Chooser {
     /// Creates the ratings of `servers` servers, none of which is available.
     pub fn new(policy: &Policy, servers: usize) -> Self {
         let index = match policy {
-            Policy::Random => Index::ByWeight(Lowest::new(servers)),
+            Policy::Random => Index::ByWeight(Lowest::new(servers), 0),
             Policy::LeastConnections | Policy::Queue { .. } => Index::ByLoad(Lowest::new(servers)),
             Policy::RoundRobin => Index::Smooth(Smooth::new(servers)),
             _ => Index::None,
@@ -107,7 +108,8 @@ impl Chooser {
         let tickets = u64::from(new.is_candidate());
         match &mut self.index {
             Index::None => {}
-            Index::ByWeight(tree) => {
+            Index::ByWeight(tree, unit) => {
+                *unit = gcd(new.weight, *unit);
                 tree.set(server, Entry { load: 0, weight: 1, tickets: tickets * u64::from(new.weight) });
             }
             Index::ByLoad(tree) => tree.set(server, Entry { load: new.load, weight: new.weight, tickets }),
@@ -125,7 +127,11 @@ impl Chooser {
     pub fn next(&mut self, below: Below<'_>) -> Option<u32> {
         match &mut self.index {
             Index::None => None,
-            Index::ByWeight(tree) | Index::ByLoad(tree) => tree.draw(below),
+            Index::ByWeight(tree, unit) => {
+                let unit = u64::from(*unit);
+                tree.draw(&mut |tickets| below(tickets / unit) * unit)
+            }
+            Index::ByLoad(tree) => tree.draw(below),
             Index::Smooth(order) => order.next(),
         }
     }
@@ -153,4 +159,9 @@ impl Chooser {
         let limit = u128::from(bound) * u128::from(self.load + 1) * u128::from(weight);
         u128::from(load) * u128::from(self.weight) * 1_000 < limit
     }
+}
+
+/// Returns the greatest common divisor.
+fn gcd(one: u32, other: u32) -> u32 {
+    if other == 0 { one } else { gcd(other, one % other) }
 }

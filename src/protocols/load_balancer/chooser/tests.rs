@@ -51,6 +51,14 @@ fn weights_5_1_1_give_the_order_of_nginx() {
     assert_eq!(order, [0, 0, 1, 0, 2, 0, 0].repeat(2));
 }
 
+#[test]
+fn a_random_choice_has_no_more_outcomes_than_the_weights_need() {
+    let mut chooser = Chooser::new(&Policy::Random, 2);
+    chooser.set(0, Rating { weight: 20_000, ..Rating::default() });
+    chooser.set(1, Rating { weight: 10_000, ..Rating::default() });
+    assert_eq!(all_draws(&mut chooser), [0, 0, 1]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
@@ -79,15 +87,20 @@ proptest! {
     }
 
     #[test]
-    fn a_random_server_has_as_many_tickets_as_weight(servers in 1usize..20, changes in changes()) {
+    fn random_draws_are_in_proportion_to_the_weights(servers in 1usize..20, changes in changes()) {
         let mut chooser = Chooser::new(&Policy::Random, servers);
         let mut ratings = vec![Rating::default(); servers];
         for (server, rating, _) in changes {
             ratings[server as usize % servers] = rating;
             chooser.set(server % servers as u32, rating);
         }
-        let tickets = |it: u32| vec![it; ratings[it as usize].weight as usize];
-        prop_assert_eq!(all_draws(&mut chooser), candidates(&ratings).into_iter().flat_map(tickets).collect::<Vec<_>>());
+        let (all, draws) = (candidates(&ratings), all_draws(&mut chooser));
+        let total: usize = all.iter().map(|it| ratings[*it as usize].weight as usize).sum();
+        prop_assert_eq!(draws.is_empty(), all.is_empty());
+        for server in all {
+            let tickets = draws.iter().filter(|it| **it == server).count();
+            prop_assert_eq!(tickets * total, ratings[server as usize].weight as usize * draws.len());
+        }
     }
 
     #[test]
