@@ -108,13 +108,26 @@ def duration(seconds: float) -> str:
 
 def log_durations(axis: Any) -> None:
     """Make ``axis`` logarithmic, and format its ticks as durations such as ``10 ms``."""
-    from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
+    from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullFormatter
+
+    class Readable(LogLocator):
+        """Places ticks at powers of ten, and also between them if fewer than two are in view."""
+
+        def tick_values(self, vmin: float, vmax: float) -> Any:
+            low, high = sorted((vmin, vmax))
+            for ticks in (
+                super().tick_values(low, high),
+                LogLocator(subs=(1, 2, 5), numticks=12).tick_values(low, high),
+            ):
+                if sum(low <= it <= high for it in ticks) >= 2:
+                    return ticks
+            return [it for it in MaxNLocator(4).tick_values(low, high) if it > 0]
 
     def write(value: float, _position: int | None = None) -> str:
         return duration(value)
 
     axis.axes.set(**{f"{axis.axis_name}scale": "log"})
-    axis.set_major_locator(LogLocator(numticks=12))
+    axis.set_major_locator(Readable(numticks=12))
     axis.set_major_formatter(FuncFormatter(write))
     axis.set_minor_formatter(NullFormatter())
 

@@ -495,3 +495,11 @@ def test_tasks_are_one_row_of_bars_a_core():
     assert (len(ax.collections), len(bars)) == (2, len(plan.runs))
     drawn = sorted((round((it.y0 + it.y1) / 2), it.x0, it.x1) for it in bars)
     assert drawn == sorted((run.core, run.start, run.end) for run in plan.runs)
+
+
+@pytest.mark.parametrize("latencies", [(0.003, 0.0031), (0.003, 0.008), (0.0003, 0.004)])
+def test_a_narrow_range_of_latencies_has_labelled_ticks(latencies):
+    ax = dl.plot.latency_series({"invoked": [0, 1], "completed": [1, 2], "latency": latencies, "status": [0, 0]})
+    low, high = ax.get_ylim()
+    assert len({it.get_text() for it in ax.get_yticklabels() if low <= it.get_position()[1] <= high}) >= 2
+    plt.close("all")
