@@ -44,6 +44,12 @@ from .cluster.portrait import Portrait as Portrait
 from .cluster.snapshot import Snapshot as Snapshot
 from .cluster.tolerance import Amid as Amid
 from .cluster.tolerance import Tolerance as Tolerance
+from .cluster.arrivals.rates import Curve as Curve
+from .cluster.arrivals.rates import Ramp as Ramp
+from .cluster.arrivals.rates import RateProfile as RateProfile
+from .cluster.arrivals.rates import Sine as Sine
+from .cluster.arrivals.rates import Steps as Steps
+from .cluster.arrivals.trace import RequestTrace as RequestTrace
 from .cluster.workload import Hotspot as Hotspot
 from .cluster.workload import Keys as Keys
 from .cluster.workload import Latest as Latest

@@ -326,13 +326,14 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     @journaled
     def load(self, workload: Workload) -> Load:
         """Start a workload on client nodes. Returns the running workload."""
-        data = units.instance(workload, "workload", Workload).to_data()
+        data, line = units.instance(workload, "workload", Workload)._data(self._world.now)
         begin = max(data["from"], self._world.now)
         if data.get("until", begin + 1) <= begin:
             raise ParameterError("until", workload.until, f"a time after the start, {units.seconds(begin):g} s")
-        self._loaded += 1
         with units.called("", "workload"):
-            return Load(self, self._world.add_load(data))
+            number = self._world.add_load(data, workload._schedule(line))
+        self._loaded += 1
+        return Load(self, number)
 
     # -- forks, snapshots and saving ------------------------------------------------------------------
 

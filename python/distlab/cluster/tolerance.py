@@ -8,6 +8,7 @@ from typing import Any
 
 from .._saved import Savable
 from ..units import Duration
+from .workload import frozen_arrivals
 
 __all__ = ["Amid", "Tolerance", "under_leases"]
 
@@ -70,7 +71,8 @@ class Tolerance(Savable):
         The consistency model that the history must satisfy.
     load : mapping, optional
         The workload during the faults, as arguments of the cluster's ``workload``, such as ``{"rate": 50}``. None means
-        no clients other than those of workloads that you start.
+        no clients other than those of workloads that you start. It may have a changing ``rate`` or a ``trace``; a file
+        is read at once.
     liars : bool
         Whether a fixed set of fewer than a third of the nodes may be Byzantine, and send false messages.
     amid : mapping of str to Amid
@@ -92,6 +94,10 @@ class Tolerance(Savable):
     load: Mapping[str, Any] | None = None
     amid: Mapping[str, Amid] = field(default_factory=dict)
     liars: bool = False
+
+    def __post_init__(self) -> None:
+        if isinstance(self.load, Mapping):
+            object.__setattr__(self, "load", frozen_arrivals(self.load))
 
 
 def under_leases(tolerance: Tolerance) -> Tolerance:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import random
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, fields, replace
 from numbers import Integral
 from typing import TYPE_CHECKING, Any
 
@@ -20,6 +20,9 @@ from ..checkers.records import Latency
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration, Rate
+from .arrivals.polyline import Floats, Polyline, binned
+from .arrivals.rates import MAX_RATE, ChangingRate, changing, frozen_rate
+from .arrivals.trace import KINDS, RequestTrace, TraceSource, trace_of
 
 if TYPE_CHECKING:
     from .base import Cluster
@@ -110,16 +113,6 @@ YCSB: Mapping[str, Mapping[str, float]] = {
 }
 """The operations of the YCSB core workloads and their shares (Cooper et al. 2010, table 2)."""
 
-
-KINDS: Mapping[str, str] = {
-    kind: kind
-    for kind in (
-        *("read", "update", "insert", "scan", "read_modify_write", "transfer", "append", "add", "count"),
-        *("acquire", "release", "holder", "enqueue", "dequeue", "peek", "command"),
-    )
-}
-"""All kinds of operations, by their names in the simulator."""
-
 MACHINES: Mapping[str, Mapping[str, str]] = {
     "counter": {"read": "count", "add": "add"},
     "mutex": {"holder": "holder", "acquire": "acquire", "release": "release"},
@@ -181,6 +174,35 @@ def for_machine(
     return {"keys": UniformKeys(10) if keys is None else keys, "mix": _weights(mix, kinds)}
 
 
+def trace_for_machine(spec: str | type | None, trace: RequestTrace | None) -> RequestTrace | None:
+    """Return a trace with the operations of a state machine with this specification."""
+    if trace is None:
+        return None
+    if isinstance(spec, type):
+        trace._refuse(("keys", "kinds"), "a custom state machine takes commands= instead")
+    elif spec is not None and spec in MACHINES:
+        trace._refuse(("keys",) if spec == "counter" else (), "a counter has none")
+        return trace._with_kinds(MACHINES[spec], f"a {spec}")
+    return trace
+
+
+def frozen_arrivals(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options of a workload with its rate and trace in forms that are immutable, and need no file."""
+    convert: dict[str, Callable[[Any], Any]] = {"rate": frozen_rate, "trace": trace_of}
+    return {name: convert[name](it) if name in convert else it for name, it in options.items()}
+
+
+def check_trace_options(options: Mapping[str, Any]) -> None:
+    """Reject the options of a workload that its trace would override."""
+    if (trace := options["trace"]) is None:
+        return
+    overridden = {"rate": "times", "keys": "keys", "mix": "kinds", "reads": "kinds", "arrivals": "times"}
+    for name, column in overridden.items():
+        value, default = options[name], getattr(Workload, name)
+        if (column == "times" or trace._distinct(column)) and (type(value) is not type(default) or value != default):
+            raise ParameterError(name, value, f"{default!r}, since the trace has the {column} of the requests")
+
+
 def _commands(machine: type, given: Commands | None, limit: int | None, rng: random.Random) -> list[tuple[str, Any]]:
     """Return the commands of a state machine as operations. A tuple is taken to be an operation already."""
     allowed = "a list of commands, or a callable that is given a random.Random and returns them"
@@ -209,10 +231,12 @@ class Workload(Setting):
     ----------
     clients : sequence of str
         The nodes that send the requests.
-    rate : float or str, optional
+    rate : float, str, mapping, RateProfile or callable, optional
         Operations per second of all clients together, such as ``200`` or ``"200/s"``, sent whether or not earlier ones
         have completed (an open loop). With None, each client waits for a response before its next request (a closed
-        loop).
+        loop). A rate that changes is a dict or list of steps such as ``{0: 100, "10s": 500}``, a :class:`distlab.Ramp`,
+        :class:`distlab.Sine`, :class:`distlab.Curve` or :class:`distlab.Steps`, or a function of seconds, which needs
+        ``until``. Its times count from the start of the workload.
     arrivals : {"poisson", "fixed"}
         In an open loop: whether requests come as a Poisson process or at equal intervals.
     think : Distribution, duration, or pair of durations
@@ -239,10 +263,14 @@ class Workload(Setting):
     commands : sequence
         The operations of kind ``command``, for your own state machine: ``("apply", command)`` or ``("query", query)``.
         They are used in order, cyclically.
+    trace : RequestTrace, path, data frame or array_like, optional
+        Instead of ``rate``: recorded requests to replay in an open loop. This is a :class:`distlab.RequestTrace`, the
+        path of a CSV file, a data frame or dict of columns, a list of times, or a list of rows (time, key, kind,
+        client). Its times count from the start of the workload.
     """
 
     clients: Sequence[str]
-    rate: Rate | None = None
+    rate: Rate | ChangingRate | None = None
     arrivals: str = "poisson"
     think: Any = 0.0
     keys: Keys | int | None = None
@@ -254,12 +282,30 @@ class Workload(Setting):
     first_value: int = 0
     width: int | tuple[int, int] = 1
     commands: Sequence[tuple[str, Any]] = ()
+    trace: TraceSource | None = None
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "rate", frozen_rate(self.rate))
+        object.__setattr__(self, "trace", trace_of(self.trace))
+        if callable(self.rate) and self.until is not None:
+            # The times at which the function must be valid are known only when the workload starts.
+            replace(self, rate=1.0)
+        else:
+            super().__post_init__()
 
     def to_data(self) -> dict[str, Any]:
-        """Return the workload as data for the simulator."""
+        """Return the workload as data for the simulator. A changing rate or a trace is given by its mean rate."""
+        return self._data(0)[0]
+
+    def _data(self, now: int) -> tuple[dict[str, Any], Polyline | None]:
+        """Return the data for a start no earlier than ``now`` nanoseconds, and the line of a changing rate."""
+        check_trace_options({it.name: getattr(self, it.name) for it in fields(self)})
+        begin = max(nanoseconds(self.start, "start"), now)
+        span = None if self.until is None else nanoseconds(self.until, "until") - begin
+        line = changing(self.rate, span)
         data: dict[str, Any] = {
             "clients": self._clients(),
-            "arrivals": self._arrivals(),
+            "arrivals": self._arrivals(line, span),
             "keys": self._keys().to_data(),
             "mix": self._mix(),
             "from": nanoseconds(self.start, "start"),
@@ -271,7 +317,15 @@ class Workload(Setting):
             data["until"] = nanoseconds(self.until, "until")
         if self.limit is not None:
             data["limit"] = units.count(self.limit, "limit")
-        return data
+        if self.trace is not None:
+            data["limit"] = min(data.get("limit", len(self.trace)), len(self.trace))
+        return data, line
+
+    def _schedule(self, line: Polyline | None) -> dict[str, Any] | None:
+        """Return the changing rate or the trace as data for the simulator."""
+        if self.trace is not None:
+            return {"trace": self.trace._to_data(self._clients())}
+        return None if line is None else {"rate": line._asdict()}
 
     def _clients(self) -> list[str]:
         allowed = "a list of names of nodes: at least one, and none twice"
@@ -284,9 +338,19 @@ class Workload(Setting):
         least, most = self.width if isinstance(self.width, tuple) and len(self.width) == 2 else (self.width, self.width)
         return {"min": units.count(least, "width"), "max": units.count(most, "width")}
 
-    def _arrivals(self) -> dict[str, Any]:
+    def _arrivals(self, line: Polyline | None, span: int | None) -> dict[str, Any]:
+        if isinstance(self.arrivals, Iterable) and not isinstance(self.arrivals, str):
+            raise ParameterTypeError("arrivals", self.arrivals, "'poisson' or 'fixed'; pass recorded times as trace=")
         units.choice(self.arrivals, "arrivals", ("poisson", "fixed"))
         think = distribution(self.think, "think")
+        if self.trace is not None:
+            mean = len(self.trace) * units.SECOND / max(int(self.trace._nanoseconds[-1]), 1)
+            return {"fixed": {"rate": min(mean, MAX_RATE)}}
+        if line is not None:
+            length = max(line.times[-1] if span is None else span, 1)
+            is_steady = span is None and not line.repeats and line.rates[-1] > 0
+            mean = line.rates[-1] if is_steady else float(line.expected(length)) * units.SECOND / length
+            return {self.arrivals: {"rate": min(mean or max(line.rates), MAX_RATE)}}
         if self.rate is None:
             return {"closed": {"think": think}}
         return {self.arrivals: {"rate": units.rate(self.rate, "rate")}}
@@ -301,15 +365,23 @@ class Workload(Setting):
             raise ParameterTypeError("keys", self.keys, allowed)
         if isinstance(self.mix, str) and self.mix in YCSB:
             return Latest(1_000) if self.mix == "D" else Zipf(1_000)
-        return UniformKeys(100)
+        is_recorded = self.trace is not None and self.trace._distinct("keys")
+        return UniformKeys(max(100, self._width()["max"]) if is_recorded else 100)
 
     def _mix(self) -> dict[str, float]:
+        if self.trace is not None and self.trace._distinct("kinds"):
+            return dict(self.trace._mix())
         if self.mix is None:
             reads = units.probability(self.reads, "reads")
             return {"read": reads, "update": 1.0 - reads}
         if isinstance(self.mix, str):
             return dict(YCSB[units.choice(self.mix, "mix", tuple(YCSB))])
         return _weights(self.mix, KINDS)
+
+
+def is_closed_loop(options: Mapping[str, Any]) -> bool:
+    """Return whether the options of a workload make each client wait for its response."""
+    return options["rate"] is None and options["trace"] is None
 
 
 def think_time(options: Mapping[str, Any]) -> Any:
@@ -319,7 +391,7 @@ def think_time(options: Mapping[str, Any]) -> Any:
     """
     if options["think"] is not None:
         return options["think"]
-    return "1ms" if options["rate"] is None and options["limit"] is None else 0.0
+    return "1ms" if is_closed_loop(options) and options["limit"] is None else 0.0
 
 
 class Load:
@@ -421,8 +493,48 @@ class Load:
         count = int(counted.sum())
         return int(in_time.sum()) / count if count else float("nan")
 
+    def offered(self) -> tuple[Floats, Floats] | None:
+        """Return the offered load of an open loop so far, as the points of a line; None for a closed loop.
+
+        Returns
+        -------
+        times, rates : ndarray of float64
+            Simulated times in seconds, and the requests per second that the workload was set to send then. Two points
+            with the same time make a step. For a trace, and over more than 100 periods, the rates are means over
+            intervals.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, seed=2)
+        >>> load = raft.workload(rate=dl.Ramp(0, 100, over="1s"), start="1s")
+        >>> _ = raft.run(until="3s")
+        >>> times, rates = load.offered()
+        >>> times.tolist()[-3:], rates.tolist()[-3:]
+        ([1.0, 2.0, 3.0], [0.0, 100.0, 100.0])
+        """
+        world = self._cluster._world
+        data, schedule = world.workloads()[self.number], world.workload_schedule(self.number) or {}
+        if "closed" in data["arrivals"]:
+            return None
+        outcomes = world.outcomes()
+        sent = outcomes["called_ns"][outcomes["load"] == self.number] - data["from"]
+        span = min(world.now, data["until"] or world.now) - data["from"]
+        if len(sent) == data["limit"]:
+            span = max(int(sent[-1]), 1_000_000)
+        if span <= 0:
+            return np.array([]), np.array([])
+        if "trace" in schedule:
+            counts, edges = np.histogram(sent, min(max(len(sent) // 20, 1), 100), (0, span))
+            times, rates = binned(edges, counts)
+        else:
+            (constant,) = data["arrivals"].values()
+            line = Polyline.of_data(schedule["rate"]) if schedule else Polyline([0], [constant["rate"]])
+            times, rates = line.drawn(span)
+        return times + units.seconds(data["from"]), rates
+
     def plot(self, ax: Any = None, **options: Any) -> Any:
-        """Plot the latencies over time, with the faults of the run: :func:`distlab.plot.latency_series`."""
+        """Plot the latencies over time, with faults and a changing rate: :func:`distlab.plot.latency_series`."""
         from .. import plot
 
         run = self._cluster

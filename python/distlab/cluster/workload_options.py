@@ -9,11 +9,14 @@ from numbers import Integral
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, cast
 
 from .. import units
+from .._core import nanoseconds
 from ..errors import ParameterError
 from ..units import Duration, Rate
+from .arrivals.rates import ChangingRate
+from .arrivals.trace import TraceSource
 from .journal import journaled
 from .options import documented, entries
-from .workload import Keys, Load, Workload
+from .workload import Keys, Load, Workload, check_trace_options, frozen_arrivals, is_closed_loop
 
 if TYPE_CHECKING:
     from .base import Cluster
@@ -32,7 +35,7 @@ KEY_OPTIONS = ("keys", "reads", "mix", "width")
 class WorkloadOptions(TypedDict, total=False):
     """The options of every ``workload`` method, in order. :class:`distlab.Workload` has their defaults and meaning."""
 
-    rate: Rate | None
+    rate: Rate | ChangingRate | None
     arrivals: str
     think: Any
     keys: Keys | int | None
@@ -42,9 +45,12 @@ class WorkloadOptions(TypedDict, total=False):
     start: Duration | None
     until: Duration | None
     limit: int | None
+    trace: TraceSource | None
 
 
-def workload_method(*, unused: Collection[str] = (), **defaults: Any) -> Callable[[_Method], _Method]:
+def workload_method(
+    *, unused: Collection[str] = (), recorded: Collection[str] = (), **defaults: Any
+) -> Callable[[_Method], _Method]:
     """Decorate ``workload(self, clients, ..., **options: Unpack[WorkloadOptions])`` of a cluster.
 
     The method is called with every option, its calls are recorded, and its signature and docstring list the options.
@@ -52,12 +58,16 @@ def workload_method(*, unused: Collection[str] = (), **defaults: Any) -> Callabl
     Parameters
     ----------
     unused : collection of str
-        The options that do not apply to this system. A value other than the default is rejected.
+        The options that do not apply to this system. A value other than the default is rejected, and so is a
+        trace with keys if ``keys`` is unused, or with kinds if ``mix`` is.
+    recorded : collection of str
+        The columns of a trace that the method accepts even so.
     **defaults
         The defaults that differ from those of :class:`distlab.Workload`.
     """
     shared = _parameters(defaults)
     default_values = {it.name: it.default for it in shared}
+    not_recorded = [it for name, it in (("keys", "keys"), ("mix", "kinds")) if name in unused and it not in recorded]
 
     def decorate(method: _Method) -> _Method:
         signature = inspect.signature(method)
@@ -70,14 +80,24 @@ def workload_method(*, unused: Collection[str] = (), **defaults: Any) -> Callabl
             system = type(self).__name__
             if unknown := sorted(options.keys() - known):
                 raise TypeError(f"{system}.workload() got an unexpected keyword argument {unknown[0]!r}")
-            options = default_values | options
+            options, trace = default_values | options, options.get("trace")
             # Invalid values are refused before the method adds any client.
-            Workload(["client"], **{name: options[name] for name in ("rate", "arrivals", "reads", "until", "limit")})
+            checked = {name: options[name] for name in ("rate", "arrivals", "reads", "until", "limit")}
+            Workload(["client"], **checked, start=_start(self, options)).to_data()
             for name in unused:
                 if type(options[name]) is not type(default_values[name]) or options[name] != default_values[name]:
                     raise ParameterError(
                         name, options[name], f"{default_values[name]}: a workload of {system} does not use it"
                     )
+            if trace is not None:
+                trace._refuse(not_recorded, f"a workload of {system} does not use them")
+                check_trace_options(options)
+                is_given = options.get("clients") is not None or (
+                    after == 2 and any(it is not None for it in arguments)
+                )
+                if trace._distinct("clients") and not is_given and hasattr(self, "client"):
+                    arguments = () if after == 2 else arguments
+                    options["clients"] = list(trace._distinct("clients"))
             return method(self, *arguments, **options)
 
         vars(call)["__signature__"] = signature.replace(parameters=[*own[:after], *shared, *own[after:]])
@@ -85,9 +105,25 @@ def workload_method(*, unused: Collection[str] = (), **defaults: Any) -> Callabl
             texts = entries(inspect.cleandoc(Workload.__doc__))
             texts |= dict.fromkeys(unused, f"{', '.join(unused)}\n    Not used by this system.")
             call.__doc__ = documented(inspect.cleandoc(method.__doc__), texts, default_values)
-        return cast("_Method", journaled(call))
+        return cast("_Method", _with_frozen_arrivals(journaled(call)))
 
     return decorate
+
+
+def _with_frozen_arrivals(method: Callable[..., Load]) -> Callable[..., Load]:
+    """Decorate a recorded method, so that a replay does not depend on a file or an array that may have changed."""
+
+    @wraps(method)
+    def call(self: Cluster, /, *arguments: Any, **options: Any) -> Load:
+        return method(self, *arguments, **frozen_arrivals(options))
+
+    return call
+
+
+def _start(cluster: Cluster, options: Mapping[str, Any]) -> Any:
+    """Return the start of a workload: now, unless a later time is given."""
+    is_later = options["start"] is not None and nanoseconds(options["start"], "start") >= cluster._world.now
+    return options["start"] if is_later else cluster.now
 
 
 def _parameters(defaults: Mapping[str, Any]) -> list[inspect.Parameter]:
@@ -100,8 +136,10 @@ def _parameters(defaults: Mapping[str, Any]) -> list[inspect.Parameter]:
 
 def workload_of(cluster: Cluster, clients: Sequence[str], options: WorkloadOptions, **changes: Any) -> Workload:
     """Return the workload that the options describe, with a system's changes. Without ``start`` it begins now."""
-    start = cluster.now if options["start"] is None else options["start"]
-    return Workload(clients, **{**options, "start": start, **changes})
+    chosen: dict[str, Any] = {**options, "start": _start(cluster, options), **changes}
+    if (trace := chosen["trace"]) is not None:  # recorded columns replace the system's defaults
+        chosen |= {name: None for name, column in (("keys", "keys"), ("mix", "kinds")) if trace._distinct(column)}
+    return Workload(clients, **chosen)
 
 
 def calling_nodes(cluster: Cluster, clients: Clients, nodes: Sequence[str], options: WorkloadOptions) -> list[str]:
@@ -110,7 +148,7 @@ def calling_nodes(cluster: Cluster, clients: Clients, nodes: Sequence[str], opti
         return list(nodes)
     if not isinstance(clients, Integral):
         return [cluster._known(it) for it in units.members(clients, "clients", "a number, or a list of names of nodes")]
-    if units.count(clients, "clients") > len(nodes) and options["rate"] is None:
+    if units.count(clients, "clients") > len(nodes) and is_closed_loop(options):
         allowed = f"at most {len(nodes)}, one for each node that takes calls; set rate= for more requests in flight"
         raise ParameterError("clients", clients, allowed)
     return list(nodes[: int(clients)])

@@ -13,6 +13,7 @@ from .. import units
 from .._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, expect
 from ..checkers.records import Latency
 from ..cluster import Cluster
+from ..cluster.workload import Load as RunningLoad
 from ..errors import ParameterError
 from . import _arguments as given
 from . import _style as style
@@ -32,6 +33,8 @@ MAX_POINTS = 5_000
 
 #: The maximum number of time bins in a plot.
 MAX_BINS = 1_000_000
+
+_OFFERED: dict[str, Any] = {"color": "0.25", "linewidth": 1.1, "linestyle": (0, (4, 2)), "label": "offered rate"}
 
 
 @literal_text
@@ -261,7 +264,8 @@ def latency_series(
     Parameters
     ----------
     load : Load, Cluster, History or mapping
-        As for :func:`latency_cdf`. Operations that failed or are indeterminate are also marked at the top.
+        As for :func:`latency_cdf`. Operations that failed or are indeterminate are also marked at the top. If a
+        :class:`distlab.Load` has a changing rate or a trace, its offered rate is drawn on a second axis.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     faults : iterable of (start, end, label)
@@ -289,6 +293,8 @@ def latency_series(
     >>> ax.get_ylabel()
     'latency'
     """
+    from matplotlib.transforms import offset_copy
+
     expect(INTEGER, bins=bins)
     given.check_common(ax, seed)
     columns = Load.of(load)
@@ -307,10 +313,35 @@ def latency_series(
     _mark_unsuccessful(ax, columns)
     ax.set(xlabel="time of the request (s)", ylabel="latency")
     ax.grid(axis="y", color="0.92")
+    has_second_axis = _offered_on_second_axis(ax, load)
     style.shade_faults(ax, _faults(load, faults))
-    style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5), markerscale=2)
+    beside = offset_copy(ax.transAxes, ax.figure.figure, x=52 if has_second_axis else 0, units="points")
+    style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5), bbox_transform=beside, markerscale=2)
     style.caption(ax, hidden, style.seed_text(seed))
     return ax
+
+
+def _changing_rate(load: Any) -> tuple[Floats, Floats] | None:
+    """Return the times and rates offered by a workload, or by a cluster's only one, unless the rate is constant."""
+    if isinstance(load, Cluster) and load._loaded == 1:
+        load = RunningLoad(load, 0)
+    line = load.offered() if isinstance(load, RunningLoad) else None
+    return line if line is not None and len(np.unique(line[1])) > 1 else None
+
+
+def _offered_on_second_axis(ax: Axes, load: Any) -> bool:
+    """Draw a changing offered rate with an axis on the right, and return whether there is one."""
+    if (line := _changing_rate(load)) is None:
+        return False
+    times, rates = line
+    top = 1.15 * rates.max()
+    # The line is drawn on `ax` itself, so that it is in the legend, and pyplot's current axes stay the same.
+    ax.plot(times, rates / top, transform=ax.get_xaxis_transform(), scaley=False, **_OFFERED)
+    right = ax.inset_axes((1, 0, 1e-6, 1), xticks=[], ylim=(0, top))
+    right.yaxis.tick_right()
+    right.yaxis.set_label_position("right")
+    right.set_ylabel("offered rate (requests / s)")
+    return True
 
 
 def _quantile_band(ax: Axes, load: Load, bins: int) -> None:
@@ -360,7 +391,8 @@ def throughput(
     Parameters
     ----------
     load : Load, Cluster, History or mapping
-        As for :func:`latency_cdf`.
+        As for :func:`latency_cdf`. If a :class:`distlab.Load` has a changing rate or a trace, its offered rate is drawn
+        too.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     bin_width : float, optional
@@ -391,7 +423,8 @@ def throughput(
         raise ParameterError("bin_width", bin_width, "a positive number of seconds")
     ax = given.axes(ax, (7.2, 2.8))
     known = columns.completed[np.isfinite(columns.completed)]
-    edges = _edges(np.concatenate([columns.invoked, known]), 100, bin_width)
+    offered = _changing_rate(load)
+    edges = _edges(np.concatenate([columns.invoked, known, offered[0] if offered else []]), 100, bin_width)
     succeeded = columns.completed[columns.answered & (columns.status == OK)]
     lost = columns.invoked[columns.status != OK]
     for times, colour, name in (
@@ -401,6 +434,8 @@ def throughput(
         if len(times) or colour == style.BLUE:
             rate = np.histogram(times, edges)[0] / np.diff(edges)
             ax.stairs(rate, edges, color=colour, linewidth=1.3, label=name)
+    if offered is not None:
+        ax.plot(*offered, **_OFFERED)
     ax.set(xlabel="time (s)", ylabel="operations / s", xlim=(edges[0], edges[-1]))
     ax.set_ylim(bottom=0)
     if not len(columns.invoked):

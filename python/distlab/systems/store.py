@@ -9,7 +9,7 @@ from .. import units
 from .._core import decode, machine_class, state_machine, stored_value
 from ..cluster import Cluster, Op
 from ..cluster.journal import journaled
-from ..cluster.workload import Commands, Load, for_machine
+from ..cluster.workload import Commands, Load, for_machine, trace_for_machine
 from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ..errors import ParameterError, ParameterTypeError
 from ._limits import MAX_NODES, identical, limited_names
@@ -210,6 +210,7 @@ class ClientCluster(Cluster):
         earlier = len(self._world.outcomes()["called_ns"])
         keys, reads, mix, limit = options["keys"], options["reads"], options["mix"], options["limit"]
         requests = for_machine(self._spec, keys, reads, mix, commands, limit, f"{self.seed} {earlier} {names}")
+        requests["trace"] = trace_for_machine(self._spec, options["trace"])
         return self.load(workload_of(self, names, options, first_value=earlier + 1, **requests))
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from itertools import pairwise
 from typing import Any, ClassVar, Literal, NamedTuple, Self, SupportsIndex, Unpack, overload
 
 import numpy as np
@@ -16,6 +17,8 @@ from .._saved import Savable, savable
 from ..checkers.records import Trace
 from ..clocks.round_trips import given_estimate
 from ..cluster import Cluster, Op
+from ..cluster.arrivals.rates import changing
+from ..cluster.arrivals.trace import trace_of
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
 from ..cluster.scenarios import Limit, MutantScenario
@@ -387,10 +390,11 @@ class Tcp(Cluster):
         """Append a second connection to the default programs, which end before most faults begin."""
         if not self._has_default_programs or self.tolerance.load is None:
             return
-        rounds = min(math.ceil((until - start) * units.rate(self.tolerance.load["rate"], "rate")), _MAX_ROUNDS)
-        wait, request, response = ("wait", (until - start) / max(rounds, 1)), 2_500, 100
+        first, *waits = (("wait", it) for it in _pauses(self.tolerance.load, until - start))
+        rounds, request, response = len(waits), 2_500, 100
+        exchanges = [step for wait in waits for step in (("send", request), ("recv", response), wait)]
         programs = {
-            "a": [("connect",), *[("send", request), ("recv", response), wait] * rounds, ("eof",), ("close",)],
+            "a": [("connect",), *([first] if first[1] else []), *exchanges, ("eof",), ("close",)],
             "b": [("listen",), *[("recv", request), ("send", response)] * rounds, ("close",)],
         }
         for name in "ba":  # b listens before a connects
@@ -643,3 +647,20 @@ def _describe_position(status: Mapping[str, Any]) -> str:
     read = status["read"]
     step = f"('{status['step']}', {status['wants']})" if status["wants"] is not None else f"('{status['step']}',)"
     return f"at {step}" + (f" with {read} bytes" if status["step"] == "recv" else "")
+
+
+def _pauses(load: Mapping[str, Any], span: float) -> list[float]:
+    """Return the seconds before the first request of a fault model's workload, and after each request."""
+    end = nanoseconds(span, "until")
+    if (trace := trace_of(load.get("trace"))) is not None:
+        trace._refuse(("keys", "kinds", "clients"), "the requests of Tcp have only times")
+        if load.get("rate") is not None:
+            raise ParameterError("rate", load["rate"], "None, since the trace has the times of the requests")
+        times = trace.times[trace.times < span]
+        times = times[:: max(math.ceil(len(times) / _MAX_ROUNDS), 1)]
+    elif (line := changing(load.get("rate"), end)) is not None:
+        times = line.spread(end, _MAX_ROUNDS) / units.SECOND
+    else:
+        rounds = min(math.ceil(span * units.rate(load.get("rate"), "rate")), _MAX_ROUNDS)
+        return [0.0, *[span / max(rounds, 1)] * rounds]
+    return [later - time for time, later in pairwise([0.0, *times.tolist(), span])]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 import itertools
-import math
 import random
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -42,7 +41,7 @@ from .machine import DsmMachine, known, word
 from .programs import BUILT_IN, LOCKS, ProgramMachine, encode_arguments
 from .races import EVENT, events
 from .run import Run
-from .sections import STEPS, critical_sections
+from .sections import accesses, critical_sections, in_whole_rounds
 from .speed import SpeedUp
 
 __all__ = ["Dsm", "speed_up"]
@@ -477,7 +476,7 @@ class Dsm(Cluster):
         return None
 
     @aliases(machines="clients")
-    @workload_method(unused=("keys", "mix", "width"), think=None)
+    @workload_method(unused=("keys", "mix", "width"), recorded=("keys", "kinds"), think=None)
     def workload(
         self,
         clients: Clients = None,
@@ -498,12 +497,13 @@ class Dsm(Cluster):
         **options
             As for :class:`distlab.Workload`.
         variables : list of str, optional
-            The variables to access, each with equal probability; all by default.
+            The variables to access, each with equal probability; all by default, and six new ones if there are none.
+            The keys of a ``trace`` are names of variables, and its kinds are reads and writes.
         locked : bool
             Whether the machines run critical sections: lock, read, write, read, unlock. The workload adds its own
-            locks, and variables if there are none. It needs ``rate``, and ``until`` or ``limit``, which it may exceed
-            to complete its sections. Requests arrive at fixed intervals; ``arrivals``, ``think`` and ``reads`` do not
-            apply.
+            locks, and variables if there are none. It needs ``rate`` with ``until`` or ``limit``, or a ``trace`` of
+            times, which it may exceed to complete its sections. Requests arrive at fixed intervals; ``arrivals``,
+            ``think`` and ``reads`` do not apply.
         machines
             The old name of ``clients``.
 
@@ -519,7 +519,7 @@ class Dsm(Cluster):
         names, locked = calling_nodes(self, clients, self.nodes, options), units.flag(locked, "locked")
         listed = self._places if variables is None else units.members(variables, "variables", "a list of variables")
         chosen = [self._variable(it) for it in listed]
-        if not chosen and not (locked and variables is None):
+        if not chosen and variables is not None:
             raise ParameterError("variables", variables, "at least one variable")
         share = units.probability(options["reads"], "reads")
         self._finalize_runs()
@@ -527,32 +527,23 @@ class Dsm(Cluster):
             for name, value, usual in (("think", options["think"], None), ("reads", share, 0.5)):
                 if value != usual:
                     raise ParameterError(name, value, f"{usual}, with locked=True")
-            return self._run_sections(workload_of(self, names, options, arrivals="fixed", think=0.0), chosen)
+            arrivals = "fixed" if options["trace"] is None else options["arrivals"]
+            return self._run_sections(workload_of(self, names, options, arrivals=arrivals, think=0.0), chosen)
         first = len(self._world.outcomes()["called_ns"]) * _COMMANDS
         rng = random.Random(f"workload {self.seed} {first}")
-        commands = [
-            ("read", rng.choice(chosen)) if rng.random() < share else ("write", rng.choice(chosen), first + number)
-            for number in range(1, _COMMANDS + 1)
-        ]
-        think = think_time(options)
-        return self.load(workload_of(self, names, options, think=think, mix={"command": 1.0}, commands=commands))
+        commands, trace = accesses(options["trace"], chosen or self._add_variables(), share, _COMMANDS, first + 1, rng)
+        changes = {"think": think_time(options), "mix": {"command": 1.0}, "commands": commands, "trace": trace}
+        return self.load(workload_of(self, names, options, **changes))
 
     def _run_sections(self, workload: Workload, variables: Sequence[str]) -> Load:
         """Start a workload of critical sections. Only its operation limit ends it, so that every lock is released."""
-        data, machines = workload.to_data(), len(workload.clients)
-        if workload.rate is None:
-            raise ParameterError("rate", None, "operations per second, with locked=True")
-        rate = units.rate(workload.rate, "rate")
-        span = units.seconds(data["until"] - max(data["from"], self._world.now)) if "until" in data else math.inf
-        if not 0 < (operations := min(span * rate, data.get("limit", math.inf))) < 2**62:
-            raise ParameterError("until", workload.until, "a time after the start, or a limit, with locked=True")
-        rounds = math.ceil(operations / (STEPS * machines))
+        workload, rounds = in_whole_rounds(workload, self._world.now)
+        machines = len(workload.clients)
         variables, locks = variables or self._add_variables(), self._add_locks()
         first = len(self._world.outcomes()["called_ns"]) * _COMMANDS + 1
         rng = random.Random(f"workload {self.seed} {first}")
         commands = critical_sections(machines, min(rounds, _COMMANDS // machines), variables, locks, first, rng)
-        limit = rounds * STEPS * machines
-        return self.load(replace(workload, mix={"command": 1.0}, commands=list(commands), until=None, limit=limit))
+        return self.load(replace(workload, mix={"command": 1.0}, commands=list(commands)))
 
     def _start_fault_workload(self, start: float, until: float) -> None:
         load = with_new_names(self.workload, self.tolerance.load or {})

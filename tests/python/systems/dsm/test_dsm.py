@@ -747,7 +747,7 @@ def test_machines_under_a_workload(protocol: Any) -> None:
 def test_workloads_need_variables() -> None:
     dsm = dl.Dsm(2, variables={"x": ("P", 0)})
     for wrong, error, words in [
-        (lambda: dl.Dsm(2).workload(), dl.ParameterError, "variables: expected at least one"),
+        (lambda: dl.Dsm(2).workload(variables=[]), dl.ParameterError, "variables: expected at least one"),
         (lambda: dsm.workload(variables=["y"]), dl.ParameterError, "a variable"),
         (lambda: dsm.workload(["m9"]), dl.UnknownNode, "m9"),
     ]:
