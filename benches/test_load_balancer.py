@@ -1,0 +1,97 @@
+"""Request rate of the load balancer, compared with the same models in SimPy and Ciw, and with 1,000 servers.
+
+The peers are skipped unless they are installed. Each round builds the model, runs it, and computes the mean latency,
+which must agree with the known value.
+"""
+
+import random
+import statistics
+
+import pytest
+
+import distlab as dl
+
+SERVERS, WORK, UTILIZATION = 10, 0.01, 0.8
+RATE = UTILIZATION * SERVERS / WORK
+REQUESTS, PEER_REQUESTS = 400_000, 100_000
+
+LATENCY = {"two-choices": 2.08 * WORK, "queue": 1.205 * WORK}
+"""The known mean latency under the policies that the peers run too."""
+
+POLICIES = ["random", "round-robin", "least-connections", "two-choices", "peak-ewma", "hash", "queue"]
+
+
+def in_distlab(policy, requests, servers=SERVERS):
+    options = {"network": dl.Network(latency=0), "trace": "off", "seed": 1}
+    pool = dl.LoadBalancer(servers, policy=policy, work=dl.Exponential(WORK), **options)
+    keys = {"keys": 1_000_000} if policy == "hash" else {}
+    load = pool.workload(rate=UTILIZATION * servers / WORK, limit=requests, **keys)
+    pool.run()
+    return float(load.latency.mean())
+
+
+def in_simpy(policy, requests):
+    simpy = pytest.importorskip("simpy")
+    environment, rng, latencies = simpy.Environment(), random.Random(1), []
+    shared = simpy.Resource(environment, SERVERS)
+    servers = [simpy.Resource(environment) for _ in range(SERVERS)]
+
+    def request(server):
+        began = environment.now
+        with server.request() as turn:
+            yield turn
+            yield environment.timeout(rng.expovariate(1 / WORK))
+        latencies.append(environment.now - began)
+
+    def arrivals():
+        for _ in range(requests):
+            yield environment.timeout(rng.expovariate(RATE))
+            if policy == "queue":
+                environment.process(request(shared))
+            else:
+                environment.process(request(min(rng.sample(servers, 2), key=lambda it: it.count + len(it.queue))))
+
+    environment.process(arrivals())
+    environment.run()
+    return statistics.fmean(latencies)
+
+
+def in_ciw(policy, requests):
+    ciw = pytest.importorskip("ciw")
+
+    class TwoChoices(ciw.ArrivalNode):
+        """Routes each request as it arrives, which is faster than a node of its own for the balancer."""
+
+        def send_individual(self, next_node, next_individual):
+            pair = random.sample(self.simulation.transitive_nodes, 2)
+            super().send_individual(min(pair, key=lambda it: it.number_of_individuals), next_individual)
+
+    nodes = 1 if policy == "queue" else SERVERS
+    network = ciw.create_network(
+        arrival_distributions=[ciw.dists.Exponential(RATE)] + [None] * (nodes - 1),
+        service_distributions=[ciw.dists.Exponential(1 / WORK)] * nodes,
+        number_of_servers=[SERVERS // nodes] * nodes,
+        routing=ciw.routing.NetworkRouting([ciw.routing.Leave() for _ in range(nodes)]),
+    )
+    ciw.seed(1)
+    simulation = ciw.Simulation(network, arrival_node_class=None if policy == "queue" else TwoChoices)
+    simulation.simulate_until_max_customers(requests)
+    return statistics.fmean(it.exit_date - it.arrival_date for it in simulation.get_all_records())
+
+
+@pytest.mark.parametrize("simulate", [in_distlab, in_simpy, in_ciw], ids=["distlab", "simpy", "ciw"])
+@pytest.mark.parametrize("policy", LATENCY)
+def test_same_model(benchmark, rate, policy, simulate):
+    requests = REQUESTS if simulate is in_distlab else PEER_REQUESTS
+    latency = benchmark.pedantic(simulate, (policy, requests), rounds=5)
+    rate(requests)
+    benchmark.extra_info["mean latency in ms"] = round(1e3 * latency, 2)
+    assert latency == pytest.approx(LATENCY[policy], rel=0.04)
+
+
+@pytest.mark.parametrize("servers", [10, 1_000])
+@pytest.mark.parametrize("policy", POLICIES)
+def test_pool_size(benchmark, rate, policy, servers):
+    latency = benchmark.pedantic(in_distlab, (policy, REQUESTS, servers), rounds=3)
+    rate(REQUESTS)
+    benchmark.extra_info["mean latency in ms"] = round(1e3 * latency, 2)
