@@ -183,11 +183,13 @@ from .systems.load_balancer import HealthCheck as HealthCheck
 from .systems.load_balancer import LoadBalancer as LoadBalancer
 from .systems.load_balancer import LoadBalancerClient as LoadBalancerClient
 from .systems.load_balancer import OutlierEjection as OutlierEjection
+from .systems.load_balancer import PolicyComparison as PolicyComparison
 from .systems.load_balancer import PoolRequest as PoolRequest
 from .systems.load_balancer import PoolSchedule as PoolSchedule
 from .systems.load_balancer import PoolSettings as PoolSettings
 from .systems.load_balancer import RequestView as RequestView
 from .systems.load_balancer import ServerView as ServerView
+from .systems.load_balancer import compare_policies as compare_policies
 from .systems.rpc import CallStack as CallStack
 from .systems.rpc import Retry as Retry
 from .systems.rpc import Rpc as Rpc

@@ -24,9 +24,10 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
   counterexample;
 - :func:`ring`, :func:`ring_change`, :func:`vnode_balance`, :func:`comparison`: the placement of keys on servers, and
   its balance;
-- :func:`prediction`: the results of a queueing formula;
 - :func:`key_load`, :func:`key_movement`, :func:`transfers`: the keys on each server, and their rebalancing;
 - :func:`staleness`, :func:`volume_throughput`: stale reads of quorums, and the throughput of replicated volumes;
+- :func:`load_balancer`, :func:`policies`, :func:`prediction`: a run of a pool of servers, balancing policies against
+  load, and the results of a queueing formula;
 - :func:`chunk_layout`: the placement of GFS chunks on chunkservers;
 - :func:`job_tasks`, :func:`job_rates`: the tasks of a MapReduce job by machine, and its data rates;
 - :func:`speed_up`: the speedup of a shared-memory program by number of machines;
@@ -71,6 +72,8 @@ from ._page_walk import page_walk
 from ._paging import memory_layout, page_faults, popularity
 from ._placement import key_load, key_movement, transfers
 from ._plan import failure, plan
+from ._policies import policies
+from ._pool import load_balancer
 from ._queueing import prediction
 from ._records import FaultInterval
 from ._replication import staleness, volume_throughput
@@ -116,6 +119,7 @@ __all__ = [
     "latency_cdf",
     "latency_series",
     "latency_steps",
+    "load_balancer",
     "logs",
     "memory_layout",
     "merkle_descent",
@@ -126,6 +130,7 @@ __all__ = [
     "page_walk",
     "phi",
     "plan",
+    "policies",
     "popularity",
     "prediction",
     "reference_pattern",

@@ -95,7 +95,7 @@ def node_load(
     quantities = _quantities(load, quantity, only_one=ax is not None)
     panels = [given.axes(ax)] if ax is not None else _new_panels(len(quantities), len(load.nodes))
     for panel, it in zip(panels, quantities, strict=True):
-        _draw(panel, load, it)
+        draw_heat_map(panel, load, it)
     notes = [it for it in load.notes if it not in (NO_SERVICE, NO_SIZES)]
     if quantity is None and ax is None and not load.has_service:
         notes.append("no service time, so utilization is 0")
@@ -141,7 +141,8 @@ def _new_panels(count: int, nodes: int) -> list[Axes]:
     return [style.axes(figure.add_subplot(down, across, at + 1)) for at in range(count)]
 
 
-def _draw(ax: Axes, load: NodeLoad, quantity: str) -> None:
+def draw_heat_map(ax: Axes, load: NodeLoad, quantity: str) -> None:
+    """Draw one quantity by node and time, with the mean of each node beside it."""
     begin, end = float(load.edges[0]), float(load.edges[-1])
     ax.set(xlabel="time (s)", ylabel="node")
     if end <= begin or load.busiest(quantity) is None:

@@ -111,10 +111,9 @@ class GeneralWork(Model):
 
 @dataclass(frozen=True)
 class BoundedQueue(Model):
-    """M/M/c/K. ``capacity`` includes the requests in service. The latency has a formula only in arrival order."""
+    """M/M/c/K. ``capacity`` includes the requests in service."""
 
     capacity: int
-    fifo: bool = True
 
     @property
     def stable(self) -> bool:
@@ -137,7 +136,7 @@ class BoundedQueue(Model):
         return Solution(wait, float(queued.sum()), float(refused))
 
     def tail(self) -> Tail | None:
-        if self.servers > 1 or not self.fifo:
+        if self.servers > 1:
             return None
         return _phases(np.cumsum(self._found()[::-1])[::-1], self.work)
 
@@ -184,6 +183,61 @@ class Supermarket(Model):
 
     def tail(self) -> Tail | None:
         return self._one_choice().tail() if self.choices == 1 else _phases(self._found_at_least(), self.work)
+
+
+@dataclass(frozen=True)
+class Pool(Model):
+    """Independent queues behind a network. ``servers`` counts all their workers, and ``work`` is a mean by request.
+
+    Attributes
+    ----------
+    groups : tuple
+        For each group of equal queues: its share of the rate, its number of queues, and the model of one of them.
+    delay : float
+        The mean time that a request and its response spend in the network.
+    has_tail : bool
+        Whether the delay is constant, and the distribution of latency in each queue is that of its model.
+    """
+
+    groups: tuple[tuple[float, int, Model], ...]
+    delay: float
+    has_tail: bool
+
+    @cached_property
+    def _queues(self) -> list[Model]:
+        return [replace(model, rate=self.rate * share / count) for share, count, model in self.groups]
+
+    @cached_property
+    def _admitted(self) -> list[tuple[float, Model]]:
+        """The share of the admitted requests that each group gets, with its model."""
+        rates = [count * it.throughput for (_, count, _), it in zip(self.groups, self._queues, strict=True)]
+        shares = [it / sum(rates) for it in rates] if sum(rates) else [share for share, _, _ in self.groups]
+        return list(zip(shares, self._queues, strict=True))
+
+    @property
+    def stable(self) -> bool:
+        return all(it.stable for it in self._queues)
+
+    @property
+    def throughput(self) -> float:
+        return sum(count * it.throughput for (_, count, _), it in zip(self.groups, self._queues, strict=True))
+
+    @property
+    def service(self) -> float:
+        return self.delay + sum(share * it.work for share, it in self._admitted)
+
+    def _solve(self) -> Solution:
+        return Solution(
+            sum(share * it.solution.wait for share, it in self._admitted),
+            sum(share * it.solution.wait_probability for share, it in self._admitted),
+            sum(share * it.solution.refused for (share, _, _), it in zip(self.groups, self._queues, strict=True)),
+        )
+
+    def tail(self) -> Tail | None:
+        tails = [(share, tail) for share, it in self._admitted if (tail := it.tail()) is not None]
+        if not self.has_tail or len(tails) < len(self.groups):
+            return None
+        return lambda time: sum(share * tail(max(time - self.delay, 0.0)) for share, tail in tails)
 
 
 def occupancy(load: float, servers: int, capacity: int) -> Floats:

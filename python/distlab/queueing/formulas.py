@@ -268,7 +268,7 @@ def _erlang(load: ArrayLike, servers: ArrayLike, formula: Callable[..., float]) 
 def _predict(name: str, model: Callable[..., Model], rate: ArrayLike, work: float, **sizes: ArrayLike) -> Prediction:
     """Return the prediction for each combination of the arguments. ``name`` is a template for the sizes."""
     arrays = {parameter: each(it, parameter, _size) for parameter, it in sizes.items()}
-    found, shape = cases(rate=each(rate, "rate", _rate), **arrays)
+    found, shape = cases(rate=each(rate, "rate", read_rate), **arrays)
     letters = {"servers": "k" if model is RoundRobin else "c", "capacity": "K", "choices": "d"}
     shown = {parameter: letters[parameter] if np.ptp(it) else it.flat[0] for parameter, it in arrays.items()}
     return Prediction(name.format(**shown), tuple(model(work=work, **case) for case in found), shape)
@@ -278,7 +278,8 @@ def _size(value: Any, parameter: str) -> int:
     return units.count(value, parameter, most=MAX_SIZE)
 
 
-def _rate(value: Any, parameter: str) -> float:
+def read_rate(value: Any, parameter: str) -> float:
+    """Return requests per second. Unlike a workload, a formula accepts 0."""
     if not isinstance(value, Real):
         return units.rate(value, parameter)
     return units.real(value, parameter, "a number of requests per second, from 0 to 1e18", most=_MAX_RATE)

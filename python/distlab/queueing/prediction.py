@@ -140,7 +140,7 @@ class Prediction(Savable):
         ------
         ParameterError
             If the model predicts only means: :func:`mg1`, unless its work is exponential and served in arrival order,
-            and :func:`mmck` with several servers.
+            :func:`mmck` with several servers, and a pool whose network latency is not constant.
 
         Examples
         --------
@@ -170,9 +170,7 @@ class Prediction(Savable):
     def _tail(self, model: Model) -> Tail:
         tail = model.tail() if model.stable else lambda _: 1.0
         if tail is None:
-            allowed = (
-                "a model with a formula for quantiles: exponential work, FIFO, and one server if it has a capacity"
-            )
+            allowed = "a model with quantiles: exponential work, FIFO, constant network latency, one server if bounded"
             raise ParameterError("model", self.model, allowed)
         return tail
 

@@ -2,6 +2,7 @@
 
 from .client import LoadBalancerClient, PoolRequest
 from .cluster import LoadBalancer
+from .comparison import PolicyComparison, compare_policies
 from .policy import RequestView, ServerView
 from .protection import CircuitBreaker, HealthCheck, OutlierEjection
 from .schedule import PoolSchedule
@@ -13,9 +14,11 @@ __all__ = [
     "LoadBalancer",
     "LoadBalancerClient",
     "OutlierEjection",
+    "PolicyComparison",
     "PoolRequest",
     "PoolSchedule",
     "PoolSettings",
     "RequestView",
     "ServerView",
+    "compare_policies",
 ]

@@ -7,6 +7,8 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Self, Unpack
 
+from numpy.typing import ArrayLike
+
 from ... import units
 from ...checkers.records import table
 from ...cluster import Cluster
@@ -19,6 +21,7 @@ from ...cluster.workload_options import Clients, WorkloadOptions, workload_metho
 from ...distributions import Distribution, Exponential, in_seconds
 from ...errors import ParameterError, UnexplorableError
 from ...exploring.exploration import Exploration
+from ...queueing.prediction import Prediction
 from ...units import Duration
 from ..rpc.retry import Retry
 from ..sizes import client_names, limited_names, new_clients
@@ -42,6 +45,7 @@ from .settings import (
     validated,
     weight_scale,
 )
+from .theory import hop_latency, predict, steady_load
 
 __all__ = ["LoadBalancer"]
 
@@ -154,10 +158,11 @@ class LoadBalancer(Measured, Cluster):
     _protocol = PROTOCOL
     _breaking_point = Limit()
     _request_kinds = ("request", "forward", "finished", "response")
-    _kept = ("_settings", "_scale", "_added_ns", "_policy_title", "_function")
+    _kept = ("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop")
     _scale: float  # converts weights to the simulator's integers
     _policy_title: str
     _function: tuple[str, int] | None  # identifies a policy function, or the class of a policy object
+    _hop: tuple[float, float] | None  # the mean and deviation of a message's delay, for predictions
     tolerance = TOLERANCE
     mutants: ClassVar[tuple[str, ...]] = tuple(MUTANT_SCENARIOS)
     _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = MUTANT_SCENARIOS
@@ -204,6 +209,7 @@ class LoadBalancer(Measured, Cluster):
         self._function = None if machine is None else (machine.name, machine.number)
         balancer = balancer_node(settings, self._scale, None if machine is None else machine_data(machine))
         super().__init__(server_nodes(settings, names) | dict.fromkeys(settings.balancers, balancer), **options)
+        self._hop = hop_latency(options.get("network"), options.get("service"))
         if (tolerance := tolerance_of(settings)) != TOLERANCE:
             self.tolerance = tolerance
 
@@ -424,6 +430,47 @@ class LoadBalancer(Measured, Cluster):
                 raise ParameterError("work", None, "the service time of the new server, since the others differ")
             return name, first, self._new_weight(name, weight)
         return name, in_seconds(work, "work"), self._new_weight(name, weight)
+
+    # -- theory and plots -----------------------------------------------------------------------------
+
+    def prediction(self, rate: ArrayLike | None = None) -> Prediction:
+        """Return the steady state that queueing theory predicts for this pool without faults.
+
+        ``"random"`` has a formula for any weights and work, ``"round-robin"`` and ``"queue"`` for equal servers with
+        exponential work, and ``"two-choices"`` for at least 50 of those. The latency includes that of the network.
+
+        Parameters
+        ----------
+        rate : float, str or array_like, optional
+            The rate of Poisson arrivals; by default the sum of the rates of the workloads.
+
+        Raises
+        ------
+        ParameterError
+            If no formula applies. It names the option that is the reason.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.LoadBalancer(10, policy="random").prediction(rate=800)
+        <Prediction M/M/1 + network: utilization 0.8, mean latency 54 ms>
+        """
+        return predict(self._settings, self._hop, steady_load(self).rate if rate is None else rate)
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the outcomes and latency of requests, and the load of each server: :func:`distlab.plot.load_balancer`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(3)
+        >>> _ = pool.workload(rate=200, until="1s")
+        >>> pool.run().plot(show="latency").get_ylabel()
+        'latency'
+        """
+        from ... import plot
+
+        return plot.load_balancer(self, ax, **options)
 
     # -- model checking and display -------------------------------------------------------------------
 

@@ -1,0 +1,111 @@
+"""Plot of the latency of balancing policies against load, beside the predictions of queueing theory."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from itertools import cycle
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from .. import units
+from ..errors import ParameterError, ParameterTypeError
+from ..queueing.prediction import Prediction
+from . import _arguments as given
+from . import _style as style
+from ._empty import nothing_to_draw
+from ._queueing import UTILIZATION, latency_axis
+from ._records import Floats
+from ._text import literal_text
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+_LABELS = {"mean": "mean latency", "p50": "median latency", "p99": "p99 latency", "failed": "requests failed (%)"}
+
+
+@literal_text
+def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> Axes:
+    """Plot the latency of balancing policies against the utilization.
+
+    Points are measured, and dashed lines are formulas. A point at which requests failed has a ring and their share
+    beside it, because its latency is that of the successful requests only.
+
+    Parameters
+    ----------
+    found : PolicyComparison
+        The result of :func:`distlab.compare_policies`.
+    ax : matplotlib.axes.Axes, optional
+        The axes to draw on; by default those of a new figure.
+    quantity : {"mean", "p50", "p99", "failed"}
+        The statistic of latency to draw, or the share of requests that failed.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the new one.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> found = dl.compare_policies(["random", "least-connections"], [0.3, 0.6], requests=300)
+    >>> [it.get_text() for it in dl.plot.policies(found).get_legend().get_texts()]
+    ['random', 'formula: M/M/1', 'least-connections']
+    """
+    from ..systems.load_balancer import PolicyComparison
+
+    if not isinstance(found, PolicyComparison):
+        raise ParameterTypeError("found", found, "the result of distlab.compare_policies")
+    units.choice(quantity, "quantity", tuple(_LABELS))
+    ax = given.axes(ax, (7.6, 4.2))
+    order = np.argsort(found.utilization)
+    loads, measured = found.utilization[order], getattr(found, quantity)
+    for name, colour, marker in zip(measured, cycle(style.PALETTE), cycle("osD^v"), strict=False):
+        values = measured[name][order] * (100 if quantity == "failed" else 1)
+        curve = _formula(found.predictions.get(name), found.utilization, quantity)
+        line = "none" if curve else "-"
+        ax.plot(loads, values, marker=marker, markersize=4.5, linestyle=line, linewidth=1, color=colour, label=name)
+        if curve:
+            ax.plot(*curve, "--", linewidth=1.2, color=colour, label=f"formula: {found.predictions[name].model}")
+        if quantity != "failed":
+            _mark_failures(ax, loads, values, found.failed[name][order], colour)
+    ax.set(xlabel=UTILIZATION, ylabel=_LABELS[quantity])
+    if quantity != "failed" and any((it > 0).any() for it in measured.values()):
+        latency_axis(ax)
+    elif quantity != "failed":
+        nothing_to_draw(ax, "No request succeeded, so there is no latency to draw.")
+    if loads[-1] >= 1:
+        ax.axvline(1, color=style.GREY, linewidth=0.8, linestyle=":", label="utilization 1")
+    ax.grid(color="0.92")
+    style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
+    style.caption(ax, f"{found.requests:,} requests for each point", style.seed_text(found.seed))
+    return ax
+
+
+def _formula(found: Prediction | None, loads: Floats, quantity: str) -> tuple[Floats, Floats] | None:
+    """Return the predicted curve over the range of the stable loads, or None if there is no formula."""
+    if found is None or not found.stable.any():
+        return None
+    model, low, high = found._models[0], loads.min(), loads[found.stable].max()
+    x = np.linspace(low if low < high else 0.9 * low, high, 80, dtype=np.float64)
+    curve = Prediction("", tuple(replace(model, rate=model.rate * it / loads[0]) for it in x.tolist()), x.shape)
+    if quantity == "failed":
+        return x, 100 * curve.refused
+    with suppress(ParameterError):  # the model predicts only means
+        y = curve.latency if quantity == "mean" else curve.quantile(0.5 if quantity == "p50" else 0.99)
+        return (x, y) if np.isfinite(y).all() else None
+    return None
+
+
+def _mark_failures(ax: Axes, loads: Floats, values: Floats, failed: Floats, colour: str) -> None:
+    for load, value, share in zip(loads, values, failed, strict=True):
+        if share >= 0.001:
+            label = None if any(it.get_gid() == "failed" for it in ax.lines) else "share of requests failed"
+            is_known = bool(np.isfinite(value))
+            at, where = ((load, value), ax.transData) if is_known else ((load, 0.95), ax.get_xaxis_transform())
+            ring: dict[str, Any] = {"markersize": 10, "fillstyle": "none", "gid": "failed", "transform": where}
+            ax.plot(*at, "o", color=style.GREY, label=label, **ring)
+            coords = "data" if is_known else ("data", "axes fraction")
+            text = f"{share:.1%}" if share < 0.1 else f"{share:.0%}"
+            style.write(ax, text, at, (-6, 4), coords, ha="right", color=colour, path_effects=style.halo())
