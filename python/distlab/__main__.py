@@ -131,6 +131,13 @@ def _emat_plot(seed: int) -> Any:
     return dl.memory.emat.plot(against="h", t=5, m=100, n=[2, 3, 4], simulated=replays, title=title)
 
 
+def _load_balancing_plot(seed: int) -> Any:
+    """Plot the mean latency of five balancing policies against the load, with the formulas of queueing theory."""
+    ax = dl.compare_policies(utilization=[0.2, 0.4, 0.6, 0.7, 0.8], requests=10_000, seed=seed).plot()
+    ax.set_title("Load balancing: 10 servers, 10 ms of work per request")
+    return ax
+
+
 def draw(raft: dl.Raft, load: dl.Load, out: Path) -> list[Path]:
     """Write the plots into a folder, and return their paths."""
     faults = dl.plot.fault_intervals(raft.trace, until=raft.now)
@@ -142,6 +149,7 @@ def draw(raft: dl.Raft, load: dl.Load, out: Path) -> list[Path]:
         "throughput": dl.plot.throughput(load, faults=faults, seed=raft.seed),
         "election": dl.plot.spacetime(raft.trace, (elected - 0.012, elected + 0.006), nodes=raft.nodes, seed=raft.seed),
         "emat": _emat_plot(raft.seed),
+        "load_balancing": _load_balancing_plot(raft.seed),
     }
     out.mkdir(parents=True, exist_ok=True)
     paths = [out / f"{name}.png" for name in plots]

@@ -10,7 +10,7 @@ def test_plots_are_written_to_the_given_folder(tmp_path, capsys):
     out, before = tmp_path / "new" / "out", dict(os.environ)
     assert demo.main(["--out", str(out)]) == 0
     named = capsys.readouterr().out.split("plots:\n")[1].split()
-    assert len(named) == 6
+    assert len(named) == 7
     assert str(out / "emat.png") in named
     assert sorted(named) == sorted(map(str, out.iterdir()))
     assert {**os.environ, "PYTEST_CURRENT_TEST": ""} == {**before, "PYTEST_CURRENT_TEST": ""}, (
