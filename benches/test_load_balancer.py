@@ -21,11 +21,11 @@ LATENCY = {"two-choices": 2.08 * WORK, "queue": 1.205 * WORK}
 POLICIES = ["random", "round-robin", "least-connections", "two-choices", "peak-ewma", "hash", "queue"]
 
 
-def in_distlab(policy, requests, servers=SERVERS):
+def in_distlab(policy, requests, servers=SERVERS, utilization=UTILIZATION):
     options = {"network": dl.Network(latency=0), "trace": "off", "seed": 1}
     pool = dl.LoadBalancer(servers, policy=policy, work=dl.Exponential(WORK), **options)
     keys = {"keys": 1_000_000} if policy == "hash" else {}
-    load = pool.workload(rate=UTILIZATION * servers / WORK, limit=requests, **keys)
+    load = pool.workload(rate=utilization * servers / WORK, limit=requests, **keys)
     pool.run()
     return float(load.latency.mean())
 
@@ -92,6 +92,7 @@ def test_same_model(benchmark, rate, policy, simulate):
 @pytest.mark.parametrize("servers", [10, 1_000])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_pool_size(benchmark, rate, policy, servers):
-    latency = benchmark.pedantic(in_distlab, (policy, REQUESTS, servers), rounds=3)
+    """Run at a utilization of 0.6, at which the imbalance of hashing overloads no server."""
+    latency = benchmark.pedantic(in_distlab, (policy, REQUESTS, servers, 0.6), rounds=3)
     rate(REQUESTS)
     benchmark.extra_info["mean latency in ms"] = round(1e3 * latency, 2)

@@ -133,7 +133,7 @@ def _emat_plot(seed: int) -> Any:
 
 def _load_balancing_plot(seed: int) -> Any:
     """Plot the mean latency of five balancing policies against the load, with the formulas of queueing theory."""
-    ax = dl.compare_policies(utilization=[0.2, 0.4, 0.6, 0.7, 0.8], requests=10_000, seed=seed).plot()
+    ax = dl.compare_policies(utilization=[0.2, 0.45, 0.65, 0.8], requests=10_000, seed=seed).plot()
     ax.set_title("Load balancing: 10 servers, 10 ms of work per request")
     return ax
 

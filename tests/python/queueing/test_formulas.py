@@ -11,6 +11,7 @@ import pytest
 
 import distlab as dl
 from distlab.distributions import moments
+from support.tiers import slow
 
 q = dl.queueing
 
@@ -114,9 +115,11 @@ def simulated(rate, servers, pick, capacity=math.inf, count=60_000):
     [
         (q.mm1k(1.5, 1, 4), lambda *_: 0, 4),
         (q.mmc(2, 1, 3), lambda n, rng, length, ends: min(range(3), key=lambda it: ends[it][-1]), math.inf),
-        (q.mmc(2, 1, 4), lambda n, rng, length, ends: min(range(4), key=lambda it: ends[it][-1]), math.inf),
+        slow(q.mmc(2, 1, 4), lambda n, rng, length, ends: min(range(4), key=lambda it: ends[it][-1]), math.inf),
         (q.round_robin(2, 1, 4), lambda n, *_: n % 4, math.inf),
-        (q.supermarket(60, 1, servers=100), lambda n, rng, length, _: min(rng.sample(range(100), 2), key=length), 99),
+        slow(
+            q.supermarket(60, 1, servers=100), lambda n, rng, length, _: min(rng.sample(range(100), 2), key=length), 99
+        ),
     ],
     ids=lambda it: getattr(it, "model", ""),
 )
