@@ -15,7 +15,7 @@ from ..queueing.prediction import Prediction
 from . import _arguments as given
 from . import _style as style
 from ._empty import nothing_to_draw
-from ._queueing import UTILIZATION, latency_axis
+from ._queueing import UTILIZATION
 from ._records import Floats
 from ._text import literal_text
 
@@ -72,7 +72,7 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> A
             _mark_failures(ax, loads, values, found.failed[name][order], colour)
     ax.set(xlabel=UTILIZATION, ylabel=_LABELS[quantity])
     if quantity != "failed" and any((it > 0).any() for it in measured.values()):
-        latency_axis(ax)
+        style.log_durations(ax.yaxis)
     elif quantity != "failed":
         nothing_to_draw(ax, "No request succeeded, so there is no latency to draw.")
     if loads[-1] >= 1:

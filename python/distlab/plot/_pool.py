@@ -15,7 +15,6 @@ from . import _style as style
 from ._changes import fault_intervals
 from ._empty import nothing_to_draw
 from ._node_load import BUSIEST, GROUPS, MAX_ROWS, draw_heat_map
-from ._queueing import latency_axis
 from ._records import FAIL, INFO, OK, Floats, Load
 from ._text import literal_text
 
@@ -199,7 +198,7 @@ def _prediction(ax: Axes, pool: LoadBalancer) -> None:
             label = f"predicted mean: {style.duration(found.latency)}\n({found.model})"
             ax.plot([start, end], [found.latency] * 2, "--", color=style.BLACK, label=label, gid="prediction")
     if any(it.get_gid() != "at once" for it in ax.lines):
-        latency_axis(ax)
+        style.log_durations(ax.yaxis)
     else:
         ax.set_yticks([])
 

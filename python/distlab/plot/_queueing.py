@@ -86,7 +86,7 @@ def prediction(found: Any, ax: Axes | None = None, *, quantity: str = "latency",
         style.notice(ax, f"The {_QUANTITIES[quantity]} is infinite, because {reason}.")
         ax.set_yticks([])
     elif quantity == "latency":
-        latency_axis(ax)
+        style.log_durations(ax.yaxis)
     ax.grid(color="0.92")
     style.legend(ax, loc="best")
     return ax
@@ -129,16 +129,3 @@ def mark_overloaded(ax: Axes, at: Any, colour: str) -> None:
         label = None if any(it.get_gid() == "overloaded" for it in ax.lines) else "overloaded"
         options: dict[str, Any] = {"transform": ax.get_xaxis_transform(), "clip_on": False, "gid": "overloaded"}
         ax.plot(at, np.ones(len(at)), "^", color=colour, markersize=5, label=label, **options)
-
-
-def latency_axis(ax: Axes) -> None:
-    """Make the y axis a logarithmic axis of durations, with more ticks if it spans few powers of ten."""
-    from matplotlib.ticker import LogLocator, MaxNLocator, NullLocator
-
-    style.log_durations(ax.yaxis)
-    low, high = ax.get_ylim()
-    if high < 6 * low:
-        ax.yaxis.set_major_locator(MaxNLocator(6, steps=(1, 2, 5, 10)))
-        ax.yaxis.set_minor_locator(NullLocator())
-    elif high < 300 * low:
-        ax.yaxis.set_major_locator(LogLocator(subs=(1, 2, 5), numticks=12))
