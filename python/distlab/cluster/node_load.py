@@ -63,6 +63,7 @@ class NodeLoad(Savable):
     - ``requests``: the calls made at the node, and the clients' requests that reach it as messages. Each counts when
       the node handles it, including retries and those that it redirects. Replication and heartbeats do not count. A
       node written in Python at which no call has been made counts every message from a node at which one has.
+      In a :class:`LoadBalancer`, a server counts a request when it has served it, and a balancer counts none.
     - ``received``: messages that reached the node while it was up. ``sent``: messages that it sent to other nodes,
       including those that were lost. ``messages``: their sum.
     - ``bytes_received``, ``bytes_sent``: their sizes, if the network has a bandwidth or ``count_bytes=True``; otherwise

@@ -83,7 +83,8 @@ def from_trace(cluster, edges, service, request_kinds):
     found = defaultdict(dict)
     for node, events in rows.items():
         times, queued, busy, free, up = defaultdict(list), [], [], 0, False
-        for at, (time, kind, label) in enumerate(events):
+        faults = [(time, kind) for time, kind, _ in events if kind in ("pause", "resume", "crash")]
+        for time, kind, label in events:
             times[kind].append(time)
             if kind in ("start", "crash"):
                 up, free = kind == "start", time
@@ -91,10 +92,10 @@ def from_trace(cluster, edges, service, request_kinds):
                 continue
             begins = max(free, time)
             handled = free = begins + (0 if label in SET_UP else service[node])
-            pauses = [it for t, it, _ in events if it in ("pause", "resume") and t <= free]
+            pauses = [it for t, it in faults if it != "crash" and t <= free]
             if pauses[-1:] == ["pause"]:
-                handled = next((t for t, it, _ in events if it == "resume" and t > free), np.inf)
-            crash = next((t for t, it, _ in events[at:] if it == "crash"), np.inf)
+                handled = next((t for t, it in faults if it == "resume" and t > free), np.inf)
+            crash = next((t for t, it in faults if it == "crash" and t >= time), np.inf)
             queued.append((time, min(handled, crash, end)))
             busy.append((begins, min(free, crash, end)))
             if handled < crash and handled <= end and (kind == "call" or label in request_kinds(node)):
@@ -102,8 +103,9 @@ def from_trace(cluster, edges, service, request_kinds):
         for quantity, kind in (("requests", "request"), ("received", "deliver"), ("sent", "send")):
             found[quantity][node] = np.histogram(times[kind], edges)[0]
         for quantity, spans in (("queue_length", queued), ("utilization", busy)):
-            overlaps = [np.maximum(np.minimum(b, edges[1:]) - np.maximum(a, edges[:-1]), 0) for a, b in spans]
-            found[quantity][node] = sum(overlaps) / np.diff(edges)
+            starts, ends = np.reshape(spans, (-1, 2, 1)).swapaxes(0, 1)
+            overlaps = np.maximum(np.minimum(ends, edges[1:]) - np.maximum(starts, edges[:-1]), 0)
+            found[quantity][node] = overlaps.sum(axis=0) / np.diff(edges)
     return found
 
 
@@ -200,6 +202,34 @@ def test_queue_length_and_utilization_are_those_of_an_m_m_1_queue():
     load = cluster.run(until="40s").node_load()
     assert load.totals("utilization")["server"] == pytest.approx(0.6, rel=0.03)
     assert load.totals("queue_length")["server"] == pytest.approx(0.6 / 0.4, rel=0.1)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"workers": 3, "capacity": 5},
+        {"workers": 2, "discipline": "processor-sharing"},
+        {"policy": "queue", "timeout": "200ms"},
+        {"discipline": "lifo", "service": "100us"},
+    ],
+    ids=str,
+)
+def test_the_load_of_a_pool_agrees_with_its_own_statistics_under_faults(options):
+    pool = dl.LoadBalancer(4, work=dl.Exponential("10ms"), seed=1, **options)
+    pool.workload(rate=300)
+    pool.at("0.5s").crash("s0").at("1s").recover("s0").at("1s").pause("s1").at("1.3s").resume("s1")
+    load = pool.at("1s").slow("s2", factor=5).run(until="2.0005s").node_load(nodes=pool.servers)
+    assert load.totals("requests") == pool.served()
+    assert load.totals("utilization") == pytest.approx(pool.utilization(), abs=1e-9)
+
+
+@pytest.mark.parametrize("policy", ["random", "queue"])
+def test_the_queues_of_a_pool_satisfy_littles_law(policy):
+    pool = dl.LoadBalancer(4, work=dl.Exponential("10ms"), policy=policy, network=dl.Network(latency=0), seed=1)
+    requests = pool.workload(rate=350, until="2s")
+    lengths = pool.run(until="5s").node_load().totals("queue_length")
+    assert 5 * sum(lengths.values()) == pytest.approx(np.sum(requests.latency))
+    assert (lengths["lb0"] > 0) == (policy == "queue")
 
 
 def test_bytes_are_counted_at_both_ends_or_said_to_be_unknown():
