@@ -34,8 +34,10 @@ class PoolRequest(Op):
     >>> import distlab as dl
     >>> pool = dl.LoadBalancer(2, errors={"s0": 1.0}, retry=dl.Retry("1s", tries=2))
     >>> request = pool.request()
-    >>> pool.run_until(request), request.status, request.server, request.tries
-    (True, 'ok', 's1', 2)
+    >>> request
+    <PoolRequest 0 of c0: pending>
+    >>> pool.run_until(request), request
+    (True, <PoolRequest 0 of c0: ok from s1, 2 tries>)
     """
 
     def _reply_fields(self) -> dict[str, Any]:
@@ -53,6 +55,13 @@ class PoolRequest(Op):
     def error(self) -> str | None:
         error = self._reply_fields().get("error")
         return None if error is None else str(error).replace("_", " ")
+
+    def __repr__(self) -> str:
+        row, tries = self._row, self.tries
+        key = "" if row["key"] is None else f" for {row['key']!r}"
+        outcome = f"ok from {self.server}" if self.server else ", ".join(filter(None, (self.status, self.error)))
+        effort = "" if tries is None else f", {tries} {'try' if tries == 1 else 'tries'}"
+        return f"<PoolRequest {self.number} of {row['node']}{key}: {outcome}{effort}>"
 
 
 class LoadBalancerClient:

@@ -28,7 +28,7 @@ from ..sizes import client_names, limited_names, new_clients
 from .client import LoadBalancerClient, PoolRequest
 from .fault_model import MUTANT_SCENARIOS, TOLERANCE, tolerance_of
 from .measurements import Measured
-from .nodes import PROTOCOL, balancer_node, client_node, member, parts_per_million, server_nodes
+from .nodes import PROTOCOL, balancer_node, client_node, member, naming_work, parts_per_million, server_nodes
 from .policy import PolicyFunction, function_named, machine_data, machine_of, title_of
 from .protection import CircuitBreaker, HealthCheck, OutlierEjection
 from .schedule import PoolSchedule
@@ -208,7 +208,8 @@ class LoadBalancer(Measured, Cluster):
         self._policy_title = settings.policy if machine is None else title_of(policy)
         self._function = None if machine is None else (machine.name, machine.number)
         balancer = balancer_node(settings, self._scale, None if machine is None else machine_data(machine))
-        super().__init__(server_nodes(settings, names) | dict.fromkeys(settings.balancers, balancer), **options)
+        with naming_work():
+            super().__init__(server_nodes(settings, names) | dict.fromkeys(settings.balancers, balancer), **options)
         self._hop = hop_latency(options.get("network"), options.get("service"))
         if (tolerance := tolerance_of(settings)) != TOLERANCE:
             self.tolerance = tolerance
@@ -302,7 +303,9 @@ class LoadBalancer(Measured, Cluster):
         """
         names = client_names(clients, len(self._settings.balancers))
         workload = workload_of(self, names, options)
-        if new := new_clients(names, [*self.nodes, OPERATOR], self._world):
+        with units.called("clients", "name"):
+            new = new_clients(names, [*self.nodes, OPERATOR], self._world)
+        if new:
             self._join(dict.fromkeys(new, client_node(self._settings)))
         return self.load(workload)
 
@@ -320,14 +323,17 @@ class LoadBalancer(Measured, Cluster):
 
     @journaled
     def add_server(self, name: str | None = None, work: Any = None, weight: float = 1.0) -> Self:
-        """Start a new server, and return the cluster. Each balancer uses it once a message has told it so.
+        """Start a new server, and return the cluster.
+
+        This change, like :meth:`drain` and :meth:`set_weight`, is an operation of the node ``operator``, which sends it
+        to the balancers until each has it on its disk. So it takes effect after the latency of the network.
 
         Parameters
         ----------
         name : str, optional
             Its name; by default the next free one of ``s0, s1, ...``.
         work : Distribution, duration, or pair of durations, optional
-            Its service time; by default that of the other servers, which must then be equal.
+            Its service time; by default the one that was given for all servers, or under ``"*"``.
         weight : float
             Its weight.
 
@@ -339,8 +345,9 @@ class LoadBalancer(Measured, Cluster):
         """
         name, work, weight = self._new_server(name, work, weight, ())
         it = self._settings
-        settings = replace(it, work={**it.work, name: work}, errors={**it.errors, name: 0.0})
-        self._join(server_nodes(settings, [name]))
+        settings = replace(it, work={**it.work, name: work}, errors={**it.errors, name: it.default_errors})
+        with naming_work():
+            self._join(server_nodes(settings, [name]))
         self._settings, self._added_ns = settings, {**self._added_ns, name: self._world.now}
         return self._configure(name, weight)
 
@@ -406,7 +413,7 @@ class LoadBalancer(Measured, Cluster):
             raise ParameterError("weight", value, "0 or 1, since the policy 'queue' does not use weights")
         check_weight(weight, self._scale, "weight")
         if settings.policy == "hash":
-            check_ring({**settings.weights, server: weight}, len(settings.balancers), "weight", {"weight": value})
+            check_ring({**settings.weights, server: weight}, len(settings.balancers), "weight", value)
         return weight
 
     def _new_server(
@@ -424,12 +431,10 @@ class LoadBalancer(Measured, Cluster):
             raise ParameterError("name", name, "a name that no node has (set_weight puts a drained server back)")
         if len(settings.work) + len(planned) >= (most := min(MAX_SERVERS, MAX_PAIRS // len(settings.balancers))):
             raise ParameterError("name", name, f"no further server, since this pool can have at most {most:,}")
+        work = settings.default_work if work is None else in_seconds(work, "work")
         if work is None:
-            first = next(iter(settings.work.values()))
-            if any(it is not first and it != first for it in settings.work.values()):
-                raise ParameterError("work", None, "the service time of the new server, since the others differ")
-            return name, first, self._new_weight(name, weight)
-        return name, in_seconds(work, "work"), self._new_weight(name, weight)
+            raise ParameterError("work", None, "the service time of the new server, since work has no entry '*'")
+        return name, work, self._new_weight(name, weight)
 
     # -- theory and plots -----------------------------------------------------------------------------
 

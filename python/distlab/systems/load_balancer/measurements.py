@@ -82,7 +82,8 @@ class Measured:
     def utilization(self) -> dict[str, float]:
         """Return the fraction of time for which each server's workers have been busy since it started, from 0 to 1.
 
-        :meth:`offered_load` is the utilization that the workloads ask for, which can be above 1.
+        A worker that holds a request during a pause counts as busy. :meth:`offered_load` is the utilization that the
+        workloads ask for, which can be above 1.
 
         Examples
         --------

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from ... import units
 from ..._core import nanoseconds
 from ...distributions import Distribution, moments
+from ...errors import ParameterError
 from .protection import data_of
 from .settings import PoolSettings, points_of
 
@@ -66,6 +70,18 @@ def server_nodes(settings: PoolSettings, names: list[str]) -> dict[str, Any]:
             made[id(work), errors] = {PROTOCOL: {"server": {"config": config}}}
         nodes[name] = made[id(work), errors]
     return nodes
+
+
+@contextmanager
+def naming_work() -> Iterator[None]:
+    """Report a distribution that the simulator rejects under the name of its parameter, not its path in a node."""
+    try:
+        yield
+    except ParameterError as error:
+        found = re.search(rf"\.{PROTOCOL}\.server\.config\.(?:cache\.)?(\w*work)", error.parameter)
+        if found is None:
+            raise
+        raise ParameterError(found[1], error.value, error.allowed, error.problem) from None
 
 
 def member(settings: PoolSettings, name: str, scale: float) -> dict[str, Any]:

@@ -72,6 +72,8 @@ class PoolSettings(Savable):
     ----------
     work, weights, errors : dict
         By server, including servers that were added. A drained server has weight 0.
+    default_work, default_errors
+        The values for servers that are added: those given for all servers, or under ``"*"``.
     policy : str
         The name of the policy, or ``"custom"`` for a Python function.
     balancers : tuple of str
@@ -88,6 +90,8 @@ class PoolSettings(Savable):
     work: dict[str, Distribution] = field(default_factory=dict)
     weights: dict[str, float] = field(default_factory=dict)
     errors: dict[str, float] = field(default_factory=dict)
+    default_work: Distribution | None = None
+    default_errors: float = 0.0
     workers: int = 1
     discipline: str = "fifo"
     capacity: int | None = None
@@ -119,18 +123,20 @@ def validated(servers: list[str], given: Mapping[str, Any]) -> PoolSettings:
     if taken := sorted({OPERATOR, *balancers}.intersection(servers)):
         raise ParameterError("servers", taken[0], f"names other than those of balancers and {OPERATOR!r}")
     policy = _policy(given)
+    for_balancers = _balancer_options(servers, policy, given)
     settings = PoolSettings(
         balancers=tuple(balancers),
         policy=policy,
         mutant=given["mutant"],
         **_server_options(servers, given),
-        **_balancer_options(servers, policy, given),
-        **_client_options(servers, given),
+        **for_balancers,
+        **_client_options(sum(it > 0 for it in for_balancers["weights"].values()), given),
     )
     if settings.drop_expired is not None:
         _check_dropping(settings, given["drop_expired"])
     if policy == "hash":
-        check_ring(settings.weights, len(balancers), "weights" if given["weights"] is not None else "balancers", given)
+        cause = "balancers" if given["weights"] is None else "weights"
+        check_ring(settings.weights, len(balancers), cause, given[cause])
     return settings
 
 
@@ -159,9 +165,13 @@ def _server_options(servers: list[str], given: Mapping[str, Any]) -> dict[str, A
         raise ParameterError("hit_work", hit_work, "None, unless cache gives the number of keys in a server's cache")
     if isinstance(drop, bool | np.bool_):
         drop = 0.0 if drop else None
+    work, default_work = _by_server(given["work"], "work", servers, in_seconds, None)
+    errors, default_errors = _by_server(0.0 if errors is None else errors, "errors", servers, units.probability, 0.0)
     return {
-        "work": _by_server(given["work"], "work", servers, in_seconds, None),
-        "errors": _by_server(0.0 if errors is None else errors, "errors", servers, units.probability, 0.0),
+        "work": work,
+        "errors": errors,
+        "default_work": default_work,
+        "default_errors": default_errors,
         "workers": units.count(given["workers"], "workers", most=MAX_WORKERS),
         "discipline": units.choice(given["discipline"], "discipline", DISCIPLINES),
         "capacity": _optional_count(given["capacity"], "capacity"),
@@ -196,12 +206,12 @@ def _balancer_options(servers: list[str], policy: str, given: Mapping[str, Any])
     }
 
 
-def _client_options(servers: list[str], given: Mapping[str, Any]) -> dict[str, Any]:
+def _client_options(usable: int, given: Mapping[str, Any]) -> dict[str, Any]:
+    """Validate the options of clients. ``usable`` is the number of servers with a weight above 0."""
     breaker = given["breaker"]
     if breaker is not None:
         data = units.instance(breaker, "breaker", CircuitBreaker).to_data()
         breaker = CircuitBreaker(data["failures"], units.seconds(data["duration"]))
-    usable = sum(it > 0 for it in _weights(given["weights"], servers).values())
     return {
         "timeout": _optional_seconds(given["timeout"], "timeout"),
         "retry": None if given["retry"] is None else _retry(units.instance(given["retry"], "retry", Retry)),
@@ -212,10 +222,11 @@ def _client_options(servers: list[str], given: Mapping[str, Any]) -> dict[str, A
 
 def _by_server(
     value: Any, parameter: str, servers: Sequence[str], read: Callable[[Any, str], T], default: T | None
-) -> dict[str, T]:
-    """Return a value for each server, given one for all or a mapping. In a mapping, ``"*"`` stands for all others."""
+) -> tuple[dict[str, T], T | None]:
+    """Return the value of each server, and the default, given one for all, or a mapping with an optional ``"*"``."""
     if not isinstance(value, Mapping):
-        return dict.fromkeys(servers, read(value, parameter))
+        common = read(value, parameter)
+        return dict.fromkeys(servers, common), common
     known = {*servers, "*"}
     for name in value:
         if name not in known:
@@ -223,11 +234,11 @@ def _by_server(
     found = {name: read(it, f"{parameter}[{name!r}]") for name, it in value.items()}
     others = found.get("*", default)
     if others is not None:
-        return {name: found.get(name, others) for name in servers}
+        return {name: found.get(name, others) for name in servers}, others
     if missing := [name for name in servers if name not in found]:
         allowed = f"an entry for every server, or '*' for all others (missing: {listing(missing)})"
         raise ParameterError(parameter, value, allowed)
-    return {name: found[name] for name in servers}
+    return {name: found[name] for name in servers}, None
 
 
 def listing(names: Sequence[str]) -> str:
@@ -244,13 +255,15 @@ def _weights(value: Any, servers: list[str]) -> dict[str, float]:
     if value is None:
         return dict.fromkeys(servers, 1.0)
     by_name = value
-    if not isinstance(value, Mapping):
+    if any(isinstance(it, str) for it in getattr(value, "keys", tuple)()):  # also a pandas Series with names
+        by_name = dict(value)
+    elif not isinstance(value, Mapping):
         allowed = f"a mapping of servers to weights, or a list of {len(servers)} weights"
         listed = units.listed(value, "weights", allowed)
         if len(listed) != len(servers):
             raise ParameterError("weights", value, allowed)
         by_name = dict(zip(servers, listed, strict=True))
-    weights = _by_server(by_name, "weights", servers, read_weight, 1.0)
+    weights, _ = _by_server(by_name, "weights", servers, read_weight, 1.0)
     if not any(weights.values()):
         raise ParameterError("weights", value, "at least one weight above 0")
     scale = weight_scale(weights)
@@ -281,11 +294,11 @@ def points_of(weight: float) -> int:
     return max(1, round(VNODES * weight)) if weight else 0
 
 
-def check_ring(weights: Mapping[str, float], balancers: int, parameter: str, given: Mapping[str, Any]) -> None:
+def check_ring(weights: Mapping[str, float], balancers: int, parameter: str, value: Any) -> None:
     """Reject weights whose hash rings would be too large."""
     if balancers * sum(map(points_of, weights.values())) > MAX_POINTS:
         allowed = f"a sum of weights times balancers of at most {MAX_POINTS // VNODES:,} under the policy 'hash'"
-        raise ParameterError(parameter, given[parameter], allowed)
+        raise ParameterError(parameter, value, allowed)
 
 
 def _check_dropping(settings: PoolSettings, value: Any) -> None:

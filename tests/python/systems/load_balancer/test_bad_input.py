@@ -30,6 +30,8 @@ NAN = float("nan")
         ({"work": {"s0": "1ms"}}, r"work: expected an entry for every server.*missing: s1, s2"),
         ({"work": {"*": "1ms", "s5": "1ms"}}, "work: expected names of servers"),
         ({"work": {"*": "soon"}}, r"work\['\*'\]: "),
+        ({"work": dl.Mixture((0, "1ms"))}, "work: weights is 0"),
+        ({"cache": 1, "hit_work": dl.Mixture((0, "1ms"))}, "hit_work: weights is 0"),
         ({"work": -1}, "work: "),
         ({"errors": {"s0": 2}}, r"errors\['s0'\]: "),
         ({"nodes": 3}, "nodes: expected None if servers is given"),
@@ -107,7 +109,7 @@ def test_an_option_changes_the_run_or_is_refused(policy, name, value, users):
         (lambda it: it.add_server("s0", "1ms"), "name: "),
         (lambda it: it.add_server("lb0", "1ms"), "name: "),
         (lambda it: it.add_server("operator", "1ms"), "name: "),
-        (lambda it: it.add_server(), "work: .*the others differ"),
+        (lambda it: it.add_server(), r"work: .*no entry '\*'"),
         (lambda it: it.add_server(work="soon"), "work: "),
         (lambda it: it.add_server(work="1ms", weight=-1), "weight: "),
         (lambda it: it.drain("lb0"), r"server: .*\(s0, s1\)"),
@@ -139,7 +141,7 @@ def test_other_calls_name_their_parameter():
     for call, name in [
         (lambda: pool.client("s0"), "name"),
         (lambda: pool.client("operator"), "name"),
-        (lambda: pool.workload(["lb0"]), "name"),
+        (lambda: pool.workload(["lb0"]), "clients"),
         (lambda: pool.workload(reads=0.9), "reads"),
         (lambda: pool.workload(keys=0), "keys"),
         (lambda: pool.set_weight("s0", 2), "weight"),
@@ -152,6 +154,12 @@ def test_other_calls_name_their_parameter():
         with pytest.raises(dl.ParameterError, match=f"^{name}: "):
             call()
     assert pool.clients == []
+
+
+def test_weights_in_a_series_are_matched_by_name():
+    pandas = pytest.importorskip("pandas")
+    assert dl.LoadBalancer(2, weights=pandas.Series({"s1": 3, "s0": 2})).settings.weights == {"s0": 2, "s1": 3}
+    assert dl.LoadBalancer(2, weights=pandas.Series([3, 2])).settings.weights == {"s0": 3, "s1": 2}
 
 
 def test_values_of_numpy_and_datetime_give_the_same_pool():

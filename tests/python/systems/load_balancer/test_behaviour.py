@@ -308,6 +308,23 @@ def test_draining_and_adding_servers_loses_no_request(policy):
     assert (pool.clients, pool.nodes) == (["c0"], ["s0", "s1", "s2", "s3", "lb0", "lb1"])
 
 
+def test_a_new_server_has_the_settings_that_were_given_for_all():
+    alike = dl.LoadBalancer(1, work="1s", errors=0.1).add_server(work="3s").add_server().settings
+    others = dl.LoadBalancer(1, work={"s0": "1s", "*": "2s"}, errors={"s0": 1}).add_server().settings
+    assert (alike.work["s2"], alike.errors["s2"]) == (dl.Constant(1), 0.1)
+    assert (others.work["s1"], others.errors["s1"]) == (dl.Constant(2), 0)
+
+
+def test_a_recorded_trace_and_a_changing_rate_drive_a_pool():
+    pool = instant_pool(3, work="10ms", policy="hash", cache=5)
+    load = finish(pool, trace={"times": [0.1, 0.2, 0.3], "keys": ["/a", "/b", "/a"], "clients": ["ann", "bob", "ann"]})
+    assert load.columns["latency"] == pytest.approx([0.01, 0.01, 0]) and {"ann", "bob"} <= set(pool.clients)
+    pool = instant_pool(1, work="10ms")
+    load = finish(pool, rate={0: 50, "1s": 250}, arrivals="fixed", until="2s")
+    assert load.within("11ms", end="1s") == 1 and load.within("100ms", "1.1s") == 0
+    assert "overloaded" in repr(pool)
+
+
 def test_a_change_reaches_a_balancer_that_was_down_and_survives_its_next_crash():
     pool = dl.LoadBalancer(2).crash("lb0").add_server().drain("s0").run_for("1s")
     assert pool.available() == []

@@ -11,7 +11,7 @@ WORK = 0.01
 FULL_SIZE, SMALL_SIZE = 400_000, 16_000
 
 #: The options, the mean latency at utilization 0.8 in units of the mean work, and the tolerance of a small run. That is
-#: about three standard deviations of its mean, measured over seeds. A run of full size is within 4 %.
+#: three to four standard deviations of its mean, measured over seeds. A run of full size is within 4 %.
 MEANS = {
     "M/M/1": ({"policy": "random"}, 5, 0.25),
     "Pollaczek-Khinchine": ({"policy": "random", "work": WORK}, 3, 0.15),
@@ -20,13 +20,13 @@ MEANS = {
     "sharing, bimodal": (
         {"policy": "random", "discipline": "processor-sharing", "work": dl.Mixture((0.9, "5ms"), (0.1, "55ms"))},
         5,
-        0.3,
+        0.25,
     ),
-    "E10/M/1": ({"policy": "round-robin"}, 2.922, 0.2),
-    "two choices": ({"policy": "two-choices"}, 2.08, 0.14),
+    "E10/M/1": ({"policy": "round-robin"}, 2.922, 0.1),
+    "two choices": ({"policy": "two-choices"}, 2.08, 0.08),
     "supermarket": ({"policy": "two-choices", "servers": 100}, sum(0.8 ** (2**i - 2) for i in range(1, 9)), 0.12),
-    "least connections": ({"policy": "least-connections"}, 1.35, 0.12),
-    "Erlang C": ({"policy": "queue"}, 1.205, 0.1),
+    "least connections": ({"policy": "least-connections"}, 1.35, 0.06),
+    "Erlang C": ({"policy": "queue"}, 1.205, 0.06),
 }
 
 

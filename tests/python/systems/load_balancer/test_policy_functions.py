@@ -4,12 +4,14 @@ import pickle
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
 
 import distlab as dl
 from support.pools import finish, instant_pool
+from support.tiers import slow
 
 
 def two_random(request, servers):
@@ -129,9 +131,11 @@ def latency_of(policy, seed):
     return float(finish(instant_pool(4, policy=policy, seed=seed), rate=300, limit=100).columns["latency"].mean())
 
 
-def test_a_sweep_compares_functions_with_built_in_policies():
+@pytest.mark.parametrize("in_threads", [True, slow(False)])
+def test_a_sweep_compares_functions_with_built_in_policies(in_threads):
     policies = ["random", two_random, Rotation()]
-    found = dl.sweep(latency_of, {"policy": policies}, seeds=[5])
+    with ThreadPoolExecutor(2) as threads:
+        found = dl.sweep(latency_of, {"policy": policies}, seeds=[5], executor=threads if in_threads else None)
     assert list(found["value"]) == [latency_of(it, 5) for it in policies]
 
 
