@@ -17,7 +17,7 @@ def shortest(request, servers):
 def drawn_pool(seed):
     """Return a pool with options, and changes of its servers, that are drawn from the seed."""
     draw = Draw(seed)
-    count, policy, timeout = draw.of(1, 2, 3, 7), draw.of(*POLICIES, shortest), draw.of(None, "30ms", "1s")
+    count, policy, timeout = draw.of(1, 2, 3, 7), draw.of(*POLICIES, shortest), draw.of(None, "100ms", "1s")
     discipline = draw.of("fifo", "lifo", "processor-sharing")
     options = {
         "two-choices": {"choices": draw.of(1, min(2, count), count)},
