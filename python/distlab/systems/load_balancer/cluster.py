@@ -138,6 +138,9 @@ class LoadBalancer(Measured, Cluster):
 
     Notes
     -----
+    A request that a crash or the network loses counts as outstanding until its timeout, or until the balancer's audit
+    finds it, after about 3 s or 60 times the mean work. Under ``"queue"`` it blocks a worker until that audit.
+
     A policy function gets a :class:`RequestView`, and a dict with a :class:`ServerView` of each server that may be
     picked. It must be deterministic: take random numbers from ``request.rng``. To keep state, pass a callable object:
     each balancer gets its own copy, which is forked and saved with the cluster, and reset by a crash. To load such a

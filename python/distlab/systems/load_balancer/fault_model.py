@@ -28,6 +28,7 @@ TOLERANCE = Tolerance(
 """The fault model of a pool with the default settings."""
 
 _LONGEST_EJECTION = 10  # as a multiple of the first
+_QUEUE_AUDITS = 600  # the time, in audits, in which a balancer's queue drains on a lossy network
 
 
 def tolerance_of(settings: PoolSettings) -> Tolerance:
@@ -37,12 +38,14 @@ def tolerance_of(settings: PoolSettings) -> Tolerance:
     rate = min(_MAX_RATE, settings.workers / (2 * tries * work)) if work else _MAX_RATE
     # A balancer needs three audits to find a lost request, and a queue needs time to drain.
     needed = tries * (4 * audit_interval(settings) + (settings.timeout or 0)) + 2 * sum(retry.waits(tries - 1))
-    for setting, name, times in (
-        (settings.ejection, "duration", _LONGEST_EJECTION),
-        (settings.breaker, "duration", 2),
-        (settings.health_check, "every", 1 + settings.health_check.rise if settings.health_check else 0),
-    ):
-        needed += 0 if setting is None else times * getattr(setting, name)
+    if settings.policy == "queue":  # each lost message blocks a worker until the audits have found it
+        needed += _QUEUE_AUDITS * audit_interval(settings)
+    if settings.ejection is not None:
+        needed += _LONGEST_EJECTION * units.seconds(settings.ejection.to_data()["duration"])
+    if settings.breaker is not None:
+        needed += 2 * units.seconds(settings.breaker.to_data()["duration"])
+    if settings.health_check is not None:
+        needed += (1 + settings.health_check.rise) * units.seconds(settings.health_check.to_data()["every"])
     heals = TOLERANCE.heals if needed <= 30 else min(30 + needed, units.seconds(MAX_RECOVERY))
     # Without a timeout, a client waits forever for a request that never reached a balancer.
     idle = TOLERANCE.idle if settings.timeout is None else (*TOLERANCE.idle, "open")

@@ -66,6 +66,11 @@ def test_the_fault_model_fits_slow_servers(options):
     survives(lambda seed: dl.LoadBalancer(2, seed=seed, **options), 5, until="20s")
 
 
+def test_the_fault_model_allows_for_workers_that_lost_messages_block():
+    pool = dl.LoadBalancer(1, policy="queue", timeout="1s", network=dl.Network(loss=0.2), seed=1)
+    assert dl.endure(pool, until="2s").now > 64 and pool.metrics["notes"]["request lost"] > 20
+
+
 def test_every_mutant_is_found():
     card = dl.scorecard(dl.LoadBalancer, runs=10, until="2s")
     assert {it.mutant: it.found for it in card.scores} == {
