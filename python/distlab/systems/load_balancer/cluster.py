@@ -159,7 +159,7 @@ class LoadBalancer(Measured, Cluster):
     """
 
     _protocol = PROTOCOL
-    _breaking_point = Limit()
+    _breaking_point = Limit(("lie",))
     _request_kinds = ("request", "forward", "finished", "response")
     _kept = ("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop")
     _scale: float  # converts weights to the simulator's integers

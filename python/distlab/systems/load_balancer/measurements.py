@@ -163,7 +163,8 @@ class Measured:
         rows = np.concatenate([self._rows(it, "assigned") for it in self._settings.balancers])
         order = np.argsort(rows[:, 0], kind="stable")  # by event number
         names = [it if it in self._settings.work else "" for it in self._world.names]
-        return np.take(np.array(names, dtype=np.str_), rows[order, 3])
+        found: NDArray[np.str_] = np.array(names, dtype=np.str_)[rows[order, 3]]
+        return found
 
     def visits(self) -> dict[str, NDArray[Any]]:
         """Return the tries that servers have finished, in the order of their end.

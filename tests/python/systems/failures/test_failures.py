@@ -40,6 +40,7 @@ BROKEN_BEYOND = {
     "Generals": "LoyalObeyed",
     "Gfs": "LoggedBeforeAnswered",
     "Heartbeats": "accuracy",
+    "LoadBalancer": "DoneWasServed",
     "MapReduce": "LoggedBeforeAnswered",
     "MutualExclusion": "serves again",
     "Ntp": "ErrorBound",
