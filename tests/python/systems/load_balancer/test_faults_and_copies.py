@@ -147,6 +147,23 @@ def test_a_fork_has_its_own_servers():
     assert pool.servers == ["s0", "s1"] and pool.settings.weights == {"s0": 1, "s1": 1}
 
 
+# The run of a seed must not change by accident: a change here belongs in the release notes.
+COMMITTED = {
+    "random": 0x7B1A7BEA6FFDCEFD,
+    "round-robin": 0x8E9AB752682BFBFF,
+    "least-connections": 0x7F80D1044949D1EC,
+    "two-choices": 0x9E2295CAB09B07A0,
+    "peak-ewma": 0x25F5CCAA01264AD8,
+    "hash": 0x7648D2087484F28C,
+    "queue": 0x187525F1E4FA193B,
+}
+
+
+@pytest.mark.parametrize("policy", COMMITTED)
+def test_committed_fingerprints(policy):
+    assert hex(stormy(policy).run(until="3s").fingerprint) == hex(COMMITTED[policy])
+
+
 def test_portraits_and_the_table_show_the_state_of_each_node():
     pool = dl.LoadBalancer(["<b>", "idle", "old", "dead"], work="1s").drain("old").crash("dead").run_for("0.1s")
     pool.request()
