@@ -28,9 +28,9 @@ const CONFIGURE_TRIES: u32 = 20;
 pub struct Client {
     #[serde(with = "distlab_data::shared")]
     pub(super) config: Arc<ClientConfig>,
-    /// The requests in progress.
+    /// The requests in progress. There can be thousands, and boxes keep the map small enough for the CPU's cache.
     #[serde(default)]
-    pub(super) open: SortedMap<OpId, Open>,
+    pub(super) open: SortedMap<OpId, Box<Open>>,
     /// Number of tries sent to each balancer.
     #[serde(default)]
     sent: SortedMap<NodeId, u32>,
@@ -50,6 +50,7 @@ pub struct Client {
 /// A request in progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct Open {
+    /// The key, while another try may need it.
     key: Option<Arc<str>>,
     /// The index of the balancer for the next try.
     balancer: u32,
@@ -131,7 +132,7 @@ impl Client {
     fn start(&mut self, cx: &mut Context<'_>, op: OpId, key: Option<Arc<str>>) {
         let balancer = cx.choose(self.config.balancers.len() as u32);
         let wait = self.config.retry.map_or(0, |it| it.first);
-        self.open.insert(op, Open { key, balancer, wait, ..Open::default() });
+        self.open.insert(op, Box::new(Open { key, balancer, wait, ..Open::default() }));
         if !self.admit(cx) {
             return cx.arm(Timer::Reject(op), Span::exactly(REJECTION_TIME));
         }
@@ -166,7 +167,7 @@ impl Client {
         let request = Request {
             op,
             attempt: open.tries,
-            key: open.key.clone(),
+            key: if config.retry.is_some() { open.key.clone() } else { open.key.take() },
             answered: (!open.answered.is_empty()).then(|| Arc::new(open.answered.iter().copied().collect())),
             window: config.retry.map_or(0, |_| u32::try_from(op.0 - oldest.0 + 1).unwrap_or(u32::MAX)),
             incarnation: cx.boots(),
@@ -297,7 +298,7 @@ impl Client {
         if self.config.mutant == Some(Mutant::AssumeDone) {
             return self.succeed(cx, op, cx.id);
         }
-        let Some(Open { tries, uncertain, .. }) = self.remove(cx, op) else { return };
+        let Some(Open { tries, uncertain, .. }) = self.remove(cx, op).map(|it| *it) else { return };
         cx.reply(
             op,
             if uncertain { Reply::Unknown { error, tries } } else { Reply::Failed { error, tries } },
@@ -305,7 +306,7 @@ impl Client {
     }
 
     /// Removes a request, and cancels its timers.
-    fn remove(&mut self, cx: &mut Context<'_>, op: OpId) -> Option<Open> {
+    fn remove(&mut self, cx: &mut Context<'_>, op: OpId) -> Option<Box<Open>> {
         let open = self.open.remove(&op)?;
         if self.config.timeout.is_some() {
             open.live.iter().for_each(|(attempt, _)| cx.disarm(Timer::Timeout(op, *attempt)));

@@ -46,10 +46,43 @@ pub(super) struct Stats {
     /// Number of cache misses.
     pub misses: u64,
     /// Four numbers for each request served: its operation, and the times of its arrival, start and end.
-    pub visits: Chunked<u64>,
+    pub visits: Log,
     /// Four numbers for each forward: the number of the event that sent it, its operation, the time that it
     /// waited at the balancer, and its server's node.
-    pub assigned: Chunked<u64>,
+    pub assigned: Log,
+}
+
+/// Rows of four numbers, which are saved as one flat list. Forks share all but the latest rows.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(from = "Vec<u64>", into = "Vec<u64>")]
+pub(super) struct Log {
+    older: Chunked<u64>,
+    /// The latest rows. In a large pool, reaching the end of `older` for each would miss the CPU's cache.
+    latest: Vec<u64>,
+}
+
+impl Log {
+    /// The length at which `latest` is moved to `older`.
+    const BATCH: usize = 32;
+
+    pub fn push(&mut self, row: [u64; 4]) {
+        self.latest.extend_from_slice(&row);
+        if self.latest.len() >= Self::BATCH {
+            self.latest.drain(..).for_each(|it| self.older.push(it));
+        }
+    }
+}
+
+impl From<Vec<u64>> for Log {
+    fn from(numbers: Vec<u64>) -> Self {
+        Self { older: numbers.into(), latest: Vec::new() }
+    }
+}
+
+impl From<Log> for Vec<u64> {
+    fn from(log: Log) -> Self {
+        log.older.iter().copied().chain(log.latest).collect()
+    }
 }
 
 /// Changes the node's statistics.

@@ -63,13 +63,14 @@ use server::Server;
 /// A node of a load-balanced service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[allow(clippy::large_enum_variant)] // most nodes are servers
 pub enum Node {
     /// A client, which sends requests and retries them.
     Client(Box<Client>),
     /// A balancer, which chooses the servers of each try.
     Balancer(Box<Balancer>),
     /// A server, which queues requests and serves them.
-    Server(Box<Server>),
+    Server(Server),
 }
 
 type Context<'a> = Cx<'a, Node>;

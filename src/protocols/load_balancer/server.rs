@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Ghost, NodeId, OpId, Reading, SortedMap, Span, Status, Time};
+use smallvec::SmallVec;
 
 use super::cache::Cache;
 use super::config::{Discipline, Mutant, ServerConfig};
@@ -25,19 +26,16 @@ pub struct Server {
     #[serde(default)]
     pub(super) waiting: VecDeque<Job>,
     /// The requests in service, by the virtual time of their completion (0 without processor sharing) and a
-    /// serial number.
+    /// number that tells them apart.
     #[serde(default)]
     pub(super) running: SortedMap<(Time, u64), Job>,
-    /// Number of requests whose service has started.
-    #[serde(default)]
-    started: u64,
     #[serde(default)]
     sharing: Sharing,
-    /// The forwards that have arrived from each incarnation of each balancer.
+    /// The forwards that have arrived from each incarnation of each balancer, in the order of those.
     #[serde(default)]
-    seen: SortedMap<(NodeId, u32), Seen>,
+    seen: SmallVec<[((NodeId, u32), Seen); 1]>,
     #[serde(default)]
-    cache: Option<Cache>,
+    cache: Option<Box<Cache>>,
     /// Replaces [`ServerConfig::errors`].
     #[serde(default)]
     errors: Option<u32>,
@@ -65,6 +63,7 @@ pub(super) struct ForwardId {
 pub(super) struct Job {
     forward: ForwardId,
     op: OpId,
+    /// The key, if the server has a cache.
     key: Option<Arc<str>>,
     /// The reading of the server's clock from which the request is dropped instead of started.
     expires: Option<Reading>,
@@ -81,11 +80,13 @@ struct Sharing {
     since: Reading,
     /// The time from `since` to the next departure, if nothing arrives.
     takes: Time,
+    /// Number of requests that have arrived.
+    arrivals: u64,
 }
 
 impl Server {
     pub(super) fn on_start(&mut self, cx: &mut Context<'_>) {
-        self.cache = self.config.cache.as_ref().map(|it| Cache::new(it.entries as usize));
+        self.cache = self.config.cache.as_ref().map(|it| Box::new(Cache::new(it.entries as usize)));
         self.arm_report(cx);
         self.measure(cx);
     }
@@ -174,9 +175,17 @@ impl Server {
         self.config.capacity.is_some_and(|capacity| held >= capacity as usize)
     }
 
+    fn seen_from(&mut self, sender: (NodeId, u32)) -> &mut Seen {
+        let index = self.seen.binary_search_by_key(&sender, |it| it.0).unwrap_or_else(|index| {
+            self.seen.insert(index, (sender, Seen::default()));
+            index
+        });
+        &mut self.seen[index].1
+    }
+
     fn on_forward(&mut self, cx: &mut Context<'_>, balancer: NodeId, forward: Forward) {
         let Forward { id, op, key, left, incarnation, sequence } = forward;
-        let is_new = self.seen.entry((balancer, incarnation)).or_default().insert(sequence);
+        let is_new = self.seen_from((balancer, incarnation)).insert(sequence);
         if !is_new && !self.breaks(Mutant::ServeDuplicates) {
             return;
         }
@@ -197,6 +206,7 @@ impl Server {
         let margin = self.config.drop_expired.filter(|_| left < Time::MAX);
         let expires = margin.map(|it| cx.now().saturating_add_unsigned(left).saturating_sub_unsigned(it));
         let now = cx.instant().time();
+        let key = key.filter(|_| self.cache.is_some());
         let job = Job { forward, op, key, expires, arrived: now.clone(), started: now };
         if self.config.discipline == Discipline::ProcessorSharing {
             self.start_sharing(cx, job);
@@ -231,9 +241,10 @@ impl Server {
     fn start(&mut self, cx: &mut Context<'_>, job: Job) {
         let work = self.draw_work(cx, &job);
         let work = cx.stretch(work);
-        self.started += 1;
-        cx.arm(Timer::Work(self.started), work);
-        self.running.insert((0, self.started), job);
+        // Reusing low numbers keeps the node's table of timers small.
+        let number = self.running.last_key_value().map_or(0, |((_, last), _)| last + 1);
+        cx.arm(Timer::Work(number), work);
+        self.running.insert((0, number), job);
     }
 
     /// Looks up the request's key in the cache, and draws its service time.
@@ -251,13 +262,13 @@ impl Server {
     fn start_sharing(&mut self, cx: &mut Context<'_>, job: Job) {
         if let Some(((end, _), _)) = self.running.first_key_value() {
             // The limit keeps a pause or a jump of the clock from completing more than one request.
-            let Sharing { virtual_time, since, takes } = self.sharing;
+            let Sharing { virtual_time, since, takes, .. } = self.sharing;
             let elapsed = Time::try_from(cx.now().saturating_sub(since)).unwrap_or(0).min(takes);
             self.sharing.virtual_time += scaled(end.saturating_sub(virtual_time), elapsed, takes.max(1));
         }
         let end = self.sharing.virtual_time.saturating_add(self.draw_work(cx, &job).min);
-        self.started += 1;
-        self.running.insert((end, self.started), job);
+        self.sharing.arrivals += 1;
+        self.running.insert((end, self.sharing.arrivals), job);
         self.arm_share(cx);
     }
 
@@ -274,7 +285,7 @@ impl Server {
         let visit = [job.op.0, *job.arrived, *job.started, *cx.instant().time()];
         record(cx, |stats| {
             stats.served += 1;
-            visit.into_iter().for_each(|it| stats.visits.push(it));
+            stats.visits.push(visit);
         });
         cx.count_request();
         self.completed = Some(job.op);

@@ -288,7 +288,7 @@ impl Balancer {
         self.start_audits(cx);
         let now = cx.instant();
         let row = [*now.input(), op.0, now.time().saturating_sub(*it.arrived), node.0.into()];
-        record(cx, |stats| row.into_iter().for_each(|it| stats.assigned.push(it)));
+        record(cx, |stats| stats.assigned.push(row));
     }
 
     /// Ends a forward, and passes its result to the client.
