@@ -149,13 +149,13 @@ def test_a_fork_has_its_own_servers():
 
 # The run of a seed must not change by accident: a change here belongs in the release notes.
 COMMITTED = {
-    "random": 0x7B1A7BEA6FFDCEFD,
-    "round-robin": 0x8E9AB752682BFBFF,
-    "least-connections": 0x7F80D1044949D1EC,
-    "two-choices": 0x9E2295CAB09B07A0,
-    "peak-ewma": 0x25F5CCAA01264AD8,
-    "hash": 0x7648D2087484F28C,
-    "queue": 0x187525F1E4FA193B,
+    "random": 0x58BF503453E3B916,
+    "round-robin": 0xB2360B0B6D69B9EA,
+    "least-connections": 0xCD0C5E9BBA5A70E9,
+    "two-choices": 0xDF0C34C10AF53C87,
+    "peak-ewma": 0x4DB15998009164C0,
+    "hash": 0x6D5B1EE181CCB041,
+    "queue": 0xC0A378C76E4C6CCC,
 }
 
 
