@@ -439,11 +439,8 @@ def test_a_panic_is_an_error_with_the_seed_and_halts_only_this_world() -> None:
     fork = world.fork()
     disk = world.state("n")[1]
     disk["raft"]["log"]["first"] = 2**64 - 1  # an unreachable state, which trips the log's assertions
-    world.edit("n", disk=disk)
-    world.apply({"crash": {"node": "n"}})
-    world.schedule(world.now, {"recover": {"node": "n"}})
     with pytest.raises(InternalError, match=r"\(seed 7\); this is a bug in distlab") as caught:
-        world.run_until(5 * SECOND)
+        world.edit("n", disk=disk)  # the trace reads the status of an edited node
     assert caught.value.seed == 7
     for use in (world.step, world.save, world.fork, lambda: world.state("n"), lambda: world.names):
         with pytest.raises(ClusterHalted, match="stopped by an internal error"):
