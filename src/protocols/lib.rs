@@ -21,6 +21,7 @@ pub mod detector;
 pub mod gossip;
 pub mod replicas;
 pub mod snapshot;
+pub mod sockets;
 
 // The registry. A protocol's position is hashed into fingerprints, so add new protocols at the end.
 protocols! {

@@ -444,6 +444,10 @@ pub trait Backend<P: Protocol> {
     fn draw(&mut self, _duration: &RandomDuration) -> Span {
         Span { min: 0, max: Distribution::LONGEST }
     }
+    /// Returns the node's monotonic counter (see [`Cx::monotonic`]). A backend without time returns 0.
+    fn monotonic(&self) -> Reading {
+        0
+    }
     /// Applies the node's slowdown to a duration of work (see [`Cx::stretch`]).
     fn stretch(&self, work: Span) -> Span {
         work
@@ -493,6 +497,12 @@ impl<'a, P: Protocol> Cx<'a, P> {
     pub fn now(&self) -> Reading {
         self.clock_read.set(true);
         self.now
+    }
+    /// Returns the monotonic counter on which this node's timers run, in nanoseconds. It drifts with the local
+    /// clock, but never jumps.
+    pub fn monotonic(&self) -> Reading {
+        self.clock_read.set(true);
+        self.backend.monotonic()
     }
     /// Returns `true` if the handler has called [`now`](Self::now). The model checker has no time, and uses
     /// this to detect handlers that depend on the clock.
@@ -742,6 +752,9 @@ impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend
     }
     fn draw(&mut self, duration: &RandomDuration) -> Span {
         self.outer.draw(duration)
+    }
+    fn monotonic(&self) -> Reading {
+        self.outer.monotonic()
     }
     fn stretch(&self, work: Span) -> Span {
         self.outer.stretch(work)

@@ -108,14 +108,14 @@ pub struct Connection {
 
 /// The host's configuration and the connection's socket, which every operation needs.
 #[derive(Clone, Copy)]
-pub(super) struct Endpoint<'a> {
+pub(crate) struct Endpoint<'a> {
     pub config: &'a Config,
     pub own: Socket,
 }
 
 impl Connection {
     /// Returns a connection for an active open, or for a passive open if `accepted`.
-    pub(super) fn new(config: &Config, options: &Options, isn: u32, accepted: bool) -> Self {
+    pub(crate) fn new(config: &Config, options: &Options, isn: u32, accepted: bool) -> Self {
         let state = if accepted { State::SynReceived } else { State::SynSent };
         let (mut out, inc) = (Outgoing::new(config, isn), Incoming::configured(config, options));
         out.configure(config, options);
@@ -133,13 +133,13 @@ impl Connection {
     }
 
     /// Performs an active open: sends the SYN.
-    pub(super) fn open(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+    pub(crate) fn open(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         self.enter(cx, at, State::SynSent);
         self.send_syn(cx, at);
     }
 
     /// Performs a passive open: answers `syn` with a SYN-ACK.
-    pub(super) fn accept(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, syn: &Segment) {
+    pub(crate) fn accept(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, syn: &Segment) {
         self.inc.on_syn(syn.seq);
         self.out.allow(1 + u64::from(syn.window));
         self.enter(cx, at, State::SynReceived);
@@ -153,7 +153,7 @@ impl Connection {
     }
 
     /// Queues data from the program, and sends as much as the window allows.
-    pub(super) fn write(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, payload: Payload) {
+    pub(crate) fn write(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, payload: Payload) {
         let blocked = self.out.is_blocked();
         self.out.write(payload);
         // More data cannot unblock the sender, and must not postpone its next window probe.
@@ -164,7 +164,7 @@ impl Connection {
 
     /// Closes the connection: a FIN follows the queued data. If received data is still unread, resets the
     /// connection instead.
-    pub(super) fn close(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+    pub(crate) fn close(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         self.half_closed = false;
         if self.inc.ahead > 0 && !matches!(self.state, State::TimeWait | State::Closed) {
             return self.reset(cx, at);
@@ -173,7 +173,7 @@ impl Connection {
     }
 
     /// Closes only the send side: a FIN follows the queued data, and the program may go on reading.
-    pub(super) fn shutdown(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+    pub(crate) fn shutdown(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         self.half_closed |= !self.out.closed;
         self.end_stream(cx, at);
     }
@@ -193,7 +193,7 @@ impl Connection {
     }
 
     /// Reads up to `max` bytes, and sends a window update if the peer may be blocked by the window.
-    pub(super) fn read(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, max: u64) -> Payload {
+    pub(crate) fn read(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, max: u64) -> Payload {
         let read = self.inc.read(max);
         if !read.is_empty() && self.inc.needs_window_update(at.config) {
             self.acknowledge(cx, at);
@@ -202,7 +202,7 @@ impl Connection {
     }
 
     /// Processes a segment that belongs to this connection.
-    pub(super) fn on_segment(
+    pub(crate) fn on_segment(
         &mut self,
         cx: &mut Cx<'_, Node>,
         at: Endpoint<'_>,
@@ -399,7 +399,7 @@ impl Connection {
     }
 
     /// Handles the expiry of the retransmission timer.
-    pub(super) fn on_rto(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+    pub(crate) fn on_rto(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         match self.out.on_timeout(at.config) {
             TimeoutAction::Nothing => return,
             TimeoutAction::GiveUp => return self.fail(cx, at, Failure::TimedOut),
@@ -418,7 +418,7 @@ impl Connection {
     }
 
     /// Handles the expiry of the keep-alive timer.
-    pub(super) fn on_idle(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+    pub(crate) fn on_idle(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         let Some(keep_alive) = at.config.keep_alive else { return };
         // Data in flight is covered by the retransmission timer.
         if !self.out.has_in_flight() {
@@ -439,7 +439,7 @@ impl Connection {
     }
 
     /// Enables or disables keep-alive probes.
-    pub(super) fn set_keep_alive(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, minded: bool) {
+    pub(crate) fn set_keep_alive(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>, minded: bool) {
         if std::mem::replace(&mut self.minded, minded) == minded {
             return;
         }
@@ -485,7 +485,7 @@ impl Connection {
     }
 
     /// Sends the pending ACK, if no segment has carried it.
-    pub(super) fn flush_ack(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+    pub(crate) fn flush_ack(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         if self.owes {
             self.acknowledge(cx, at);
         }
@@ -533,7 +533,7 @@ impl Connection {
     }
 
     /// Aborts the connection, and sends a RST.
-    pub(super) fn reset(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
+    pub(crate) fn reset(&mut self, cx: &mut Cx<'_, Node>, at: Endpoint<'_>) {
         self.send_segment(cx, at, Kind::Rst, self.out.next, Payload::Nothing);
         self.enter(cx, at, State::Closed);
     }

@@ -212,10 +212,16 @@ impl Host {
 
 /// Answers a segment for a connection that does not exist with a RST.
 fn refuse(cx: &mut Cx<'_, Node>, socket: Socket, kind: Kind, segment: &Segment) {
+    let (kind, segment) = refusal(kind, segment);
+    transmit(cx, socket, kind, segment);
+}
+
+/// Returns the RST that answers a segment for a connection that does not exist.
+pub(crate) fn refusal(kind: Kind, segment: &Segment) -> Msg {
     let port = segment.port;
     if kind.acknowledges() {
-        return transmit(cx, socket, Kind::Rst, Segment { port, seq: segment.ack, ..Segment::default() });
+        return (Kind::Rst, Segment { port, seq: segment.ack, ..Segment::default() });
     }
     let ack = segment.seq.wrapping_add(1 + segment.payload.len() as u32); // only a SYN has no ACK flag
-    transmit(cx, socket, Kind::RstAck, Segment { port, ack, ..Segment::default() });
+    (Kind::RstAck, Segment { port, ack, ..Segment::default() })
 }

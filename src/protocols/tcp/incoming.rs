@@ -142,6 +142,11 @@ impl Incoming {
         }
     }
 
+    /// Returns the unread data, oldest first.
+    pub(crate) fn unread(&self) -> impl Iterator<Item = &Payload> {
+        self.unread.iter()
+    }
+
     /// Reads up to `most` bytes of the oldest unread segment. Returns an empty payload if there is none.
     pub fn read(&mut self, most: u64) -> Payload {
         self.wanted = most;

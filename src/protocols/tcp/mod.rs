@@ -67,9 +67,11 @@ use std::sync::Arc;
 #[doc(hidden)]
 pub use self::ListenMode as Listens;
 pub use config::{Config, Congestion, Counts, KeepAlive, Mutant, Options};
+pub(crate) use connection::Endpoint;
 pub use connection::{Connection, Failure, State};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Status, Value, label};
+pub(crate) use host::refusal;
 pub use host::{Host, ListenMode};
 pub use incoming::Incoming;
 pub use invariants::{INVARIANTS, Monitor, check};

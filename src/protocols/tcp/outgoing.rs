@@ -209,6 +209,12 @@ impl Outgoing {
         Some(oldest.clone())
     }
 
+    /// Returns the number of bytes that the peer's window takes after those already written, or `None` if these
+    /// exceed it.
+    pub(crate) fn window_left(&self) -> Option<u64> {
+        self.edge.checked_sub(1 + self.written)
+    }
+
     /// Returns `true` if any segment is unacknowledged.
     pub fn has_in_flight(&self) -> bool {
         !self.flight.is_empty()

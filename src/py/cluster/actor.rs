@@ -1,5 +1,5 @@
 //! The node type of worlds created from Python: a built-in node (`Ours`), a node written in Python
-//! (`Theirs`), or a snapshot recorder that wraps either.
+//! (`Theirs`), a snapshot recorder that wraps either, or a host that runs unchanged Python programs.
 //!
 //! Built-in and Python nodes can exchange messages. A Python node receives and sends built-in messages as
 //! nested dicts, such as `{"raft": {"request_vote": {...}}}`.
@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_protocols::snapshot::{self, Snapshot};
+use distlab_protocols::sockets::Packet;
 use distlab_protocols::{AnyCall, AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyReply, AnyTimer, AnyWrite};
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::errors::class::HandlerError;
@@ -19,13 +20,14 @@ use distlab_sim::{
 use pyo3::prelude::*;
 
 use super::context::{HandlerEnv, with_env};
+use super::host::HostNode;
 use super::lying;
 use super::node::{Answer, PyNode};
 
 /// Defines an enum with one variant for built-in protocols and one for Python nodes, plus optional extra
 /// variants.
 macro_rules! either {
-    ($(#[$meta:meta])* $Name:ident { $($(#[$own:meta])* $Own:ident,)* } $builtin:ty, $python:ty $(, $recorder:ty)?) => {
+    ($(#[$meta:meta])* $Name:ident { $($(#[$own:meta])* $Own:ident,)* } $builtin:ty, $python:ty $(, $recorder:ty, $Host:ident($host:ty))?) => {
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
@@ -37,13 +39,15 @@ macro_rules! either {
             /// Belongs to a node written in Python.
             Theirs($python),
             $(/// Belongs to the snapshot recorder that wraps a node.
-            Snapshot(Box<$recorder>),)?
+            Snapshot(Box<$recorder>),
+            /// Belongs to a host.
+            $Host($host),)?
         }
     };
 }
 
-either! { /** A node. */ Actor {} AnyNode, PyNode, Snapshot<Actor> }
-either! { /** A message. */ Msg {} AnyMsg, Plain, snapshot::Msg<Actor> }
+either! { /** A node. */ Actor {} AnyNode, PyNode, Snapshot<Actor>, Host(HostNode) }
+either! { /** A message. */ Msg {} AnyMsg, Plain, snapshot::Msg<Actor>, Packet(Packet) }
 either! { /** A timer. */ Timer {} AnyTimer, Plain }
 either! { /** A client request. */ Call {} AnyCall, Plain }
 either! { /** A response. */ Reply { /** The request does not belong to the node's protocol. */ Foreign, } AnyReply, Answer }
@@ -61,7 +65,7 @@ fn builtin(effect: Effect<AnyNode>) -> Option<Effect<Actor>> {
 fn builtin_message(msg: &Msg) -> Option<&<AnyNode as Protocol>::Msg> {
     match msg {
         Msg::Ours(msg) => Some(msg),
-        Msg::Theirs(_) => None,
+        Msg::Theirs(_) | Msg::Packet(_) => None,
         Msg::Snapshot(msg) => match &**msg {
             snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => builtin_message(msg),
             _ => None,
@@ -69,7 +73,8 @@ fn builtin_message(msg: &Msg) -> Option<&<AnyNode as Protocol>::Msg> {
     }
 }
 
-const PYTHON: Part<Actor, PyNode> = Part {
+/// Maps the messages, timers, replies and writes of a Python node to those of an `Actor`.
+pub const PYTHON: Part<Actor, PyNode> = Part {
     msg: Msg::Theirs,
     timer: Timer::Theirs,
     reply: Reply::Theirs,
@@ -111,6 +116,15 @@ impl Actor {
         match self {
             Self::Snapshot(it) => it.inner.core(),
             node => node,
+        }
+    }
+
+    /// Returns the Python object of a node written in Python, or of a host.
+    pub fn python(&self) -> Option<&PyNode> {
+        match self.core() {
+            Self::Theirs(node) => Some(node),
+            Self::Host(host) => Some(&host.node),
+            _ => None,
         }
     }
 
@@ -188,11 +202,12 @@ impl Protocol for Actor {
             Self::Ours(node) => Disk::Ours(node.format()),
             Self::Theirs(node) => Disk::Theirs(node.format()),
             Self::Snapshot(node) => node.format(),
+            Self::Host(host) => Disk::Theirs(host.node.format()),
         }
     }
     fn calls_out(&self) -> bool {
         match self.core() {
-            Self::Theirs(_) => true,
+            Self::Theirs(_) | Self::Host(_) => true,
             Self::Ours(node) => node.calls_out(),
             Self::Snapshot(_) => false, // `core` never returns a recorder
         }
@@ -207,7 +222,7 @@ impl Protocol for Actor {
     fn is_asked(&self, call: &Call) -> bool {
         match (self.core(), call) {
             (Self::Ours(node), Call::Ours(call)) => node.is_asked(call),
-            (Self::Theirs(_), Call::Theirs(_)) => true,
+            (Self::Theirs(_) | Self::Host(_), Call::Theirs(_)) => true,
             _ => false,
         }
     }
@@ -216,11 +231,14 @@ impl Protocol for Actor {
             Self::Ours(node) => cx.lift_through(Disk::builtin, builtin, |cx| node.on_start(cx)),
             Self::Theirs(node) => cx.lift(&PYTHON, |cx| node.on_start(cx)),
             Self::Snapshot(node) => cx.lift(&SNAPSHOT, |cx| node.on_start(cx)),
+            Self::Host(host) => host.on_start(cx),
         }
     }
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         match (self, msg) {
             (Self::Snapshot(node), msg) => cx.lift(&SNAPSHOT, |cx| node.on_message(cx, from, msg.into())),
+            (Self::Host(host), msg) => host.on_message(cx, msg),
+            (_, Msg::Packet(_)) => cx.note("foreign message", 0),
             // A node without a recorder receives only the application's messages.
             (node, Msg::Snapshot(msg)) => match *msg {
                 snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => node.on_message(cx, from, msg),
@@ -254,6 +272,7 @@ impl Protocol for Actor {
                 cx.lift_through(Disk::builtin, builtin, |cx| node.on_timer(cx, timer))
             }
             (Self::Theirs(node), Timer::Theirs(timer)) => cx.lift(&PYTHON, |cx| node.on_timer(cx, timer)),
+            (Self::Host(host), _) => host.on_timer(cx),
             _ => cx.note("foreign timer", 0),
         }
     }
@@ -264,6 +283,7 @@ impl Protocol for Actor {
                 cx.lift_through(Disk::builtin, builtin, |cx| node.on_call(cx, op, call))
             }
             (Self::Theirs(node), Call::Theirs(call)) => cx.lift(&PYTHON, |cx| node.on_call(cx, op, call)),
+            (Self::Host(host), Call::Theirs(call)) => host.on_call(cx, op, call),
             _ => cx.reply(op, Reply::Foreign),
         }
     }
@@ -274,16 +294,21 @@ impl Protocol for Actor {
             }
             Self::Theirs(node) => cx.lift(&PYTHON, |cx| node.on_down(cx, of, incarnation)),
             Self::Snapshot(node) => cx.lift(&SNAPSHOT, |cx| node.on_down(cx, of, incarnation)),
+            Self::Host(_) => {} // a host watches no node
         }
     }
     fn on_kill(&self, cx: &mut Cx<'_, Self>) {
-        if let Self::Ours(node) = self.core() {
-            cx.lift_through(Disk::builtin, builtin, |cx| node.on_kill(cx));
+        match self.core() {
+            Self::Ours(node) => cx.lift_through(Disk::builtin, builtin, |cx| node.on_kill(cx)),
+            Self::Host(host) => host.on_kill(cx),
+            _ => {}
         }
     }
     fn on_message_after_kill(&self, cx: &mut Cx<'_, Self>, from: NodeId, msg: &Msg) {
         if let (Self::Ours(node), Some(msg)) = (self.core(), builtin_message(msg)) {
             cx.lift_through(Disk::builtin, builtin, |cx| node.on_message_after_kill(cx, from, msg));
+        } else if let Msg::Packet(packet) = msg {
+            HostNode::on_packet_after_kill(cx, from, packet);
         }
     }
     fn is_background_timer(&self, timer: &Timer) -> bool {
@@ -297,6 +322,7 @@ impl Protocol for Actor {
             Self::Ours(node) => node.watches(),
             Self::Theirs(node) => node.watches(),
             Self::Snapshot(node) => node.watches(),
+            Self::Host(_) => false,
         }
     }
     fn edited(&mut self, disk: &Disk) {
@@ -311,6 +337,7 @@ impl Protocol for Actor {
             (Self::Snapshot(node), disk) => node.status(disk),
             (Self::Ours(node), Disk::Ours(disk)) => node.status(disk),
             (Self::Theirs(node), Disk::Theirs(disk)) => node.status(disk),
+            (Self::Host(host), Disk::Theirs(disk)) => host.node.status(disk),
             _ => Status::new(),
         }
     }
@@ -318,6 +345,7 @@ impl Protocol for Actor {
         match (self.core(), disk) {
             (Self::Ours(node), Disk::Ours(disk)) => node.traced_role(disk),
             (Self::Theirs(node), Disk::Theirs(disk)) => node.traced_role(disk),
+            (Self::Host(host), Disk::Theirs(disk)) if host.has_status() => host.node.traced_role(disk),
             _ => None,
         }
     }
@@ -327,6 +355,7 @@ impl Protocol for Actor {
             Self::Ours(node) => node.role_changes(),
             Self::Theirs(node) => node.role_changes(),
             Self::Snapshot(node) => node.role_changes(),
+            Self::Host(_) => RoleChanges::Anytime,
         }
     }
     fn time(&self, reading: Reading) -> TimeEstimate {
@@ -334,6 +363,7 @@ impl Protocol for Actor {
             Self::Ours(node) => node.time(reading),
             Self::Theirs(node) => node.time(reading),
             Self::Snapshot(node) => node.time(reading),
+            Self::Host(host) => host.node.time(reading),
         }
     }
     fn compose(&self, request: &Request) -> Option<Call> {
@@ -341,6 +371,7 @@ impl Protocol for Actor {
             Self::Ours(node) => node.compose(request).map(Call::Ours),
             Self::Theirs(node) => node.compose(request).map(Call::Theirs),
             Self::Snapshot(node) => node.compose(request),
+            Self::Host(host) => host.node.compose(request).map(Call::Theirs),
         }
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
@@ -376,6 +407,7 @@ impl Protocol for Actor {
             Msg::Ours(msg) => AnyNode::weight(msg),
             Msg::Theirs(msg) => PyNode::weight(msg),
             Msg::Snapshot(_) => None,
+            Msg::Packet(packet) => Some(packet.size()),
         }
     }
     fn outcome(reply: &Reply) -> Outcome {

@@ -5,6 +5,7 @@
 mod actor;
 mod context;
 mod explore;
+mod host;
 mod lying;
 mod machine;
 mod node;
@@ -20,6 +21,7 @@ use pyo3::prelude::*;
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<world::PyWorld>()?;
     m.add_class::<context::Context>()?;
+    m.add_class::<host::Kernel>()?;
     m.add_function(wrap_pyfunction!(watchdog::running_handlers, m)?)?;
     m.add_function(wrap_pyfunction!(watchdog::reset_watchdog, m)?)?;
     m.add_class::<plans::PyFaultRun>()?;

@@ -43,7 +43,7 @@ pub struct PyNode {
 }
 
 /// The handlers that a class defines.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Handlers {
     on_start: bool,
     on_message: bool,
@@ -107,6 +107,13 @@ impl PyNode {
         py.import(intern!(py, "distlab._usercode.set_warnings"))?
             .call_method1(intern!(py, "look_at"), (class,))?;
         Self::of(deepcopy(object)?, handlers)
+    }
+
+    /// Wraps the object of a host, without copying it. It takes requests and may have a role; the host calls
+    /// its handlers.
+    pub fn shared(object: &Bound<'_, PyAny>) -> Self {
+        let handlers = Handlers { on_call: true, role: true, ..Handlers::default() };
+        Self { object: object.clone().unbind(), dict: None, handlers, has_slots: false }
     }
 
     /// Creates a node from an object that is not referenced elsewhere.

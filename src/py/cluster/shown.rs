@@ -17,6 +17,7 @@ pub fn msg<'py>(py: Python<'py>, names: &Names, msg: &Msg) -> PyResult<Object<'p
         Msg::Ours(msg) => to_python(py, Some(names), msg),
         Msg::Theirs(msg) => msg.decode(py),
         Msg::Snapshot(msg) => snapshot_msg(py, names, msg),
+        Msg::Packet(packet) => to_python(py, Some(names), packet),
     }
 }
 
@@ -54,7 +55,8 @@ pub fn status<'py>(
     let facts = PyDict::new(py);
     match state.unwrap_or(spawned).core() {
         Actor::Theirs(node) if state.is_some() => return node.reported(py),
-        Actor::Theirs(_) => {}
+        Actor::Host(host) if state.is_some() => return host.node.reported(py),
+        Actor::Theirs(_) | Actor::Host(_) => {}
         node => {
             for (name, value) in node.status(disk) {
                 facts.set_item(PyString::intern(py, name), to_python(py, None, &value)?)?;
@@ -102,6 +104,7 @@ pub fn state_parts<'py>(
         None | Some(Actor::Snapshot(_)) => Ok(py.None().into_bound(py)),
         Some(Actor::Ours(state)) => parts_to_python(py, Some(names), parts, state),
         Some(Actor::Theirs(state)) => state.attribute_parts(py, parts),
+        Some(Actor::Host(host)) => pick(parts, host.node.reported(py)?.as_any()),
     }
 }
 

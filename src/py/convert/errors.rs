@@ -24,6 +24,7 @@ pub mod class {
     import_exception!(distlab.errors, MachineError);
     import_exception!(distlab.errors, ManualModeError);
     import_exception!(distlab.errors, MissingKey);
+    import_exception!(distlab.errors, NotSimulated);
     import_exception!(distlab.errors, OutOfMemory);
     import_exception!(distlab.errors, ParameterError);
     import_exception!(distlab.errors, ParameterTypeError);

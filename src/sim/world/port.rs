@@ -92,6 +92,10 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
         Span::exactly(duration.distribution().sample(&mut self.machine.timer_rng))
     }
 
+    fn monotonic(&self) -> crate::Reading {
+        self.machine.clock.counter_at(self.core.now)
+    }
+
     fn stretch(&self, work: Span) -> Span {
         let stretch = |it| (it as f64 * self.machine.processor.factor) as crate::Time;
         Span { min: stretch(work.min), max: stretch(work.max) }

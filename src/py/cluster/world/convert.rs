@@ -2,7 +2,7 @@
 use std::mem::discriminant;
 
 use distlab_py_convert::bridge::{self, Selection, from_python};
-use distlab_py_convert::errors::class::HandlerError;
+use distlab_py_convert::errors::class::{HandlerError, NotSimulated};
 use distlab_py_convert::errors::{bad_type, bad_value};
 use distlab_py_convert::plain::Plain;
 use distlab_sim::{Input, NodeId, Op, Outcome, Pending, PendingKind, Plan, Protocol, Time, Whole, label};
@@ -12,6 +12,7 @@ use pyo3::types::{PyDict, PyString};
 use super::columns::values;
 use super::engine::Inner;
 use crate::actor::{Actor, Call, Disk, Msg, Timer};
+use crate::host::HostNode;
 use crate::node::PyNode;
 use crate::shown;
 
@@ -55,7 +56,7 @@ impl Inner {
         if node.is_instance_of::<PyDict>() || node.is_instance_of::<PyString>() {
             return Ok(Actor::Ours(from_python(node, Some(&self.env.names), name)?));
         }
-        PyNode::new(node).map(Actor::Theirs)
+        HostNode::of(node)?.map_or_else(|| PyNode::new(node).map(Actor::Theirs), |it| Ok(Actor::Host(it)))
     }
 
     /// Returns the initial state of a node, whose type determines how its inputs are parsed.
@@ -118,6 +119,7 @@ impl Inner {
                     state.cast().map_err(|_| bad_type("state", state, "a dict of attributes"))?;
                 own.with_attributes(attributes).map(Actor::Theirs)
             }
+            Actor::Host(_) => Err(NotSimulated::new_err("editing the state of a running program")),
             Actor::Snapshot(_) => unreachable!("`core` never returns a recorder"),
             Actor::Ours(own) => match from_python(state, Some(&self.env.names), "state")? {
                 other if discriminant(&other) == discriminant(own) => Ok(Actor::Ours(other)),

@@ -161,7 +161,7 @@ impl PyWorld {
     fn python_nodes<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
         let (inner, found) = (self.0.open()?, PyDict::new(py));
         for node in inner.world.nodes() {
-            if let Actor::Theirs(it) = node.spawned().core() {
+            if let Some(it) = node.spawned().python() {
                 found.set_item(node.name(), it.object(py))?;
             }
         }
@@ -170,10 +170,10 @@ impl PyWorld {
 
     fn object<'py>(&self, node: &Object<'py>) -> PyResult<Option<Object<'py>>> {
         let inner = self.0.open()?;
-        match inner.world.node(inner.env.names.find(node)?).state().map(Actor::core) {
+        match inner.world.node(inner.env.names.find(node)?).state().map(Actor::python) {
             None => Ok(None),
-            Some(Actor::Theirs(it)) => Ok(Some(it.object(node.py()).clone())),
-            Some(_) => Err(bad_value("node", node, "a node written in Python")),
+            Some(Some(it)) => Ok(Some(it.object(node.py()).clone())),
+            Some(None) => Err(bad_value("node", node, "a node written in Python")),
         }
     }
 

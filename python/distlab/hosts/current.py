@@ -1,0 +1,45 @@
+"""Records which host the current thread is running, and refuses what a host cannot do."""
+
+from __future__ import annotations
+
+import threading
+from typing import TYPE_CHECKING, NoReturn
+
+from ..errors import NotSimulated
+
+if TYPE_CHECKING:
+    from .life import Life
+    from .threads import HostThread
+
+__all__ = ["Killed", "current_life", "refuse", "running"]
+
+
+class _Running(threading.local):
+    life: Life | None = None
+    """The life whose code this thread is running, or None outside of hosts."""
+    thread: HostThread | None = None
+    """The host's thread that this is, or None on the thread that runs the cluster and the hosts' own loops."""
+    collecting: bool = False
+    """Whether the cyclic collector is running. Finalizers may then belong to any host, and must have no effect."""
+
+
+running = _Running()
+
+
+class Killed(BaseException):
+    """Unwinds a thread or task of a life that has ended. Not an ``Exception``, which programs catch."""
+
+
+def current_life() -> Life:
+    """Return the life that is running. An object of a host that is used outside of hosts is refused."""
+    if (life := running.life) is None:
+        raise NotSimulated("using a host's socket, event loop or thread from outside", advice="Use hosts.execute")
+    return life
+
+
+def refuse(what: str, advice: str = "") -> NoReturn:
+    """Raise :class:`NotSimulated` in the program, and again from the call that runs the cluster."""
+    life = current_life()
+    error = NotSimulated(what, life.host.name, advice)
+    life.fail(error)
+    raise error

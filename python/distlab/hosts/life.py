@@ -1,0 +1,192 @@
+"""One incarnation of a host: its clock, and the scheduler of its event loop and threads.
+
+The simulator calls :meth:`Life.turn` when the program has work to do, and the turn ends when all of it waits. Code
+takes no simulated time, with three exceptions: the host's own loop sleeps, it never rests, or code spins on the clock.
+The life's clock then runs ahead of the simulator's. Its packets and other effects are held back until their time, and
+no turn starts before the simulator has caught up.
+"""
+
+from __future__ import annotations
+
+import contextvars
+import itertools
+import random
+import sys
+from asyncio.events import _get_running_loop, _set_running_loop
+from collections import deque
+from collections.abc import Callable, Mapping
+from heapq import heappop, heappush
+from typing import TYPE_CHECKING, Any
+
+from .._core import Context, Kernel
+from .clock import EPOCH_NS, NEVER
+from .current import running
+from .loop import BUSY_NS, BUSY_TURNS, Loop
+
+if TYPE_CHECKING:
+    from .descriptors import OpenSocket
+    from .host import Host
+    from .threads import HostThread
+
+__all__ = ["Alarm", "Life"]
+
+FREE_READINGS = 1_000
+"""Number of readings of a clock without a wait that take no time."""
+
+READING_NS = 10_000
+"""The time that each further reading takes."""
+
+
+class Alarm:
+    """A function that the scheduler calls at a time, unless it is cancelled by setting ``action`` to None."""
+
+    __slots__ = ("action",)
+
+    def __init__(self, action: Callable[[], object] | None) -> None:
+        self.action = action
+
+
+class Life:
+    """A host from one start to its crash. Times are nanoseconds on its monotonic clock, since the start."""
+
+    def __init__(self, host: Host, cx: Context, kernel: Kernel, number: int) -> None:
+        self.host, self.kernel, self.number = host, kernel, number
+        self.now_ns = 0
+        self.wall_offset_ns = EPOCH_NS  # the Unix time minus now_ns
+        self.readings = 0  # readings of a clock since the last wait
+        self.random, self.entropy = (random.Random(_draw_seed(cx)) for _ in range(2))
+        self.serials = itertools.count(1)  # numbers for objects that would otherwise be ordered by address
+        self.context = contextvars.Context()
+        self.ended = False  # whether the host has crashed, or the cluster was closed
+        self.status: Callable[[], Mapping[str, Any]] | None = None
+        self.client: Any = None  # the object that serves this life's requests
+        self.sockets: dict[int, OpenSocket] = {}  # by the kernel's handle
+        self.descriptors: dict[int, OpenSocket] = {}
+        self.threads: list[HostThread] = []
+        self.runnable: deque[HostThread] = deque()
+        self.loops: list[Loop] = []
+        self._alarms: list[tuple[int, int, Alarm]] = []
+        self._effects: deque[tuple[int, Callable[[Context], object]]] = deque()
+        self._failure: BaseException | None = None
+        self.loop = Loop(self)
+
+    # -- services for the program ---------------------------------------------------------------------
+
+    def read_clock(self) -> int:
+        """Return the time for the program. Code that spins on the clock sees it advance."""
+        self.readings += 1
+        if self.readings > FREE_READINGS:
+            self.run_ahead(self.now_ns + READING_NS)
+            if running.thread is not None and self.readings % BUSY_TURNS == 0:
+                readings = self.readings
+                running.thread.pause()  # it may be waiting for another thread, or for a packet
+                self.readings = readings
+        return self.now_ns
+
+    def run_ahead(self, time_ns: int) -> None:
+        """Move the life's clock ahead of the simulator's."""
+        self.now_ns = min(time_ns, NEVER)
+        self.kernel.set_program_time(self.now_ns)
+
+    def at(self, time_ns: int, action: Callable[[], object]) -> Alarm:
+        """Call ``action`` from the scheduler at a time."""
+        alarm = Alarm(action)
+        heappush(self._alarms, (time_ns, next(self.serials), alarm))
+        return alarm
+
+    def emit(self, effect: Callable[[Context], object]) -> None:
+        """Apply ``effect`` to the simulator's context, once the simulator has reached the life's current time."""
+        if not self.ended:
+            self._effects.append((self.now_ns, effect))
+
+    def fail(self, error: BaseException) -> None:
+        """Make the call that runs the cluster raise ``error``, unless an earlier one is pending."""
+        if self._failure is None and not self.ended:
+            self._failure = error
+
+    def report(self, error: BaseException) -> None:
+        """Record an exception that no code of the program has handled."""
+        if not self.ended and not running.collecting:
+            self.host.report(error)
+
+    # -- inputs from the simulator --------------------------------------------------------------------
+
+    def on_call(self, cx: Context, now_ns: int, reading_ns: int, op: int, request: Any) -> int | None:
+        """Start serving a request, and run a turn."""
+        self.at(now_ns, lambda: self.host.serve(self, op, request))
+        return self.turn(cx, now_ns, reading_ns)
+
+    def on_message(self, cx: Context, now_ns: int, reading_ns: int, message: Any) -> int | None:
+        """Handle a message that the host has sent to itself, and run a turn."""
+        self.at(now_ns, lambda: self.host.on_message(self, message))
+        return self.turn(cx, now_ns, reading_ns)
+
+    def turn(self, cx: Context, now_ns: int, reading_ns: int) -> int | None:
+        """Run the program until it waits. Returns the time at which it next has work to do, if there is one."""
+        if self.ended:
+            return None
+        if now_ns >= self.now_ns:
+            self.now_ns, self.wall_offset_ns = now_ns, EPOCH_NS + reading_ns - now_ns
+            outer_life, outer_loop, outer_hooks = running.life, _get_running_loop(), sys.get_asyncgen_hooks()
+            try:
+                running.life = self
+                _set_running_loop(self.loop)
+                sys.set_asyncgen_hooks(*self.loop.generator_hooks)
+                self._run_until_idle(now_ns)
+            finally:
+                running.life = outer_life
+                _set_running_loop(outer_loop)
+                sys.set_asyncgen_hooks(*outer_hooks)
+        effects = self._effects
+        while effects and effects[0][0] <= now_ns:
+            effects.popleft()[1](cx)
+        if self._failure is not None:
+            failure, self._failure = self._failure, None
+            raise failure
+        if self.now_ns > now_ns:
+            return effects[0][0] if effects else self.now_ns
+        due_ns = min(self.loop.next_timer_ns(), self.next_alarm_ns())
+        return due_ns if due_ns < NEVER else None
+
+    # -- scheduling -----------------------------------------------------------------------------------
+
+    def _run_until_idle(self, now_ns: int) -> None:
+        loop = self.loop
+        for _ in range(BUSY_TURNS):
+            self.readings = 0
+            self.wake_waiters()
+            if not (loop.run_ready() | self.run_threads()) or self.now_ns > now_ns or self._failure is not None:
+                return
+        self.run_ahead(now_ns + BUSY_NS)
+
+    def wake_waiters(self) -> None:
+        """Pass on the readiness of sockets, and call the alarms that are due."""
+        alarms = self._alarms
+        while alarms and alarms[0][0] <= self.now_ns:
+            if (action := heappop(alarms)[2].action) is not None:
+                action()
+        for handle in self.kernel.take_changed() or ():
+            if (socket := self.sockets.get(handle)) is not None:
+                socket.notify()
+
+    def run_threads(self) -> bool:
+        """Run each runnable thread until it waits. Returns False if there is none."""
+        runnable = self.runnable
+        if not runnable:
+            return False
+        for _ in range(len(runnable)):
+            self.readings = 0
+            runnable.popleft().resume()
+        return True
+
+    def next_alarm_ns(self) -> int:
+        """Return the time of the next alarm, or ``NEVER``."""
+        alarms = self._alarms
+        while alarms and alarms[0][2].action is None:
+            heappop(alarms)
+        return alarms[0][0] if alarms else NEVER
+
+
+def _draw_seed(cx: Context) -> int:
+    """Return a seed of 64 bits from the node's random stream."""
+    return cx.choose(2**32 - 1) << 32 | cx.choose(2**32 - 1)

@@ -1,0 +1,274 @@
+//! The system calls of sockets. None of them blocks.
+use std::collections::VecDeque;
+
+use super::packet::{ANY, Address, LOCALHOST, Packet, Route, is_loopback, node_at};
+use super::socket::{Errno, Handle, Socket, State, Transport};
+use super::stack::{DATAGRAM_OVERHEAD, Stack};
+use super::stream::Stream;
+use crate::tcp::KeepAlive;
+
+/// The first ephemeral port and the number of such ports, as on Linux.
+const EPHEMERAL_PORTS: (u16, u32) = (32_768, 28_232);
+/// The maximum payload of a datagram, in bytes.
+const MAX_DATAGRAM: usize = 65_507;
+
+impl Stack {
+    /// Creates a socket.
+    pub fn open(&mut self, transport: Transport) -> Handle {
+        self.insert(Socket::new(transport))
+    }
+
+    /// Binds a socket to a local address. Port 0 selects a free port.
+    pub fn bind(&mut self, handle: Handle, mut address: Address) -> Result<(), Errno> {
+        let socket = self.socket(handle)?;
+        let transport = socket.transport();
+        if socket.local.port != 0 {
+            return Err(Errno::InvalidArgument);
+        }
+        if address.ip != ANY && !self.is_local(address.ip) {
+            return Err(Errno::AddressNotAvailable);
+        }
+        if address.port == 0 {
+            address.port = self.ephemeral_port(transport, |_, _| true).ok_or(Errno::AddressInUse)?;
+        } else if self.is_bound(transport, address) {
+            return Err(Errno::AddressInUse);
+        }
+        self.ports.insert((transport, address.port, address.ip), handle);
+        self.socket(handle)?.local = address;
+        Ok(())
+    }
+
+    /// Makes a socket accept connections. Up to `backlog + 1` of them wait for [`accept`](Self::accept).
+    pub fn listen(&mut self, handle: Handle, backlog: usize) -> Result<(), Errno> {
+        let socket = self.socket(handle)?;
+        match &mut socket.state {
+            State::Idle => socket.state = State::Listening { backlog, queue: VecDeque::new() },
+            State::Listening { backlog: own, .. } => *own = backlog,
+            State::Stream(_) => return Err(Errno::InvalidArgument),
+            State::Datagrams { .. } => return Err(Errno::NotSupported),
+        }
+        self.bind_if_unbound(handle)
+    }
+
+    /// Returns the oldest established connection of a listening socket, and the address of its peer.
+    pub fn accept(&mut self, handle: Handle) -> Result<(Handle, Address), Errno> {
+        let accepted = match &mut self.socket(handle)?.state {
+            State::Listening { queue, .. } => queue.pop_front().ok_or(Errno::WouldBlock)?,
+            State::Datagrams { .. } => return Err(Errno::NotSupported),
+            _ => return Err(Errno::InvalidArgument),
+        };
+        Ok((accepted, self.socket(accepted)?.peer.unwrap_or_default()))
+    }
+
+    /// Sets the peer of a UDP socket, or starts a TCP handshake and returns [`Errno::InProgress`]. A later call
+    /// returns the result of the handshake.
+    pub fn connect(&mut self, handle: Handle, address: Address) -> Result<(), Errno> {
+        let socket = self.socket(handle)?;
+        match &mut socket.state {
+            State::Idle => self.start_handshake(handle, address),
+            State::Listening { .. } => Err(Errno::AlreadyConnected),
+            State::Stream(stream) if stream.is_connecting() => Err(Errno::AlreadyInProgress),
+            State::Stream(stream) if stream.connect_reported => Err(Errno::AlreadyConnected),
+            State::Stream(stream) if stream.is_closed() && !stream.was_established() => {
+                (socket.state, socket.peer) = (State::Idle, None);
+                Err(socket.error.take().unwrap_or(Errno::ConnectionAborted))
+            }
+            State::Stream(stream) => {
+                stream.connect_reported = true;
+                Ok(())
+            }
+            State::Datagrams { .. } => {
+                self.bind_if_unbound(handle)?;
+                let route = self.route(handle, address)?;
+                let socket = self.socket(handle)?;
+                (socket.local, socket.peer) = (route.source, Some(route.destination));
+                Ok(())
+            }
+        }
+    }
+
+    fn start_handshake(&mut self, handle: Handle, address: Address) -> Result<(), Errno> {
+        let mut route = self.route(handle, address)?;
+        let is_free = |stack: &Self, port| {
+            let source = Address { port, ..route.source };
+            source != route.destination && !stack.connections.contains_key(&Route { source, ..route })
+        };
+        route.source.port = match route.source.port {
+            0 => self.ephemeral_port(Transport::Tcp, is_free),
+            port => Some(port).filter(|it| is_free(self, *it)),
+        }
+        .ok_or(Errno::AddressNotAvailable)?;
+        let (time, isn) = (self.program_time(), self.next_isn());
+        self.connections.insert(route, handle);
+        let socket = self.socket(handle)?;
+        socket.state = State::Stream(Box::new(Stream::open(time, isn, socket.keep_alive, None)));
+        (socket.local, socket.peer) = (route.source, Some(route.destination));
+        self.call_stream(handle, |_| ());
+        Err(Errno::InProgress)
+    }
+
+    /// Writes to a stream, or sends a datagram to `to` or else to the peer. Returns the number of bytes taken.
+    pub fn send(&mut self, handle: Handle, bytes: &[u8], to: Option<Address>) -> Result<usize, Errno> {
+        let socket = self.socket(handle)?;
+        socket.check()?;
+        if socket.transport() == Transport::Tcp {
+            return self.call_stream(handle, |stream| stream.write(bytes)).unwrap_or(Err(Errno::BrokenPipe));
+        }
+        let (to, peer) = (to.or(socket.peer).ok_or(Errno::DestinationRequired)?, socket.peer);
+        if bytes.len() > MAX_DATAGRAM {
+            return Err(Errno::MessageTooLong);
+        }
+        if to.port == 0 {
+            return Err(Errno::InvalidArgument);
+        }
+        self.bind_if_unbound(handle)?;
+        let route = self.route(handle, to)?;
+        let packet = Packet::Datagram { route, bytes: bytes.into(), connected: peer.is_some() };
+        self.transmit(self.program_time(), packet);
+        self.deliver_loopback();
+        Ok(bytes.len())
+    }
+
+    /// Returns up to `max` bytes of a stream, which are empty at its end, or of the next datagram with its
+    /// sender. They stay unread if `peek` is set.
+    pub fn receive(
+        &mut self,
+        handle: Handle,
+        max: usize,
+        peek: bool,
+    ) -> Result<(Vec<u8>, Option<Address>), Errno> {
+        let socket = self.socket(handle)?;
+        match &mut socket.state {
+            State::Stream(stream) if stream.unread() > 0 || max == 0 => {
+                Ok((self.call_stream(handle, |stream| stream.read(max, peek)).unwrap_or_default(), None))
+            }
+            State::Stream(stream) if stream.has_fin() => Ok((Vec::new(), None)),
+            State::Stream(stream) if stream.reading_has_ended() => {
+                socket.check().map(|()| (Vec::new(), None))
+            }
+            State::Stream(_) => Err(Errno::WouldBlock),
+            State::Datagrams { queue, used } => {
+                socket.error.take().map_or(Ok(()), Err)?;
+                let (sender, bytes) = queue.front().cloned().ok_or(Errno::WouldBlock)?;
+                if !peek {
+                    queue.pop_front();
+                    *used -= bytes.len() + DATAGRAM_OVERHEAD;
+                }
+                Ok((bytes[..max.min(bytes.len())].to_vec(), Some(sender)))
+            }
+            State::Idle | State::Listening { .. } => Err(Errno::NotConnected),
+        }
+    }
+
+    /// Ends one or both directions of a connection.
+    pub fn shutdown(&mut self, handle: Handle, read: bool, write: bool) -> Result<(), Errno> {
+        self.peer(handle)?;
+        self.call_stream(handle, |stream| {
+            stream.read_shut |= read;
+            if write {
+                stream.shutdown();
+            }
+        });
+        Ok(())
+    }
+
+    /// Closes a socket. With `abort`, its connection is reset (`SO_LINGER` with a time of 0).
+    pub fn close(&mut self, handle: Handle, abort: bool) {
+        self.release(handle, abort);
+        self.deliver_loopback();
+    }
+
+    /// Frees a socket's port, and the socket itself unless its connection is still active.
+    pub(super) fn release(&mut self, handle: Handle, abort: bool) {
+        let Ok(socket) = self.socket(handle) else { return };
+        socket.closed = true;
+        let (transport, local) = (socket.transport(), socket.local);
+        for key in [local.ip, ANY].map(|ip| (transport, local.port, ip)) {
+            if self.ports.get(&key) == Some(&handle) {
+                self.ports.remove(&key);
+            }
+        }
+        if self.with_stream(handle, self.program_time(), |stream| stream.close(abort)).is_none()
+            && let Some(Socket { state: State::Listening { queue, .. }, .. }) = self.sockets.remove(&handle)
+        {
+            queue.into_iter().for_each(|it| self.release(it, true));
+        }
+    }
+
+    /// Returns the readiness of a socket, as bits of [`events`](super::events).
+    pub fn readiness(&mut self, handle: Handle) -> Result<u16, Errno> {
+        Ok(self.socket(handle)?.readiness())
+    }
+
+    /// Returns the pending error of a socket, and clears it.
+    pub fn take_error(&mut self, handle: Handle) -> Result<Option<Errno>, Errno> {
+        Ok(self.socket(handle)?.error.take())
+    }
+
+    /// Returns the local address of a socket.
+    pub fn local(&mut self, handle: Handle) -> Result<Address, Errno> {
+        Ok(self.socket(handle)?.local)
+    }
+
+    /// Returns the remote address of a connected socket.
+    pub fn peer(&mut self, handle: Handle) -> Result<Address, Errno> {
+        let socket = self.socket(handle)?;
+        let is_down = matches!(&socket.state, State::Stream(it) if it.is_connecting() || it.has_ended());
+        socket.peer.filter(|_| !is_down).ok_or(Errno::NotConnected)
+    }
+
+    /// Enables or disables keep-alive probes.
+    pub fn set_keep_alive(&mut self, handle: Handle, keep_alive: Option<KeepAlive>) -> Result<(), Errno> {
+        self.socket(handle)?.keep_alive = keep_alive;
+        self.call_stream(handle, |stream| stream.set_keep_alive(keep_alive));
+        Ok(())
+    }
+
+    fn socket(&mut self, handle: Handle) -> Result<&mut Socket, Errno> {
+        self.sockets.get_mut(&handle).filter(|it| !it.closed).ok_or(Errno::BadDescriptor)
+    }
+
+    /// Applies a system call to a socket's stream. Returns `None` if the socket has no stream.
+    fn call_stream<R>(&mut self, handle: Handle, call: impl FnOnce(&mut Stream) -> R) -> Option<R> {
+        let result = self.with_stream(handle, self.program_time(), call);
+        self.deliver_loopback();
+        result
+    }
+
+    /// Returns the route of a packet from a socket to `destination`.
+    fn route(&mut self, handle: Handle, mut destination: Address) -> Result<Route, Errno> {
+        let mut source = self.socket(handle)?.local;
+        if destination.ip == ANY {
+            destination.ip = LOCALHOST;
+        }
+        if source.ip == ANY {
+            source.ip = if is_loopback(destination.ip) { LOCALHOST } else { self.ip };
+        }
+        match node_at(destination.ip) {
+            _ if self.is_local(destination.ip) => Ok(Route { source, destination }),
+            Some(_) if is_loopback(source.ip) => Err(Errno::InvalidArgument),
+            Some(node) if node.0 < self.hosts => Ok(Route { source, destination }),
+            _ => Err(Errno::NetworkUnreachable),
+        }
+    }
+
+    fn bind_if_unbound(&mut self, handle: Handle) -> Result<(), Errno> {
+        if self.socket(handle)?.local.port == 0 { self.bind(handle, Address::default()) } else { Ok(()) }
+    }
+
+    /// Returns `true` if a bound socket would compete with one that is bound to `address`.
+    fn is_bound(&self, transport: Transport, Address { ip, port }: Address) -> bool {
+        let mut on_port = self.ports.range((transport, port, 0)..=(transport, port, u32::MAX));
+        on_port.any(|((.., other), _)| ip == ANY || [ip, ANY].contains(other))
+    }
+
+    /// Returns the next ephemeral port that is not bound and that `accepts`.
+    fn ephemeral_port(&mut self, transport: Transport, accepts: impl Fn(&Self, u16) -> bool) -> Option<u16> {
+        let (first, count) = EPHEMERAL_PORTS;
+        (0..count).find_map(|_| {
+            self.port_counter = (self.port_counter % count + 1) % count;
+            let port = first + self.port_counter as u16;
+            (!self.is_bound(transport, Address { ip: ANY, port }) && accepts(self, port)).then_some(port)
+        })
+    }
+}

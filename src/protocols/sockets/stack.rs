@@ -1,0 +1,286 @@
+//! A host's table of sockets, and its handling of packets and timers.
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+
+use distlab_sim::{Bytes, NodeId, Time};
+
+use super::packet::{ANY, Address, Packet, Route, address_of, is_loopback, node_at};
+use super::socket::{Errno, Handle, Socket, State, Transport};
+use super::stream::{RECEIVE_BUFFER, Stream};
+use crate::tcp::{Kind, Segment};
+
+/// The distance between the initial sequence numbers of consecutive connections. It is odd, so no number
+/// repeats, and close to 2^32 divided by the golden ratio, so consecutive numbers are far apart.
+const ISN_SPACING: u32 = 0x9e37_79b9;
+/// The buffer space that a datagram takes in addition to its payload, in bytes.
+pub(super) const DATAGRAM_OVERHEAD: usize = 64;
+
+/// The sockets of one incarnation of a host. Times are nanoseconds on its monotonic clock.
+pub struct Stack {
+    pub(super) ip: u32,
+    /// The number of hosts in the cluster.
+    pub(super) hosts: u32,
+    now: Time,
+    /// The time of the program, which is ahead of `now` after it has slept or spun within one event.
+    program_time: Time,
+    pub(super) sockets: BTreeMap<Handle, Socket>,
+    next_handle: Handle,
+    /// The bound sockets, by protocol, port and address.
+    pub(super) ports: BTreeMap<(Transport, u16, u32), Handle>,
+    /// The sockets with a connection, by the route of the segments that they send.
+    pub(super) connections: BTreeMap<Route, Handle>,
+    /// A counter from which ephemeral ports are derived.
+    pub(super) port_counter: u32,
+    next_isn: u32,
+    /// The times at which streams may have a timer due. Entries that have become too early are skipped.
+    timers: BinaryHeap<Reverse<(Time, Handle)>>,
+    /// The packets for other hosts with their times of departure, ordered by those times.
+    outbox: VecDeque<(Time, Packet)>,
+    /// The packets for this host, with the times at which they were sent.
+    loopback: VecDeque<(Time, Packet)>,
+    changed: Vec<Handle>,
+}
+
+impl Stack {
+    /// Creates a stack without sockets. `seed` selects the first ephemeral port and sequence number.
+    pub fn new(node: NodeId, seed: u32) -> Self {
+        Self {
+            ip: address_of(node),
+            hosts: 0,
+            now: 0,
+            program_time: 0,
+            sockets: BTreeMap::new(),
+            next_handle: 0,
+            ports: BTreeMap::new(),
+            connections: BTreeMap::new(),
+            port_counter: seed,
+            next_isn: seed,
+            timers: BinaryHeap::new(),
+            outbox: VecDeque::new(),
+            loopback: VecDeque::new(),
+            changed: Vec::new(),
+        }
+    }
+
+    /// Moves the clock to `now` and fires the timers that are due. `hosts` is the current number of hosts.
+    pub fn advance(&mut self, now: Time, hosts: u32) {
+        (self.now, self.hosts) = (now, hosts);
+        while let Some(&Reverse((time, handle))) = self.timers.peek().filter(|it| it.0.0 <= now) {
+            self.timers.pop();
+            self.with_stream(handle, now, |stream| {
+                if stream.scheduled.take_if(|it| *it == time).is_some() {
+                    stream.on_time(now);
+                }
+            });
+        }
+        self.deliver_loopback();
+    }
+
+    /// Sets the time of the program's next system calls. Packets that they send leave no earlier.
+    pub fn set_program_time(&mut self, time: Time) {
+        self.program_time = time;
+    }
+
+    pub(super) fn program_time(&self) -> Time {
+        self.program_time.max(self.now)
+    }
+
+    /// Returns the earliest time at which [`advance`](Self::advance) may have work to do.
+    pub fn deadline(&self) -> Option<Time> {
+        let (timer, packet) = (self.timers.peek().map(|it| it.0.0), self.outbox.front().map(|it| it.0));
+        timer.into_iter().chain(packet).min()
+    }
+
+    /// Removes and returns the packets that are due to leave, each with its destination.
+    pub fn take_packets(&mut self) -> impl Iterator<Item = (NodeId, Packet)> {
+        let due = self.outbox.partition_point(|(time, _)| *time <= self.now);
+        self.outbox.drain(..due).filter_map(|(_, it)| Some((node_at(it.route().destination.ip)?, it)))
+    }
+
+    /// Returns `true` if [`take_changed`](Self::take_changed) would return a socket.
+    pub fn has_changed(&self) -> bool {
+        !self.changed.is_empty()
+    }
+
+    /// Returns the sockets whose readiness has gained a bit since the last call.
+    pub fn take_changed(&mut self) -> impl ExactSizeIterator<Item = Handle> {
+        self.changed.drain(..)
+    }
+
+    /// Processes a packet from another host.
+    pub fn on_packet(&mut self, packet: Packet) {
+        self.receive_packet(self.now, packet);
+    }
+
+    /// Resets all connections, as the operating system does when their process is killed.
+    pub fn reset_all(&mut self) {
+        self.outbox.retain(|(time, _)| *time <= self.now);
+        for handle in self.connections.values().copied().collect::<Vec<_>>() {
+            self.with_stream(handle, self.now, |stream| stream.close(true));
+        }
+        self.outbox.iter_mut().for_each(|(time, _)| *time = self.now);
+    }
+
+    pub(super) fn insert(&mut self, socket: Socket) -> Handle {
+        self.next_handle += 1;
+        self.sockets.insert(self.next_handle, socket);
+        self.next_handle
+    }
+
+    pub(super) fn next_isn(&mut self) -> u32 {
+        self.next_isn = self.next_isn.wrapping_add(ISN_SPACING);
+        self.next_isn
+    }
+
+    pub(super) fn is_local(&self, ip: u32) -> bool {
+        ip == self.ip || is_loopback(ip)
+    }
+
+    pub(super) fn transmit(&mut self, time: Time, packet: Packet) {
+        let is_local = self.is_local(packet.route().destination.ip);
+        enqueue(if is_local { &mut self.loopback } else { &mut self.outbox }, time, packet);
+    }
+
+    /// Delivers the packets that this host has sent to itself, and the responses to them.
+    pub(super) fn deliver_loopback(&mut self) {
+        while let Some((time, packet)) = self.loopback.pop_front() {
+            self.receive_packet(time, packet);
+        }
+    }
+
+    /// Applies `change` to a socket's stream at `time`, and passes on its segments, timers and readiness.
+    /// Returns `None` if the socket has no stream.
+    pub(super) fn with_stream<R>(
+        &mut self,
+        handle: Handle,
+        time: Time,
+        change: impl FnOnce(&mut Stream) -> R,
+    ) -> Option<R> {
+        let socket = self.sockets.get_mut(&handle)?;
+        let (before, route) = (socket.readiness(), Route { source: socket.local, destination: socket.peer? });
+        let State::Stream(stream) = &mut socket.state else { return None };
+        let time = stream.advance(time);
+        let result = change(stream);
+        let is_local = route.destination.ip == self.ip || is_loopback(route.destination.ip);
+        let queue = if is_local { &mut self.loopback } else { &mut self.outbox };
+        for (kind, segment) in stream.take_segments() {
+            enqueue(queue, time, Packet::Tcp((kind, route, segment)));
+        }
+        if let Some(due) = stream.deadline().filter(|due| stream.scheduled.is_none_or(|it| *due < it)) {
+            stream.scheduled = Some(due);
+            self.timers.push(Reverse((due, handle)));
+        }
+        let (is_connecting, is_closed) = (stream.is_connecting(), stream.is_closed());
+        socket.error = stream.take_failure().or(socket.error);
+        let listener = socket.listener.take_if(|_| !is_connecting);
+        if listener.is_none() && !socket.closed && socket.readiness() & !before != 0 {
+            self.changed.push(handle);
+        }
+        if is_closed {
+            if socket.closed || listener.is_some() {
+                self.sockets.remove(&handle);
+            }
+            if self.connections.get(&route) == Some(&handle) {
+                self.connections.remove(&route);
+            }
+        } else if let Some(listener) = listener {
+            self.on_established(listener, handle);
+        }
+        Some(result)
+    }
+
+    /// Adds a new connection to its listener's queue, or resets it if the listener was closed meanwhile.
+    fn on_established(&mut self, listener: Handle, handle: Handle) {
+        match self.sockets.get_mut(&listener).map(|it| &mut it.state) {
+            Some(State::Listening { queue, .. }) => {
+                queue.push_back(handle);
+                self.changed.push(listener);
+            }
+            _ => self.release(handle, true),
+        }
+    }
+
+    /// Returns the socket that is bound to an address, directly or through the wildcard.
+    fn bound_to(&self, transport: Transport, address: Address) -> Option<Handle> {
+        [address.ip, ANY].into_iter().find_map(|ip| self.ports.get(&(transport, address.port, ip)).copied())
+    }
+
+    fn receive_packet(&mut self, time: Time, packet: Packet) {
+        let route = packet.route();
+        let is_taken = match &packet {
+            Packet::Tcp((kind, _, segment)) => self.on_segment(time, route, *kind, segment),
+            Packet::Datagram { bytes, .. } => self.on_datagram(route, bytes),
+            Packet::PortUnreachable { .. } => {
+                if let Some((handle, socket)) = self.datagram_socket(route).filter(|it| it.1.peer.is_some()) {
+                    socket.error = Some(Errno::ConnectionRefused);
+                    self.changed.push(handle);
+                }
+                true
+            }
+        };
+        if !is_taken && let Some(refusal) = packet.refusal() {
+            self.transmit(time, refusal);
+        }
+    }
+
+    /// Processes a segment. Returns `false` if no socket takes it.
+    fn on_segment(&mut self, time: Time, route: Route, kind: Kind, segment: &Segment) -> bool {
+        if let Some(&handle) = self.connections.get(&route.reversed()) {
+            // A new connection may replace one in TIME-WAIT (RFC 1122, 4.2.2.13).
+            let is_replaced = |it: &Stream| kind == Kind::Syn && it.has_ended();
+            let deliver = |it: &mut Stream| (!is_replaced(it)).then(|| it.on_segment(kind, segment.clone()));
+            if self.with_stream(handle, time, deliver).flatten().is_some() {
+                return true;
+            }
+        }
+        let Some(listener) = self.bound_to(Transport::Tcp, route.destination) else { return false };
+        let Socket { state: State::Listening { backlog, queue }, keep_alive, .. } = &self.sockets[&listener]
+        else {
+            return false;
+        };
+        if kind != Kind::Syn || queue.len() > *backlog {
+            return kind == Kind::Syn; // a full queue drops the SYN, and the peer retransmits it
+        }
+        let keep_alive = *keep_alive;
+        let stream = Stream::open(time, self.next_isn(), keep_alive, Some(segment));
+        let handle = self.insert(Socket {
+            state: State::Stream(Box::new(stream)),
+            local: route.destination,
+            peer: Some(route.source),
+            keep_alive,
+            listener: Some(listener),
+            ..Socket::new(Transport::Tcp)
+        });
+        self.connections.insert(route.reversed(), handle);
+        self.with_stream(handle, time, |_| ());
+        true
+    }
+
+    /// Returns the UDP socket that takes packets on `route`.
+    fn datagram_socket(&mut self, route: Route) -> Option<(Handle, &mut Socket)> {
+        let handle = self.bound_to(Transport::Udp, route.destination)?;
+        let socket =
+            self.sockets.get_mut(&handle).filter(|it| it.peer.is_none_or(|it| it == route.source))?;
+        Some((handle, socket))
+    }
+
+    /// Queues a datagram, or drops it if the buffer is full. Returns `false` if no socket takes it.
+    fn on_datagram(&mut self, route: Route, bytes: &Bytes) -> bool {
+        let Some((handle, Socket { state: State::Datagrams { queue, used }, .. })) =
+            self.datagram_socket(route)
+        else {
+            return false;
+        };
+        if *used < RECEIVE_BUFFER as usize {
+            *used += bytes.len() + DATAGRAM_OVERHEAD;
+            queue.push_back((route.source, bytes.clone()));
+            self.changed.push(handle);
+        }
+        true
+    }
+}
+
+/// Inserts a packet behind all packets that leave no later.
+fn enqueue(queue: &mut VecDeque<(Time, Packet)>, time: Time, packet: Packet) {
+    queue.insert(queue.partition_point(|(other, _)| *other <= time), (time, packet));
+}

@@ -1,0 +1,160 @@
+//! The system calls of a host's sockets, for Python. Their documentation is in `_core.pyi`.
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use distlab_protocols::sockets::{Address, Errno, Handle, MAX_HOSTS, Stack, Transport, address_of};
+use distlab_protocols::tcp::KeepAlive;
+use distlab_sim::{NodeId, Span, Time};
+use parking_lot::{Mutex, MutexGuard};
+use pyo3::exceptions::PyOSError;
+use pyo3::prelude::*;
+use pyo3::types::{PyBytes, PyList};
+
+/// An IPv4 address as a number, and a port.
+type Pair = (u32, u16);
+
+/// The network stack of one incarnation of a host. Any of the host's threads may call it.
+#[pyclass(frozen, module = "distlab._core")]
+pub struct Kernel {
+    /// No Python code runs while this lock is held, because a finalizer may close a socket.
+    stack: Mutex<Stack>,
+    has_status: AtomicBool,
+}
+
+impl Kernel {
+    pub(super) fn new(stack: Stack) -> Self {
+        Self { stack: Mutex::new(stack), has_status: AtomicBool::new(false) }
+    }
+
+    pub(super) fn stack(&self) -> MutexGuard<'_, Stack> {
+        self.stack.lock()
+    }
+
+    pub(super) fn has_status(&self) -> bool {
+        self.has_status.load(Ordering::Relaxed)
+    }
+
+    /// Makes a system call, and converts its error to an `OSError`.
+    fn call<R>(&self, call: impl FnOnce(&mut Stack) -> Result<R, Errno>) -> PyResult<R> {
+        let result = call(&mut self.stack());
+        result.map_err(os_error)
+    }
+}
+
+#[pymethods]
+impl Kernel {
+    #[classattr]
+    const MAX_HOSTS: u32 = MAX_HOSTS;
+
+    #[staticmethod]
+    fn address_of(index: u32) -> u32 {
+        address_of(NodeId(index))
+    }
+
+    fn set_has_status(&self, has_status: bool) {
+        self.has_status.store(has_status, Ordering::Relaxed);
+    }
+
+    fn set_program_time(&self, time_ns: Time) {
+        self.stack().set_program_time(time_ns);
+    }
+
+    fn take_changed<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyList>>> {
+        let changed: Vec<Handle> = self.stack().take_changed().collect();
+        (!changed.is_empty()).then(|| PyList::new(py, changed)).transpose()
+    }
+
+    fn open(&self, udp: bool) -> Handle {
+        self.stack().open(if udp { Transport::Udp } else { Transport::Tcp })
+    }
+
+    fn bind(&self, handle: Handle, address: Pair) -> PyResult<()> {
+        self.call(|it| it.bind(handle, from_pair(address)))
+    }
+
+    fn listen(&self, handle: Handle, backlog: usize) -> PyResult<()> {
+        self.call(|it| it.listen(handle, backlog))
+    }
+
+    fn accept(&self, handle: Handle) -> PyResult<(Handle, Pair)> {
+        self.call(|it| it.accept(handle)).map(|(accepted, peer)| (accepted, to_pair(peer)))
+    }
+
+    fn connect(&self, handle: Handle, address: Pair) -> PyResult<()> {
+        self.call(|it| it.connect(handle, from_pair(address)))
+    }
+
+    #[pyo3(signature = (handle, data, address = None, /))]
+    fn send(&self, handle: Handle, data: &[u8], address: Option<Pair>) -> PyResult<usize> {
+        self.call(|it| it.send(handle, data, address.map(from_pair)))
+    }
+
+    fn receive<'py>(&self, py: Python<'py>, handle: Handle, size: usize) -> PyResult<Bound<'py, PyBytes>> {
+        self.call(|it| it.receive(handle, size, false)).map(|(bytes, _)| PyBytes::new(py, &bytes))
+    }
+
+    fn receive_from<'py>(
+        &self,
+        py: Python<'py>,
+        handle: Handle,
+        size: usize,
+        peek: bool,
+    ) -> PyResult<(Bound<'py, PyBytes>, Option<Pair>)> {
+        let (bytes, sender) = self.call(|it| it.receive(handle, size, peek))?;
+        Ok((PyBytes::new(py, &bytes), sender.map(to_pair)))
+    }
+
+    fn shutdown(&self, handle: Handle, read: bool, write: bool) -> PyResult<()> {
+        self.call(|it| it.shutdown(handle, read, write))
+    }
+
+    fn close(&self, handle: Handle, abort: bool) {
+        self.stack().close(handle, abort);
+    }
+
+    fn readiness(&self, handle: Handle) -> PyResult<u16> {
+        self.call(|it| it.readiness(handle))
+    }
+
+    fn take_error(&self, py: Python<'_>, handle: Handle) -> PyResult<i32> {
+        self.call(|it| it.take_error(handle))?.map_or(Ok(0), |it| error_number(py, it))
+    }
+
+    fn local(&self, handle: Handle) -> PyResult<Pair> {
+        self.call(|it| it.local(handle)).map(to_pair)
+    }
+
+    fn peer(&self, handle: Handle) -> PyResult<Pair> {
+        self.call(|it| it.peer(handle)).map(to_pair)
+    }
+
+    fn set_keep_alive(&self, handle: Handle, settings: Option<(Time, Time, u32)>) -> PyResult<()> {
+        let keep_alive = settings.map(|(idle, every, probes)| KeepAlive {
+            idle: Span::exactly(idle),
+            every: Span::exactly(every),
+            probes,
+        });
+        self.call(|it| it.set_keep_alive(handle, keep_alive))
+    }
+}
+
+fn from_pair((ip, port): Pair) -> Address {
+    Address { ip, port }
+}
+
+fn to_pair(address: Address) -> Pair {
+    (address.ip, address.port)
+}
+
+fn error_number(py: Python<'_>, errno: Errno) -> PyResult<i32> {
+    py.import("errno")?.getattr(errno.name())?.extract()
+}
+
+/// Returns the exception for an error, of the subclass of `OSError` that Python chooses for its number.
+fn os_error(errno: Errno) -> PyErr {
+    let error = Python::attach(|py| -> PyResult<_> {
+        let number = error_number(py, errno)?;
+        let text = py.import("os")?.call_method1("strerror", (number,))?;
+        Ok(PyErr::from_value(py.get_type::<PyOSError>().call1((number, text))?))
+    });
+    error.unwrap_or_else(|error| error)
+}

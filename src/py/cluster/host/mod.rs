@@ -1,0 +1,251 @@
+//! Hosts: nodes that run unchanged Python programs on a simulated network stack.
+//!
+//! The node handles packets and TCP's timers by itself. It calls into Python (`distlab.hosts.life`) only when a
+//! socket has become ready, a timer of the program is due, or a request arrives. A running program is not
+//! data: it cannot be copied or saved, and it is compared and hashed by its host alone.
+mod kernel;
+
+use std::cmp::Ordering;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+
+use distlab_protocols::sockets::{Packet, Stack};
+use distlab_py_convert::errors::class::{HandlerError, NotSimulated};
+use distlab_py_convert::fault;
+use distlab_py_convert::plain::Plain;
+use distlab_sim::{Cx, NodeId, OpId, Reading, Span, Time};
+pub use kernel::Kernel;
+use pyo3::intern;
+use pyo3::prelude::*;
+use pyo3::types::PyString;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::actor::{Actor, Msg, PYTHON, Timer};
+use super::context::{with_active_cx, with_env};
+use super::node::PyNode;
+use super::watchdog;
+
+/// The attribute that marks a Python object as a host.
+const MARKER: &str = "runs_programs";
+
+/// A host. Its Python object is shared by all its incarnations.
+pub struct HostNode {
+    /// The Python object, which also provides the status and the format of requests.
+    pub node: PyNode,
+    life: Option<Life>,
+}
+
+/// One incarnation of a host.
+struct Life {
+    /// The `distlab.hosts.life.Life` that runs the program.
+    object: Py<PyAny>,
+    kernel: Py<Kernel>,
+    /// The node's monotonic counter at the start. All other times are nanoseconds since then.
+    started: Reading,
+    /// The time at which the program next has work to do.
+    due: Option<Time>,
+    /// The deadline of the node's only timer.
+    armed: Option<Time>,
+}
+
+/// An input that the program handles.
+enum Input {
+    Call(OpId, Plain),
+    Message(Plain),
+}
+
+impl HostNode {
+    /// Returns a host for `object`, or `None` if that is not a host.
+    pub fn of(object: &Bound<'_, PyAny>) -> PyResult<Option<Self>> {
+        if !object.get_type().hasattr(intern!(object.py(), MARKER))? {
+            return Ok(None);
+        }
+        Ok(Some(Self { node: PyNode::shared(object), life: None }))
+    }
+
+    /// Returns `true` if the running program has set a status function.
+    pub fn has_status(&self) -> bool {
+        self.life.as_ref().is_some_and(|it| it.kernel.get().has_status())
+    }
+
+    pub fn on_start(&mut self, cx: &mut Cx<'_, Actor>) {
+        if fault::is_pending() {
+            return;
+        }
+        let kernel = Kernel::new(Stack::new(cx.id, cx.choose(u32::MAX)));
+        let booted = Python::attach(|py| -> PyResult<_> {
+            let (kernel, incarnation) = (Py::new(py, kernel)?, cx.boots());
+            let host = self.node.object(py);
+            let object = in_context(py, cx, |context| {
+                host.call_method1(intern!(py, "boot"), (context, &kernel, incarnation))
+            })?;
+            Ok(Life { object: object.unbind(), kernel, started: cx.monotonic(), due: Some(0), armed: None })
+        });
+        match booted {
+            Ok(life) => self.life.insert(life).handle(cx, None, None),
+            Err(error) => fault::store(Some(cx.id), error),
+        }
+    }
+
+    pub fn on_message(&mut self, cx: &mut Cx<'_, Actor>, msg: Msg) {
+        match (&mut self.life, msg) {
+            (Some(life), Msg::Packet(packet)) => life.handle(cx, Some(packet), None),
+            (Some(life), Msg::Theirs(msg)) => life.handle(cx, None, Some(Input::Message(msg))),
+            _ => cx.note("foreign message", 0),
+        }
+    }
+
+    pub fn on_timer(&mut self, cx: &mut Cx<'_, Actor>) {
+        if let Some(life) = &mut self.life {
+            life.armed = None;
+            life.handle(cx, None, None);
+        }
+    }
+
+    pub fn on_call(&mut self, cx: &mut Cx<'_, Actor>, op: OpId, call: Plain) {
+        if let Some(life) = &mut self.life {
+            life.handle(cx, None, Some(Input::Call(op, call)));
+        }
+    }
+
+    /// Resets the connections of a killed process.
+    pub fn on_kill(&self, cx: &mut Cx<'_, Actor>) {
+        let Some(life) = &self.life else { return };
+        let (now, mut stack) = (life.now(cx), life.kernel.get().stack());
+        stack.advance(now, host_count());
+        stack.reset_all();
+        stack.take_packets().for_each(|(to, packet)| cx.send_at_once(to, Msg::Packet(packet)));
+    }
+
+    /// Refuses a packet for a killed process.
+    pub fn on_packet_after_kill(cx: &mut Cx<'_, Actor>, from: NodeId, packet: &Packet) {
+        if let Some(refusal) = packet.refusal() {
+            cx.send_at_once(from, Msg::Packet(refusal));
+        }
+    }
+}
+
+impl Life {
+    fn now(&self, cx: &Cx<'_, Actor>) -> Time {
+        cx.monotonic().abs_diff(self.started)
+    }
+
+    /// Handles one event: updates the stack, lets the program run if it can, and sends the resulting packets.
+    fn handle(&mut self, cx: &mut Cx<'_, Actor>, packet: Option<Packet>, input: Option<Input>) {
+        let (now, kernel) = (self.now(cx), self.kernel.get());
+        let mut stack = kernel.stack();
+        stack.advance(now, host_count());
+        if let Some(packet) = packet {
+            stack.on_packet(packet);
+        }
+        let has_work = input.is_some() || stack.has_changed() || self.due.is_some_and(|it| it <= now);
+        if has_work && !fault::is_pending() {
+            drop(stack);
+            match Python::attach(|py| self.run_program(py, cx, now, input)) {
+                Ok(due) => self.due = due,
+                Err(error) => fault::store(Some(cx.id), error),
+            }
+            stack = kernel.stack();
+        }
+        stack.take_packets().for_each(|(to, packet)| cx.send(to, Msg::Packet(packet)));
+        let next = stack.deadline().into_iter().chain(self.due).min();
+        // A timer that fires too early costs one event, which is cheaper than moving it after every packet.
+        if let Some(next) = next.filter(|next| self.armed.is_none_or(|it| *next < it)) {
+            self.armed = Some(next);
+            cx.arm(Timer::Theirs(Plain::text("wake")), Span::exactly(next.saturating_sub(now)));
+        }
+    }
+
+    /// Runs the program until it waits, and returns the time at which it next has work to do.
+    fn run_program(
+        &self,
+        py: Python<'_>,
+        cx: &mut Cx<'_, Actor>,
+        now: Time,
+        input: Option<Input>,
+    ) -> PyResult<Option<Time>> {
+        let (life, reading) = (self.object.bind(py), cx.now());
+        let call = |method: &Bound<'_, PyString>, args| watchdog::call(life, method, args)?.extract();
+        in_context(py, cx, |context| match input {
+            None => call(intern!(py, "turn"), (context, now, reading).into_pyobject(py)?),
+            Some(Input::Call(op, request)) => call(
+                intern!(py, "on_call"),
+                (context, now, reading, op.0, request.decode(py)?).into_pyobject(py)?,
+            ),
+            Some(Input::Message(msg)) => {
+                call(intern!(py, "on_message"), (context, now, reading, msg.decode(py)?).into_pyobject(py)?)
+            }
+        })
+    }
+}
+
+fn host_count() -> u32 {
+    with_env(|it| it.names.all().len() as u32).unwrap_or_default()
+}
+
+/// Calls `body` with the Python context object, which acts on `cx` meanwhile.
+fn in_context<'py, R>(
+    py: Python<'py>,
+    cx: &mut Cx<'_, Actor>,
+    body: impl FnOnce(Bound<'py, PyAny>) -> PyResult<R>,
+) -> PyResult<R> {
+    let context = with_env(|it| it.context.bind(py).clone().into_any())
+        .ok_or_else(|| HandlerError::new_err("a host runs in a Cluster only"))?;
+    let mut result = None;
+    cx.lift(&PYTHON, |cx| result = Some(with_active_cx(cx, || body(context))));
+    result.expect("`lift` calls its closure")
+}
+
+/// Returns a host that has not started, for a restart. Copying a running host is an error.
+impl Clone for HostNode {
+    fn clone(&self) -> Self {
+        if self.life.is_some() {
+            fault::store(None, NotSimulated::new_err("a copy of a running program"));
+        }
+        Self { node: Python::attach(|py| PyNode::shared(self.node.object(py))), life: None }
+    }
+}
+
+impl HostNode {
+    /// Returns the address of the Python object, which identifies the host within this process.
+    fn identity(&self) -> usize {
+        Python::attach(|py| self.node.object(py).as_ptr().addr())
+    }
+}
+
+impl fmt::Debug for HostNode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Host")
+    }
+}
+
+impl PartialEq for HostNode {
+    fn eq(&self, other: &Self) -> bool {
+        self.identity() == other.identity()
+    }
+}
+impl Eq for HostNode {}
+impl PartialOrd for HostNode {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+impl Ord for HostNode {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.identity().cmp(&other.identity())
+    }
+}
+impl Hash for HostNode {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+impl Serialize for HostNode {
+    fn serialize<S: Serializer>(&self, _: S) -> Result<S::Ok, S::Error> {
+        Err(serde::ser::Error::custom("a running program cannot be saved"))
+    }
+}
+impl<'de> Deserialize<'de> for HostNode {
+    fn deserialize<D: Deserializer<'de>>(_: D) -> Result<Self, D::Error> {
+        Err(serde::de::Error::custom("a running program cannot be loaded"))
+    }
+}
