@@ -91,6 +91,7 @@ from .errors import MachineError as MachineError
 from .errors import ManualModeError as ManualModeError
 from .errors import MemoryFault as MemoryFault
 from .errors import MissingKey as MissingKey
+from .errors import NotSimulated as NotSimulated
 from .errors import OutOfMemory as OutOfMemory
 from .errors import PageFault as PageFault
 from .errors import ParameterError as ParameterError
@@ -131,6 +132,9 @@ from .exploring.exploration import PropertyResult as PropertyResult
 from .exploring.exploration import StateGraph as StateGraph
 from .exploring.exploration import explore as explore
 from .exploring.specification import Spec as Spec
+from .hosts import Here as Here
+from .hosts import Hosts as Hosts
+from .hosts import here as here
 from .mapreduce.job import Job as Job
 from .mapreduce.job import LocalRun as LocalRun
 from .systems import dsm as dsm

@@ -626,6 +626,54 @@ class Content:
     def __hash__(self) -> int: ...
 
 @final
+class Kernel:
+    """The network stack of one life of a host. No call blocks; errors are raised as ``OSError``.
+
+    Sockets are named by handles, which start at 1. An address is a pair of an IPv4 address as a number, and a port.
+    """
+
+    MAX_HOSTS: int
+    @staticmethod
+    def address_of(index: int) -> int:
+        """Return the IPv4 address of the node with this index."""
+    def set_has_status(self, has_status: bool) -> None:
+        """Say whether the trace should read the host's role after each event."""
+    def set_program_time(self, time_ns: int) -> None:
+        """Set the time of the next system calls. Packets that they send leave no earlier."""
+    def take_changed(self) -> list[int] | None:
+        """Return the sockets that have become ready since the last call, or None."""
+    def open(self, udp: bool) -> int:
+        """Create a socket."""
+    def bind(self, handle: int, address: tuple[int, int]) -> None:
+        """Bind a socket to a local address. Port 0 selects a free port."""
+    def listen(self, handle: int, backlog: int) -> None:
+        """Make a socket accept connections."""
+    def accept(self, handle: int) -> tuple[int, tuple[int, int]]:
+        """Return the oldest established connection, and the address of its peer."""
+    def connect(self, handle: int, address: tuple[int, int]) -> None:
+        """Set the peer of a UDP socket, start a handshake, or report its result."""
+    def send(self, handle: int, data: bytes, address: tuple[int, int] | None = None, /) -> int:
+        """Write to a stream or send a datagram, and return the number of bytes taken."""
+    def receive(self, handle: int, size: int) -> bytes:
+        """Return up to ``size`` bytes of a stream, or of the next datagram."""
+    def receive_from(self, handle: int, size: int, peek: bool) -> tuple[bytes, tuple[int, int] | None]:
+        """Like :meth:`receive`, with the sender of a datagram. With ``peek``, the bytes stay unread."""
+    def shutdown(self, handle: int, read: bool, write: bool) -> None:
+        """End one or both directions of a connection."""
+    def close(self, handle: int, abort: bool) -> None:
+        """Close a socket. With ``abort``, its connection is reset."""
+    def readiness(self, handle: int) -> int:
+        """Return the bits that ``poll`` reports on Linux."""
+    def take_error(self, handle: int) -> int:
+        """Return the number of the pending error, or 0, and clear it."""
+    def local(self, handle: int) -> tuple[int, int]:
+        """Return the local address."""
+    def peer(self, handle: int) -> tuple[int, int]:
+        """Return the remote address."""
+    def set_keep_alive(self, handle: int, settings: tuple[int, int, int] | None) -> None:
+        """Set the idle time and the interval in nanoseconds and the number of probes, or disable keep-alive."""
+
+@final
 class Context:
     """The interface of a node to the simulator. A handler can use it only while it runs."""
 

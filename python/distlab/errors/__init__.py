@@ -41,6 +41,7 @@ from .runs import (
     LivelockError,
     MachineError,
     ManualModeError,
+    NotSimulated,
     TransactionAborted,
     TransactionPending,
 )
@@ -65,6 +66,7 @@ __all__ = [
     "ManualModeError",
     "MemoryFault",
     "MissingKey",
+    "NotSimulated",
     "OutOfMemory",
     "PageFault",
     "ParameterError",

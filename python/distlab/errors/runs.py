@@ -18,6 +18,7 @@ __all__ = [
     "LivelockError",
     "MachineError",
     "ManualModeError",
+    "NotSimulated",
     "TransactionAborted",
     "TransactionPending",
 ]
@@ -326,6 +327,32 @@ class ManualModeError(DistlabError, RuntimeError):
     """The cluster is in manual mode, in which it cannot run by itself."""
 
     __module__ = "distlab"
+
+
+class NotSimulated(DistlabError, RuntimeError):
+    """A program on a host, or a call on :class:`distlab.Hosts`, needs something that the simulator does not provide.
+
+    It is raised in the program, and again by the call that ran the cluster, so a program cannot swallow it.
+
+    Attributes
+    ----------
+    what : str
+        The thing that was refused.
+    host : str or None
+        The host whose program asked for it.
+    advice : str
+        What to do instead, if there is a way.
+    """
+
+    __module__ = "distlab"
+
+    def __init__(self, what: str, host: str | None = None, advice: str = "") -> None:
+        super().__init__(what, host, advice)
+        self.what, self.host, self.advice = what, host, advice
+
+    def __str__(self) -> str:
+        where = "" if self.host is None else f"host {self.host!r}: "
+        return f"{where}{self.what} is not simulated" + (f". {self.advice}" if self.advice else "")
 
 
 class InternalError(DistlabError, RuntimeError):

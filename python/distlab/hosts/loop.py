@@ -40,7 +40,7 @@ class Loop(BaseSelectorEventLoop):
     _closed: bool
 
     def __init__(self, life: Life) -> None:
-        self.life = life
+        self.life, self._is_own = life, False
         asyncio.BaseEventLoop.__init__(self)  # the direct base class would open real descriptors
         self._debug = False
         self._transports: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
@@ -52,6 +52,7 @@ class Loop(BaseSelectorEventLoop):
         self._idle: Waiters = {}  # the loop's thread, while it has nothing to do
         self._busy_turns = 0
         self._signal_handlers: dict[int, _Callback] = {}
+        self._is_own = not life.loops  # the host's own loop is its first, and always runs
         life.loops.append(self)
 
     def __del__(self) -> None:
@@ -109,7 +110,7 @@ class Loop(BaseSelectorEventLoop):
             wait_until(has_work, [self._idle], timeout, "a nested event loop")
 
     def is_running(self) -> bool:
-        return self is self.life.loop or super().is_running()
+        return self._is_own or super().is_running()
 
     def _write_to_self(self) -> None:
         wake_all(self._idle)

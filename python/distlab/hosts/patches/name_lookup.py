@@ -18,6 +18,8 @@ def install() -> None:
     redirect_builtin(_socket.getaddrinfo, _getaddrinfo)
 
 
-def _getaddrinfo(life: Life, host: Any, port: Any, family: int = 0, kind: int = 0, proto: int = 0, flags: int = 0) -> Any:
+def _getaddrinfo(
+    life: Life, host: Any, port: Any, family: int = 0, kind: int = 0, proto: int = 0, flags: int = 0
+) -> Any:
     ip = dotted(resolve(host or ("" if flags & socket.AI_PASSIVE else "localhost")))
     return [(socket.AF_INET, it, number, "", (ip, int(port or 0))) for it, number in _PROTOCOLS if kind in (0, it)]
