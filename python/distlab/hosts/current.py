@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import sys
 import threading
+import weakref
+from types import FrameType
 from typing import TYPE_CHECKING, NoReturn
 
 from ..errors import NotSimulated
@@ -11,7 +14,7 @@ if TYPE_CHECKING:
     from .life import Life
     from .threads import HostThread
 
-__all__ = ["Killed", "current_life", "refuse", "running"]
+__all__ = ["Killed", "current_life", "in_finalizer", "refuse", "running"]
 
 
 class _Running(threading.local):
@@ -37,9 +40,20 @@ def current_life() -> Life:
     return life
 
 
+def in_finalizer() -> bool:
+    """Return whether the caller was reached from a finalizer, whose object may belong to the outside."""
+    frame: FrameType | None = sys._getframe()
+    while frame is not None:
+        if frame.f_code.co_name == "__del__" or frame.f_code is weakref.finalize.__call__.__code__:
+            return True
+        frame = frame.f_back
+    return running.collecting
+
+
 def refuse(what: str, advice: str = "") -> NoReturn:
     """Raise :class:`NotSimulated` in the program, and again from the call that runs the cluster."""
     life = current_life()
     error = NotSimulated(what, life.host.name, advice)
-    life.fail(error)
+    if not running.collecting:  # the collector runs at any time, and must not decide how a run ends
+        life.fail(error)
     raise error

@@ -1,0 +1,131 @@
+"""Refuses a host the use of real sockets: those created outside of hosts, and those of the class ``_socket.socket``.
+
+Replaces the methods of ``_socket.socket`` and ``ssl.SSLSocket`` that make a system call, and the functions of ``os``
+that take a descriptor. The test comes before the call, so audit hooks do not see a call that is refused.
+"""
+
+from __future__ import annotations
+
+import _socket
+import contextlib
+import errno
+import gc
+import os
+import stat
+from collections.abc import Callable
+from functools import wraps
+from types import BuiltinMethodType
+from typing import Any, NoReturn
+
+from ..current import in_finalizer, refuse, running
+from ..descriptors import os_error
+from .builtin_classes import set_class_attribute
+from .redirect import redirect_builtin
+
+_TRANSFERS = (
+    *("_accept", "bind", "connect", "connect_ex", "listen", "setblocking", "setsockopt", "settimeout"),
+    *("recv", "recv_into", "recvfrom", "recvfrom_into", "recvmsg", "recvmsg_into"),
+    *("send", "sendall", "sendmsg", "sendmsg_afalg", "sendto"),
+)
+_RELEASES = ("close", "detach", "shutdown")
+_TLS_TRANSFERS = ("do_handshake", "read", "send", "unwrap", "verify_client_post_handshake", "write")
+
+_DESCRIPTOR_FUNCTIONS = {
+    "read": ("fd",),
+    "readinto": ("fd",),
+    "readv": ("fd",),
+    "write": ("fd",),
+    "writev": ("fd",),
+    "sendfile": ("out_fd", "in_fd"),
+    "splice": ("src", "dst"),
+    "close": ("fd",),
+}
+"""The functions of ``os`` that work on a socket, with the names of their leading parameters that are descriptors."""
+
+_LAST_STANDARD_STREAM = 2  # a service manager may connect these to sockets
+
+_real_fileno = _socket.socket.fileno
+_real_fstat = os.fstat
+
+
+def install() -> None:
+    """Install the patch."""
+    guards = {
+        name: _guard_method(getattr(_socket.socket, name), releases=name in _RELEASES)
+        for name in (*_TRANSFERS, *_RELEASES)
+        if hasattr(_socket.socket, name)
+    }
+    for name, guard in guards.items():
+        set_class_attribute(_socket.socket, name, guard)
+    set_class_attribute(_socket.socket, "__init__", _guard_creation(_socket.socket.__init__))
+    _guard_bound_methods(guards)
+    with contextlib.suppress(ImportError):  # Python may be built without OpenSSL
+        import ssl
+
+        for name in _TLS_TRANSFERS:
+            setattr(ssl.SSLSocket, name, _guard_method(getattr(ssl.SSLSocket, name), releases=False))
+    for name, parameters in _DESCRIPTOR_FUNCTIONS.items():
+        if hasattr(os, name):
+            _guard_function(name, parameters)
+    for name in ("gethostbyaddr", "gethostbyname", "gethostbyname_ex", "getnameinfo", "socketpair"):
+        redirect_builtin(getattr(_socket, name), lambda *_, name=name: refuse(f"socket.{name}"))
+
+
+def _refuse_socket(call: str) -> NoReturn:
+    refuse(f"{call} on a real socket", "Create sockets, clients and connection pools inside the program")
+
+
+def _guard_creation(real: Callable[..., None]) -> Callable[..., None]:
+    state = running  # a local reference outlives the module's globals when the interpreter exits
+
+    @wraps(real)
+    def guard(self: Any, /, *arguments: Any, **options: Any) -> None:
+        if state.life is not None:
+            refuse("creating a real socket", "Use socket.socket, not _socket.socket")
+        real(self, *arguments, **options)
+
+    return guard
+
+
+def _guard_method(real: Callable[..., Any], *, releases: bool) -> Callable[..., Any]:
+    """Wrap a method of a socket. One that ``releases`` the socket stays available to finalizers."""
+    state = running
+
+    @wraps(real)
+    def guard(self: Any, /, *arguments: Any, **options: Any) -> Any:
+        if state.life is not None:
+            is_open = _real_fileno(self) >= 0
+            if is_open and not (releases and in_finalizer()):
+                _refuse_socket(real.__name__.lstrip("_"))
+            if not is_open and not releases:  # connect and sendto would ask the resolver before they notice
+                raise os_error(errno.EBADF)
+        return real(self, *arguments, **options)
+
+    return guard
+
+
+def _guard_bound_methods(guards: dict[str, Callable[..., Any]]) -> None:
+    """Guard the methods that were bound before the class was changed, as in ``send = sock.send``."""
+    for it in gc.get_objects():
+        if type(it) is BuiltinMethodType and issubclass(type(it.__self__), _socket.socket) and it.__name__ in guards:
+            bound = guards[it.__name__].__get__(it.__self__)
+            redirect_builtin(it, lambda _, *arguments, bound=bound: bound(*arguments))
+
+
+def _guard_function(name: str, parameters: tuple[str, ...]) -> None:
+    def guard(_: object, /, *arguments: Any, **options: Any) -> Any:
+        descriptors = (*arguments[: len(parameters)], *map(options.get, parameters))
+        if any(map(_is_real_socket, descriptors)) and not (name == "close" and in_finalizer()):
+            _refuse_socket(f"os.{name}")
+        return real(*arguments, **options)
+
+    real = redirect_builtin(getattr(os, name), guard)
+
+
+def _is_real_socket(descriptor: object) -> bool:
+    if not isinstance(descriptor, int) or descriptor <= _LAST_STANDARD_STREAM:
+        return False
+    try:
+        return stat.S_ISSOCK(_real_fstat(descriptor).st_mode)
+    except (OSError, OverflowError):
+        return False
