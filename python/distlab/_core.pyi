@@ -400,6 +400,8 @@ class World:
     def events(self) -> int:
         """How many events nodes have handled, also available while the world runs."""
 
+    def close(self) -> None:
+        """Release the lives of hosts. The world can still be read, but running or changing it is an error."""
     def cancel(self) -> None:
         """Stop a run in another thread. That run returns soon, as if no events were left."""
 
@@ -636,6 +638,17 @@ class Kernel:
     @staticmethod
     def address_of(index: int) -> int:
         """Return the IPv4 address of the node with this index."""
+    @staticmethod
+    def detached() -> Kernel:
+        """Return a kernel that belongs to no node, so that its packets and syncs have no effect."""
+    def sync(self, number: int, time_ns: int, blocks_loop: bool) -> int | None:
+        """Request a sync of the disk at a time. Numbers must increase. Returns None if there is no need to wait.
+
+        With ``blocks_loop``, returns the expected duration, and what the program does from the end of it waits for
+        the sync. Otherwise returns 0. The host receives the message ``("synced", number)`` when the wait is over.
+        """
+    def sync_progress(self) -> tuple[int, int, int]:
+        """Return the last sync that was acknowledged, the last that is durable, and the time that no crash undoes."""
     def set_has_status(self, has_status: bool) -> None:
         """Say whether the trace should read the host's role after each event."""
     def set_program_time(self, time_ns: int) -> None:

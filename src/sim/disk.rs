@@ -59,6 +59,17 @@ pub enum HeldOutput<P: Protocol> {
     Reply(OpId, P::Reply),
 }
 
+/// The progress of a disk's syncs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SyncStatus {
+    /// Whether a new write would have to wait for a sync before it is acknowledged.
+    pub waits: bool,
+    /// The number of latest writes that have not been reported as durable.
+    pub unacknowledged: usize,
+    /// The number of latest writes that a power loss would undo.
+    pub volatile: usize,
+}
+
 /// A position in a disk's sequence of writes: the number of writes made up to some point.
 type WriteCount = u64;
 
@@ -88,6 +99,10 @@ pub(super) struct Disk<P: Protocol> {
     /// The time at which the disk finishes its queued work.
     #[serde(default)]
     free_at: Time,
+    /// The durations of the next syncs, if they were sampled in advance. Only nodes that cannot be saved do
+    /// that.
+    #[serde(skip)]
+    planned: VecDeque<Time>,
 }
 
 impl<P: Protocol> Disk<P> {
@@ -106,6 +121,7 @@ impl<P: Protocol> Disk<P> {
             extra: 0,
             full: false,
             free_at: 0,
+            planned: VecDeque::new(),
         }
     }
 
@@ -162,13 +178,32 @@ impl<P: Protocol> Disk<P> {
             return None;
         }
         self.syncing = Some(self.written);
-        let duration = model.sync.sample(&mut self.rng);
-        let duration = ((duration as f64 * self.factor) as Time).saturating_add(self.extra);
+        let duration = self.planned.pop_front().unwrap_or_else(|| model.sync.sample(&mut self.rng));
+        let duration = self.slowed(duration);
         if model.speed.is_none() {
             return Some(duration);
         }
         self.free_at = self.free_at.max(now).saturating_add(duration);
         Some(self.free_at - now)
+    }
+
+    /// Samples the duration of the next sync that has none yet, and returns it.
+    pub(super) fn plan_sync(&mut self, model: &DiskModel) -> Time {
+        let duration = model.sync.sample(&mut self.rng);
+        self.planned.push_back(duration);
+        self.slowed(duration)
+    }
+
+    fn slowed(&self, duration: Time) -> Time {
+        ((duration as f64 * self.factor) as Time).saturating_add(self.extra)
+    }
+
+    pub(super) fn status(&self, model: &DiskModel) -> SyncStatus {
+        SyncStatus {
+            waits: model.fsync && !self.needs_no_undo(model),
+            unacknowledged: (self.written - self.acknowledged) as usize,
+            volatile: self.undo.len(),
+        }
     }
 
     /// Completes the sync in progress.
@@ -237,6 +272,7 @@ impl<P: Protocol> Disk<P> {
 
     /// Drops the held messages and replies after a process crash. The disk keeps syncing.
     pub(super) fn drop_held(&mut self) {
+        self.planned.clear();
         self.outbox.clear();
     }
 
@@ -247,6 +283,7 @@ impl<P: Protocol> Disk<P> {
 
     fn interrupt(&mut self) {
         (self.syncing, self.free_at) = (None, 0);
+        self.planned.clear();
         self.boot += 1;
     }
 

@@ -7,6 +7,25 @@ use super::lie::LieKind;
 use super::protocol::{NodeId, Time};
 use super::rng::Probability;
 
+/// The kind of a crash, as [`Protocol::on_crash`](crate::Protocol::on_crash) receives it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Crash {
+    /// The process was killed. The operating system still completes its writes.
+    Kill {
+        /// Whether the last record on the disk is corrupted.
+        corrupt: bool,
+    },
+    /// The machine lost power, and with it the writes that were not durable.
+    PowerLoss {
+        /// Whether part of the first lost write may remain.
+        torn: bool,
+        /// Whether the last record on the disk is corrupted.
+        corrupt: bool,
+    },
+    /// The machine lost power, and its disk was erased.
+    Wipe,
+}
+
 /// A fault to inject, or the repair of one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]

@@ -12,13 +12,16 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use serde::de::DeserializeOwned;
 
+use super::disk::SyncStatus;
 use super::distribution::Distribution;
+use super::fault::Crash;
 use super::ghost::When;
 use super::json::Json;
 use super::lie;
 use super::node_load::LoadReport;
 use super::operation::{Operation, Outcome, Request};
 use super::random_duration::RandomDuration;
+pub use super::storage::{Storage, Whole};
 use super::timeline::RoleChanges;
 use super::value::Value;
 
@@ -70,71 +73,6 @@ impl Span {
     /// Returns a span that contains only `duration`.
     pub const fn exactly(duration: Time) -> Self {
         Self { min: duration, max: duration }
-    }
-}
-
-/// Persistent state: a value that survives crashes and changes only through typed writes.
-///
-/// Every write returns its inverse. The engine keeps the inverses of writes that are not yet durable in an
-/// undo log. A crash therefore reverts exactly the unsynced writes, at a cost proportional to their size and
-/// not to the size of the disk.
-pub trait Storage: Data + Default {
-    /// A single change to the stored value.
-    type Write: Data;
-
-    /// Applies `write` and returns the write that undoes it.
-    fn apply(&mut self, write: Self::Write) -> Self::Write;
-
-    /// Returns the part of `write` that reaches the disk if power fails in the middle of it (a torn write),
-    /// or `None` if the write is atomic. `below(n)` returns a random number in `0..n`.
-    fn torn(_write: &Self::Write, _below: &mut dyn FnMut(u32) -> u32) -> Option<Self::Write> {
-        None
-    }
-
-    /// Corrupts the last record, leaving the value that recovery would produce when it cannot read that
-    /// record. Returns the writes that undo this change, oldest first. The default changes nothing, which
-    /// models storage that keeps a second copy of every record.
-    fn corrupt(&mut self) -> Vec<Self::Write> {
-        Vec::new()
-    }
-}
-
-/// No persistent state.
-impl Storage for () {
-    type Write = ();
-    fn apply(&mut self, (): ()) {}
-}
-
-/// The disks of several sub-protocols of the same type. A write selects its disk by index.
-impl<T: Storage> Storage for Vec<T> {
-    type Write = (u32, T::Write);
-
-    fn apply(&mut self, (part, write): Self::Write) -> Self::Write {
-        if self.len() <= part as usize {
-            self.resize_with(part as usize + 1, T::default);
-        }
-        (part, self[part as usize].apply(write))
-    }
-    fn torn((part, write): &Self::Write, below: &mut dyn FnMut(u32) -> u32) -> Option<Self::Write> {
-        T::torn(write, below).map(|write| (*part, write))
-    }
-    /// Corrupts the first disk that has a record to corrupt, because the disk that was written last is not
-    /// recorded.
-    fn corrupt(&mut self) -> Vec<Self::Write> {
-        let corrupt =
-            |(part, it): (u32, &mut T)| it.corrupt().into_iter().map(move |write| (part, write)).collect();
-        (0..).zip(self).map(corrupt).find(|writes: &Vec<_>| !writes.is_empty()).unwrap_or_default()
-    }
-}
-
-/// A disk that holds a single value, which every write replaces.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Whole<T>(pub T);
-
-impl<T: Data + Default> Storage for Whole<T> {
-    type Write = T;
-    fn apply(&mut self, write: T) -> T {
-        std::mem::replace(&mut self.0, write)
     }
 }
 
@@ -207,6 +145,10 @@ pub trait Protocol: Data {
     /// Acts as the operating system when `msg` arrives for a killed process, for example by refusing a
     /// connection. `self` is the node's initial state, and the limits of [`on_kill`](Self::on_kill) apply.
     fn on_message_after_kill(&self, _cx: &mut Cx<'_, Self>, _from: NodeId, _msg: &Self::Msg) {}
+    /// Applies a crash to state that the node keeps outside the engine, such as real files. The disk already
+    /// shows what has survived. `self` is the initial state if the node was down, and the limits of
+    /// [`on_kill`](Self::on_kill) apply. The model checker does not call this.
+    fn on_crash(&self, _cx: &mut Cx<'_, Self>, _crash: Crash) {}
 
     /// Called after [`World::edit`](crate::World::edit) has changed the state or the disk, so that the node
     /// can recompute derived state.
@@ -454,6 +396,14 @@ pub trait Backend<P: Protocol> {
     }
     /// Returns `true` if all writes so far are durable.
     fn durable(&self) -> bool;
+    /// Returns the progress of the disk's syncs. By default, all writes are durable at once.
+    fn sync_status(&self) -> SyncStatus {
+        SyncStatus::default()
+    }
+    /// Samples the duration of a future sync (see [`Cx::plan_sync`]).
+    fn plan_sync(&mut self) -> Time {
+        0
+    }
     /// Returns the node's incarnation number (see [`Cx::boots`]).
     fn boots(&self) -> u32;
     /// Returns `true` if [remarks](Cx::remark), the routine events that only full traces contain, are
@@ -621,6 +571,15 @@ impl<'a, P: Protocol> Cx<'a, P> {
     pub fn durable(&self) -> bool {
         self.backend.durable()
     }
+    /// Returns the progress of the disk's syncs.
+    pub fn sync_status(&self) -> SyncStatus {
+        self.backend.sync_status()
+    }
+    /// Samples the duration of the next sync that has none yet, and returns it as this node's clock measures
+    /// it. This serves a handler that must know it in advance. Later faults can still change the duration.
+    pub fn plan_sync(&mut self) -> Time {
+        self.backend.plan_sync()
+    }
     /// Records a notable event, which appears in traces and is counted in the metrics. `number` is an
     /// associated value, such as a term.
     pub fn note(&mut self, label: impl Into<Label>, number: u64) {
@@ -761,6 +720,12 @@ impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend
     }
     fn durable(&self) -> bool {
         self.outer.durable()
+    }
+    fn sync_status(&self) -> SyncStatus {
+        self.outer.sync_status()
+    }
+    fn plan_sync(&mut self) -> Time {
+        self.outer.plan_sync()
     }
     fn boots(&self) -> u32 {
         self.outer.boots()

@@ -66,6 +66,11 @@ class Host:
             life.at(0, lambda: launch(life, program, (), done))
         return life
 
+    def crash(self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None) -> None:
+        """End the running life, which had reached the time ``reached_ns``, or None if the host was down."""
+        if self.lives:
+            self.lives[-1].ended = True
+
     def serve(self, life: Life, op: int, request: Any) -> None:
         """Start serving a request."""
         serve(life, op, request)

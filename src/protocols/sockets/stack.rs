@@ -23,6 +23,8 @@ pub struct Stack {
     now: Time,
     /// The time of the program, which is ahead of `now` after it has slept or spun within one event.
     program_time: Time,
+    /// Packets of a later time are held back, because they were sent after a sync that is still in progress.
+    horizon: Time,
     pub(super) sockets: BTreeMap<Handle, Socket>,
     next_handle: Handle,
     /// The bound sockets, by protocol, port and address.
@@ -49,6 +51,7 @@ impl Stack {
             hosts: 0,
             now: 0,
             program_time: 0,
+            horizon: Time::MAX,
             sockets: BTreeMap::new(),
             next_handle: 0,
             ports: BTreeMap::new(),
@@ -81,6 +84,11 @@ impl Stack {
         self.program_time = time;
     }
 
+    /// Holds back the packets whose time is after `horizon`, until it is raised.
+    pub fn set_horizon(&mut self, horizon: Time) {
+        self.horizon = horizon;
+    }
+
     pub(super) fn program_time(&self) -> Time {
         self.program_time.max(self.now)
     }
@@ -88,12 +96,12 @@ impl Stack {
     /// Returns the earliest time at which [`advance`](Self::advance) may have work to do.
     pub fn deadline(&self) -> Option<Time> {
         let (timer, packet) = (self.timers.peek().map(|it| it.0.0), self.outbox.front().map(|it| it.0));
-        timer.into_iter().chain(packet).min()
+        timer.into_iter().chain(packet.filter(|it| *it <= self.horizon)).min()
     }
 
     /// Removes and returns the packets that are due to leave, each with its destination.
     pub fn take_packets(&mut self) -> impl Iterator<Item = (NodeId, Packet)> {
-        let due = self.outbox.partition_point(|(time, _)| *time <= self.now);
+        let due = self.outbox.partition_point(|(time, _)| *time <= self.now.min(self.horizon));
         self.outbox.drain(..due).filter_map(|(_, it)| Some((node_at(it.route().destination.ip)?, it)))
     }
 
@@ -114,7 +122,8 @@ impl Stack {
 
     /// Resets all connections, as the operating system does when their process is killed.
     pub fn reset_all(&mut self) {
-        self.outbox.retain(|(time, _)| *time <= self.now);
+        let horizon = std::mem::replace(&mut self.horizon, Time::MAX);
+        self.outbox.retain(|(time, _)| *time <= self.now.min(horizon));
         for handle in self.connections.values().copied().collect::<Vec<_>>() {
             self.with_stream(handle, self.now, |stream| stream.close(true));
         }

@@ -304,6 +304,11 @@ impl Protocol for Actor {
             _ => {}
         }
     }
+    fn on_crash(&self, cx: &mut Cx<'_, Self>, crash: distlab_sim::Crash) {
+        if let Self::Host(host) = self.core() {
+            host.on_crash(cx, crash);
+        }
+    }
     fn on_message_after_kill(&self, cx: &mut Cx<'_, Self>, from: NodeId, msg: &Msg) {
         if let (Self::Ours(node), Some(msg)) = (self.core(), builtin_message(msg)) {
             cx.lift_through(Disk::builtin, builtin, |cx| node.on_message_after_kill(cx, from, msg));

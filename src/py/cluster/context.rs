@@ -78,7 +78,7 @@ pub fn with_active_cx<R>(cx: &mut Cx<'_, PyNode>, body: impl FnOnce() -> R) -> R
 }
 
 /// Calls `body` with the `Cx` of the running handler. `body` must not run Python code.
-fn with_cx<R>(body: impl FnOnce(&mut Cx<'_, PyNode>) -> R) -> PyResult<R> {
+pub fn with_cx<R>(body: impl FnOnce(&mut Cx<'_, PyNode>) -> R) -> PyResult<R> {
     if !ACTIVE.is_set() {
         return Err(HandlerError::new_err(
             "a context can only be used by the handler it was given to, while it runs",

@@ -116,6 +116,11 @@ impl PyNode {
         Self { object: object.clone().unbind(), dict: None, handlers, has_slots: false }
     }
 
+    /// Reports the node's object to Python's cyclic collector.
+    pub fn traverse(&self, visit: &pyo3::PyVisit<'_>) -> Result<(), pyo3::PyTraverseError> {
+        visit.call(&self.object)
+    }
+
     /// Creates a node from an object that is not referenced elsewhere.
     fn of(object: Bound<'_, PyAny>, handlers: Handlers) -> PyResult<Self> {
         let dict = order::attributes(&object)?.map(Bound::unbind);

@@ -2,7 +2,7 @@
 use super::{Event, World};
 use crate::clock::Wander;
 use crate::error::Error;
-use crate::fault::Fault;
+use crate::fault::{Crash, Fault};
 use crate::label::label;
 use crate::node::Omission;
 use crate::node_load::Levels;
@@ -185,10 +185,11 @@ impl<P: Protocol> World<P> {
         }
         self.nodes[id.index()].machine.interface.sends_until = self.core.now;
         self.nodes[id.index()].machine.killed = false;
-        let ran = self.go_down(id);
+        let crash = if wipe { Crash::Wipe } else { Crash::PowerLoss { torn, corrupt } };
         let node = &mut self.nodes[id.index()];
         // A power loss after a process crash can still undo the writes that are not yet flushed.
-        if !ran && !wipe && !node.machine.disk.is_writing() {
+        if !node.is_up() && !wipe && !node.machine.disk.is_writing() {
+            self.go_down(id, crash);
             return Ok(());
         }
         let mut undone = node.machine.disk.lose_unsynced(&mut node.content, torn);
@@ -198,13 +199,14 @@ impl<P: Protocol> World<P> {
         if wipe {
             node.format();
         }
+        self.go_down(id, crash);
         self.check_after_crash(id, undone, if wipe { StepKind::Edited } else { StepKind::Crash })
     }
 
     /// Crashes a node's process without a power loss.
     fn crash_process(&mut self, id: NodeId, corrupt: bool) -> Result<(), Error> {
         self.kill(id);
-        if !self.go_down(id) {
+        if !self.go_down(id, Crash::Kill { corrupt }) {
             return Ok(());
         }
         let node = &mut self.nodes[id.index()];
@@ -214,7 +216,8 @@ impl<P: Protocol> World<P> {
     }
 
     /// Stops a node and notifies its watchers. Returns `false` if it was not running.
-    fn go_down(&mut self, id: NodeId) -> bool {
+    fn go_down(&mut self, id: NodeId, crash: Crash) -> bool {
+        self.run_operating_system(id, &|node, cx| node.on_crash(cx, crash));
         let node = &mut self.nodes[id.index()];
         let was_down = node.machine.down;
         let ran = node.go_down(self.core.now);

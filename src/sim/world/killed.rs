@@ -10,13 +10,14 @@ impl<P: Protocol> World<P> {
         let node = &mut self.nodes[id.index()];
         node.machine.killed |= !node.machine.down;
         if node.is_up() {
-            self.run_operating_system(id, None);
+            self.run_operating_system(id, &|node, cx| node.on_kill(cx));
         }
     }
 
-    /// Calls [`Protocol::on_message_after_kill`] with the message, or [`Protocol::on_kill`] if there is none.
+    /// Calls `handler` with the node's state, or its initial state if it is down. It can only send messages
+    /// and record notes.
     #[cold]
-    pub(super) fn run_operating_system(&mut self, id: NodeId, arrived: Option<(NodeId, &P::Msg)>) {
+    pub(super) fn run_operating_system(&mut self, id: NodeId, handler: &dyn Fn(&P, &mut Cx<'_, P>)) {
         let count = self.nodes.len() as u32;
         let node = &mut self.nodes[id.index()];
         let state = node.state.as_ref().unwrap_or(&node.spawned);
@@ -25,10 +26,7 @@ impl<P: Protocol> World<P> {
         Cx::new(id, now, &mut node.content, &mut port).lift_through::<P>(
             |disk| disk,
             |it| matches!(it, Effect::Send(..) | Effect::Note(..) | Effect::Remark(..)).then_some(it),
-            |cx| match arrived {
-                Some((from, msg)) => state.on_message_after_kill(cx, from, msg),
-                None => state.on_kill(cx),
-            },
+            |cx| handler(state, cx),
         );
     }
 }

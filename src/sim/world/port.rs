@@ -1,7 +1,7 @@
 //! Executes the effects of handlers: the simulator's [`Backend`].
 use super::transit::Route;
 use super::{Core, Event};
-use crate::disk::HeldOutput;
+use crate::disk::{HeldOutput, SyncStatus};
 use crate::ghost::When;
 use crate::label::label;
 use crate::links::Fate;
@@ -103,6 +103,15 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
 
     fn durable(&self) -> bool {
         self.machine.disk.durable()
+    }
+
+    fn sync_status(&self) -> SyncStatus {
+        self.machine.disk.status(&self.core.disk_model)
+    }
+
+    fn plan_sync(&mut self) -> crate::Time {
+        let end = self.core.now.saturating_add(self.machine.disk.plan_sync(&self.core.disk_model));
+        self.machine.clock.counter_at(end).abs_diff(self.monotonic())
     }
 
     fn boots(&self) -> u32 {

@@ -174,7 +174,7 @@ impl<P: Protocol> World<P> {
         if let Some(why) = lost {
             self.core.record(RowKind::Drop, to, sender, number, || why);
             if why == "down" && self.nodes[to.index()].machine.killed {
-                self.run_operating_system(to, Some((sender, &msg)));
+                self.run_operating_system(to, &|node, cx| node.on_message_after_kill(cx, sender, &msg));
             }
             return Ok(());
         }

@@ -9,6 +9,9 @@ use pyo3::exceptions::PyOSError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyList};
 
+use super::syncs::Syncs;
+use crate::context::with_cx;
+
 /// An IPv4 address as a number, and a port.
 type Pair = (u32, u16);
 
@@ -18,15 +21,20 @@ pub struct Kernel {
     /// No Python code runs while this lock is held, because a finalizer may close a socket.
     stack: Mutex<Stack>,
     has_status: AtomicBool,
+    syncs: Mutex<Syncs>,
 }
 
 impl Kernel {
     pub(super) fn new(stack: Stack) -> Self {
-        Self { stack: Mutex::new(stack), has_status: AtomicBool::new(false) }
+        Self { stack: Mutex::new(stack), has_status: AtomicBool::new(false), syncs: Mutex::default() }
     }
 
     pub(super) fn stack(&self) -> MutexGuard<'_, Stack> {
         self.stack.lock()
+    }
+
+    pub(super) fn syncs(&self) -> MutexGuard<'_, Syncs> {
+        self.syncs.lock()
     }
 
     pub(super) fn has_status(&self) -> bool {
@@ -48,6 +56,24 @@ impl Kernel {
     #[staticmethod]
     fn address_of(index: u32) -> u32 {
         address_of(NodeId(index))
+    }
+
+    #[staticmethod]
+    fn detached() -> Self {
+        Self::new(Stack::new(NodeId(0), 0))
+    }
+
+    fn sync(&self, number: i64, time_ns: Time, blocks_loop: bool) -> PyResult<Option<Time>> {
+        let waits = self.syncs().waits;
+        // At least a nanosecond, which tells what the program sends after the sync from what it sent before.
+        let duration = if waits && blocks_loop { with_cx(|cx| cx.plan_sync())?.max(1) } else { 0 };
+        self.syncs().request(number, time_ns, (blocks_loop || !waits).then_some(duration));
+        Ok(waits.then_some(duration))
+    }
+
+    fn sync_progress(&self) -> (i64, i64, Time) {
+        let syncs = self.syncs();
+        (syncs.acknowledged, syncs.durable, syncs.reached)
     }
 
     fn set_has_status(&self, has_status: bool) {

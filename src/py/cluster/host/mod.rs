@@ -4,6 +4,7 @@
 //! socket has become ready, a timer of the program is due, or a request arrives. A running program is not
 //! data: it cannot be copied or saved, and it is compared and hashed by its host alone.
 mod kernel;
+mod syncs;
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -13,11 +14,12 @@ use distlab_protocols::sockets::{Packet, Stack};
 use distlab_py_convert::errors::class::{HandlerError, NotSimulated};
 use distlab_py_convert::fault;
 use distlab_py_convert::plain::Plain;
-use distlab_sim::{Cx, NodeId, OpId, Reading, Span, Time};
+use distlab_sim::{Crash, Cx, NodeId, OpId, Reading, Span, Time};
 pub use kernel::Kernel;
-use pyo3::intern;
+use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::PyString;
+use pyo3::{PyTraverseError, PyVisit, intern};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::actor::{Actor, Msg, PYTHON, Timer};
@@ -37,8 +39,8 @@ pub struct HostNode {
 
 /// One incarnation of a host.
 struct Life {
-    /// The `distlab.hosts.life.Life` that runs the program.
-    object: Py<PyAny>,
+    /// The `distlab.hosts.life.Life` that runs the program, or `None` once the cluster is closed.
+    object: Mutex<Option<Py<PyAny>>>,
     kernel: Py<Kernel>,
     /// The node's monotonic counter at the start. All other times are nanoseconds since then.
     started: Reading,
@@ -79,7 +81,8 @@ impl HostNode {
             let object = in_context(py, cx, |context| {
                 host.call_method1(intern!(py, "boot"), (context, &kernel, incarnation))
             })?;
-            Ok(Life { object: object.unbind(), kernel, started: cx.monotonic(), due: Some(0), armed: None })
+            let object = Mutex::new(Some(object.unbind()));
+            Ok(Life { object, kernel, started: cx.monotonic(), due: Some(0), armed: None })
         });
         match booted {
             Ok(life) => self.life.insert(life).handle(cx, None, None),
@@ -117,6 +120,38 @@ impl HostNode {
         stack.take_packets().for_each(|(to, packet)| cx.send_at_once(to, Msg::Packet(packet)));
     }
 
+    /// Tells the Python object to end the running life, if there is one, and to apply the crash to its files.
+    pub fn on_crash(&self, cx: &mut Cx<'_, Actor>, crash: Crash) {
+        let (kind, torn, corrupt) = match crash {
+            Crash::Kill { corrupt } => ("kill", false, corrupt),
+            Crash::PowerLoss { torn, corrupt } => ("power loss", torn, corrupt),
+            Crash::Wipe => ("wipe", false, false),
+        };
+        let reached = self.life.as_ref().map(|it| it.kernel.get().syncs().reached_at_crash(it.now(cx)));
+        let told = Python::attach(|py| {
+            let host = self.node.object(py);
+            in_context(py, cx, |context| {
+                host.call_method1(intern!(py, "crash"), (context, kind, torn, corrupt, reached)).map(drop)
+            })
+        });
+        if let Err(error) = told {
+            fault::store(None, error);
+        }
+    }
+
+    /// Removes and returns the Python object of the running life, so that it can be freed.
+    pub fn release(&self) -> Option<Py<PyAny>> {
+        self.life.as_ref()?.object.lock().take()
+    }
+
+    /// Reports the host's Python objects to the cyclic collector, because a program may refer to its cluster.
+    pub fn traverse(&self, visit: &PyVisit<'_>) -> Result<(), PyTraverseError> {
+        self.node.traverse(visit)?;
+        let Some(life) = &self.life else { return Ok(()) };
+        visit.call(&life.kernel)?;
+        life.object.try_lock().map_or(Ok(()), |object| visit.call(&*object))
+    }
+
     /// Refuses a packet for a killed process.
     pub fn on_packet_after_kill(cx: &mut Cx<'_, Actor>, from: NodeId, packet: &Packet) {
         if let Some(refusal) = packet.refusal() {
@@ -133,22 +168,28 @@ impl Life {
     /// Handles one event: updates the stack, lets the program run if it can, and sends the resulting packets.
     fn handle(&mut self, cx: &mut Cx<'_, Actor>, packet: Option<Packet>, input: Option<Input>) {
         let (now, kernel) = (self.now(cx), self.kernel.get());
+        // While the program's loop is in a sync, the simulator's time seems to stop just before its end.
+        let mut horizon = kernel.syncs().advance(cx, now);
+        let reached = now.min(horizon);
         let mut stack = kernel.stack();
         stack.advance(now, host_count());
         if let Some(packet) = packet {
             stack.on_packet(packet);
         }
-        let has_work = input.is_some() || stack.has_changed() || self.due.is_some_and(|it| it <= now);
+        let has_work = input.is_some() || stack.has_changed() || self.due.is_some_and(|it| it <= reached);
         if has_work && !fault::is_pending() {
             drop(stack);
-            match Python::attach(|py| self.run_program(py, cx, now, input)) {
+            match Python::attach(|py| self.run_program(py, cx, reached, input)) {
                 Ok(due) => self.due = due,
                 Err(error) => fault::store(Some(cx.id), error),
             }
+            horizon = kernel.syncs().advance(cx, now);
             stack = kernel.stack();
         }
-        stack.take_packets().for_each(|(to, packet)| cx.send(to, Msg::Packet(packet)));
-        let next = stack.deadline().into_iter().chain(self.due).min();
+        stack.set_horizon(horizon);
+        stack.take_packets().for_each(|(to, packet)| cx.send_at_once(to, Msg::Packet(packet)));
+        let due = self.due.filter(|it| *it <= horizon).into_iter().chain(kernel.syncs().deadline());
+        let next = due.chain(stack.deadline()).min();
         // A timer that fires too early costs one event, which is cheaper than moving it after every packet.
         if let Some(next) = next.filter(|next| self.armed.is_none_or(|it| *next < it)) {
             self.armed = Some(next);
@@ -164,7 +205,8 @@ impl Life {
         now: Time,
         input: Option<Input>,
     ) -> PyResult<Option<Time>> {
-        let (life, reading) = (self.object.bind(py), cx.now());
+        let Some(life) = self.object.lock().as_ref().map(|it| it.clone_ref(py)) else { return Ok(None) };
+        let (life, reading) = (life.bind(py), cx.now());
         let call = |method: &Bound<'_, PyString>, args| watchdog::call(life, method, args)?.extract();
         in_context(py, cx, |context| match input {
             None => call(intern!(py, "turn"), (context, now, reading).into_pyobject(py)?),

@@ -9,12 +9,13 @@ use distlab_py_convert::fault;
 use distlab_py_convert::guard::panic_message;
 use distlab_sim::{Error, Fault, Time, World};
 use parking_lot::{Mutex, MutexGuard};
-use pyo3::intern;
 use pyo3::prelude::*;
+use pyo3::{PyTraverseError, PyVisit, intern};
 
 use super::interrupt::Deferred;
 use crate::actor::Actor;
 use crate::context::{HandlerEnv, in_env};
+use crate::host::HostNode;
 
 /// A world with the lock and the status counters that Python needs.
 pub struct Engine {
@@ -42,6 +43,8 @@ pub struct Inner {
     pub calls_out: bool,
     /// The reason why the world was halted permanently, such as a panic.
     halted: Option<String>,
+    /// Whether the world's hosts were closed. It can then be read, but not run or changed.
+    closed: bool,
 }
 
 /// The target wall-clock duration of a slice (a batch of events), in nanoseconds. Cancellation and Ctrl-C are
@@ -54,7 +57,7 @@ pub type Slice = Result<bool, Error>;
 impl Engine {
     pub fn new(world: World<Actor>, env: HandlerEnv, calls_out: bool) -> Self {
         let engine = Self {
-            inner: Mutex::new(Inner { world, env, calls_out, halted: None }),
+            inner: Mutex::new(Inner { world, env, calls_out, halted: None, closed: false }),
             status: SharedStatus::default(),
             observer: Mutex::new(None),
         };
@@ -77,6 +80,24 @@ impl Engine {
         self.status.cancelled.store(true, Ordering::Relaxed);
     }
 
+    /// Refuses all later runs and changes, and releases the lives of the hosts.
+    pub fn close(&self) -> PyResult<()> {
+        let mut inner = self.lock()?;
+        inner.closed = true;
+        let lives: Vec<_> = inner.hosts().filter_map(HostNode::release).collect();
+        drop(inner);
+        drop(lives); // may run Python code, so the lock must be released first
+        Ok(())
+    }
+
+    /// Reports the Python objects of hosts, and the observer, to the cyclic collector. A running world reports
+    /// nothing, which keeps them alive.
+    pub fn traverse(&self, visit: &PyVisit<'_>) -> Result<(), PyTraverseError> {
+        let Some(inner) = self.inner.try_lock().filter(|it| it.calls_out) else { return Ok(()) };
+        inner.hosts().try_for_each(|host| host.traverse(visit))?;
+        self.observer.try_lock().map_or(Ok(()), |observer| visit.call(&*observer))
+    }
+
     /// Sets or removes the callback that is called after every event and every other change.
     pub fn set_observer(&self, observer: Option<Py<PyAny>>) {
         let previous = std::mem::replace(&mut *self.observer.lock(), observer);
@@ -94,12 +115,17 @@ impl Engine {
     }
 
     /// Locks the world. Fails instead of blocking, because the lock's holder may be waiting for the GIL.
-    pub fn open(&self) -> PyResult<MutexGuard<'_, Inner>> {
-        let inner = self.inner.try_lock().ok_or_else(|| {
+    fn lock(&self) -> PyResult<MutexGuard<'_, Inner>> {
+        self.inner.try_lock().ok_or_else(|| {
             ClusterBusy::new_err(
                 "the cluster is running: in another thread, or this is one of its own handlers",
             )
-        })?;
+        })
+    }
+
+    /// Locks the world, unless it was halted.
+    pub fn open(&self) -> PyResult<MutexGuard<'_, Inner>> {
+        let inner = self.lock()?;
         match &inner.halted {
             Some(detail) => Err(ClusterHalted::new_err(format!("the cluster was stopped by {detail}"))),
             None => Ok(inner),
@@ -280,6 +306,12 @@ impl Stop {
 }
 
 impl Inner {
+    /// Iterates over the initial and current states of the hosts.
+    fn hosts(&self) -> impl Iterator<Item = &HostNode> {
+        let states = self.world.nodes().iter().flat_map(|it| it.state().into_iter().chain([it.spawned()]));
+        states.filter_map(|it| if let Actor::Host(host) = it { Some(host) } else { None })
+    }
+
     /// Runs `body` on the world while holding the GIL. If a handler raises an exception, its node is crashed
     /// and the exception is returned.
     pub fn enter<R>(
@@ -287,6 +319,11 @@ impl Inner {
         py: Python<'_>,
         body: impl FnOnce(&mut World<Actor>) -> Result<R, Error>,
     ) -> PyResult<R> {
+        if self.closed {
+            return Err(ClusterHalted::new_err(
+                "the cluster is closed: its history, trace and errors can be read, but it cannot run or change",
+            ));
+        }
         let result = self.guarded(body);
         let Some(fault) = fault::take() else { return result.map_err(|stop| stop.raise(py, self)) };
         if let Err(stop @ Stop::Panicked(_)) = result {

@@ -280,6 +280,14 @@ impl PyWorld {
         self.0.events()
     }
 
+    fn close(&self) -> PyResult<()> {
+        self.0.close()
+    }
+
+    fn __traverse__(&self, visit: pyo3::PyVisit<'_>) -> Result<(), pyo3::PyTraverseError> {
+        self.0.traverse(&visit)
+    }
+
     fn cancel(&self) {
         self.0.cancel();
     }
