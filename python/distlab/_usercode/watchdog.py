@@ -13,6 +13,7 @@ import sys
 import threading
 import time
 import traceback
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -20,7 +21,7 @@ from .. import units
 from .._core import reset_watchdog, running_handlers
 from ..errors import LivelockError
 
-__all__ = ["explained", "start", "time_limit", "was_stopped"]
+__all__ = ["WATCHERS", "Watcher", "cpu_seconds", "explained", "is_debugged", "start", "time_limit", "was_stopped"]
 
 DEFAULT_LIMIT = "5s"
 """CPU time that one call of a handler may use, unless its class sets ``handler_time_limit``."""
@@ -44,6 +45,19 @@ class _Call:
 
     cpu_seconds: float  # the thread's CPU time when the call was first seen
     polls: int = 0  # measures real time; a clock would also count while the process is suspended
+    state: Any = None  # that of a Watcher
+
+
+@dataclass(frozen=True)
+class Watcher:
+    """Watches the calls on a class of objects that are not handlers, in place of this module's rules."""
+
+    new_state: Callable[[], Any]
+    poll: Callable[[Any, int, Any], None]  # takes the object, the thread and the call's state
+    explain: Callable[[Any, BaseException], BaseException]
+
+
+WATCHERS: dict[type, Watcher] = {}
 
 
 def time_limit(owner: object) -> float | None:
@@ -63,24 +77,28 @@ def _poll() -> None:
         time.sleep(POLL_SECONDS)
         if (running := running_handlers()) is None:
             return
-        calls = {serial: calls.get(serial) or _Call(_cpu_seconds(thread)) for serial, thread, _ in running}
+        calls = {serial: calls.get(serial) or _Call(cpu_seconds(thread)) for serial, thread, _ in running}
         for serial, thread, owner in running:
             calls[serial].polls += 1
-            if _is_overdue(calls[serial], thread, owner):
+            if (watcher := WATCHERS.get(type(owner))) is not None:
+                calls[serial].state = calls[serial].state or watcher.new_state()
+                watcher.poll(owner, thread, calls[serial].state)
+            elif _is_overdue(calls[serial], thread, owner):
                 ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(Stop))
 
 
 def _is_overdue(call: _Call, thread: int, owner: object) -> bool:
     if call.polls == 1 or (limit := time_limit(owner)) is None:
         return False
-    if _cpu_seconds(thread) - call.cpu_seconds > limit:
+    if cpu_seconds(thread) - call.cpu_seconds > limit:
         return True
-    return call.polls * POLL_SECONDS > BLOCKING_FACTOR * max(limit, 1.0) and not _is_debugged(thread)
+    return call.polls * POLL_SECONDS > BLOCKING_FACTOR * max(limit, 1.0) and not is_debugged(thread)
 
 
-def _cpu_seconds(thread: int) -> float:
+def cpu_seconds(thread: int, native: int | None = None) -> float:
     """Return the CPU time of a thread, or that of the process on platforms that do not report it."""
-    native = _forked.get(thread) or next((it.native_id for it in threading.enumerate() if it.ident == thread), None)
+    native = native or _forked.get(thread)
+    native = native or next((it.native_id for it in threading.enumerate() if it.ident == thread), None)
     if sys.platform == "linux" and native is not None:
         try:
             # Compute the clock id that pthread_getcpuclockid returns. That function may crash if the thread has ended.
@@ -90,7 +108,7 @@ def _cpu_seconds(thread: int) -> float:
     return time.process_time()
 
 
-def _is_debugged(thread: int) -> bool:
+def is_debugged(thread: int) -> bool:
     """Return whether a thread is waiting in a debugger."""
     frame = sys._current_frames().get(thread)
     modules = (str(it.f_globals.get("__name__")) for it, _ in traceback.walk_stack(frame)) if frame else ()
@@ -99,6 +117,8 @@ def _is_debugged(thread: int) -> bool:
 
 def explained(error: BaseException, owner: Any, handler: str) -> BaseException:
     """Return the exception to report for a handler's ``error``: a :class:`LivelockError` if the watchdog stopped it."""
+    if (watcher := WATCHERS.get(type(owner))) is not None:
+        return watcher.explain(owner, error)
     if not isinstance(error, Stop):
         return error
     frames = traceback.extract_tb(error.__traceback__)
@@ -115,7 +135,9 @@ def explained(error: BaseException, owner: Any, handler: str) -> BaseException:
 
 def was_stopped(error: BaseException | None) -> bool:
     """Return whether an exception reports a stopped handler. Repeating such a run takes the whole limit again."""
-    return isinstance(error, LivelockError) and error.line is not None and error.node.endswith(f".{error.event}")
+    if not isinstance(error, LivelockError) or error.line is None:
+        return False
+    return error.node.endswith(f".{error.event}") or error.detail.startswith(f"host {error.node!r} is stuck")
 
 
 def _after_fork() -> None:

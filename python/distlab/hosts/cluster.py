@@ -33,6 +33,9 @@ class Hosts(Cluster):
         The time after which a request ends with an unknown outcome.
     private : sequence of str
         The packages that are imported anew for each life, so that hosts do not share their globals.
+    handler_time_limit : duration or None
+        The real CPU time for which a host may run without waiting. Then, or when it has been blocked by something that
+        is not simulated for four times as long, it is stopped with a :class:`LivelockError`. None sets no limit.
     **options
         As for :class:`Cluster`.
     """
@@ -44,12 +47,15 @@ class Hosts(Cluster):
         client: Callable[[], Any] | None = None,
         timeout: Duration = "5s",
         private: Sequence[str] = (),
+        handler_time_limit: Duration | None = "5s",
         **options: Unpack[ClusterOptions],
     ) -> None:
         if not isinstance(programs, Mapping) or not all(it is None or callable(it) for it in programs.values()):
             raise ParameterTypeError("programs", programs, "a mapping of names to functions or None")
         install()
         self._site = Site(client, units.seconds(units.positive(timeout, "timeout")), tuple(private))
+        if handler_time_limit is not None:
+            self._site.time_limit = units.seconds(units.positive(handler_time_limit, "handler_time_limit"))
         self._servers = list(programs)
         self._close = weakref.finalize(self, self._site.close)
         super().__init__({name: self._site.add(name, it) for name, it in programs.items()}, **options)

@@ -21,6 +21,7 @@ class Site:
 
     def __init__(self, client: Any, timeout: float, private: tuple[str, ...]) -> None:
         self.client, self.timeout, self.private = client, timeout, private
+        self.time_limit: float | None = None  # real seconds for one turn of a host
         self.hosts: dict[str, Host] = {}
         self.errors: list[tuple[str, BaseException]] = []
         self.jobs: dict[int, Callable[[Life], object]] = {}  # functions of execute that have not started yet

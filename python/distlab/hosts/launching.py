@@ -26,7 +26,7 @@ def launch(life: Life, function: Callable[..., Any], arguments: tuple[Any, ...],
     async def finish(start: Callable[[], Awaitable[Any]]) -> None:
         try:
             result = await start()
-        except (Killed, GeneratorExit):
+        except (Killed, GeneratorExit, KeyboardInterrupt):
             raise
         except BaseException as error:
             done(None, error)

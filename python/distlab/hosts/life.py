@@ -19,14 +19,15 @@ from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any
 
 from .._core import Context, Kernel
+from ..errors import HandlerError
 from .clock import EPOCH_NS, NEVER
 from .current import running
 from .loop import BUSY_NS, BUSY_TURNS, Loop
+from .threads import HostThread, ThreadTable, let_others_run
 
 if TYPE_CHECKING:
     from .descriptors import OpenSocket
     from .host import Host
-    from .threads import HostThread
 
 __all__ = ["Alarm", "Life"]
 
@@ -58,11 +59,13 @@ class Life:
         self.serials = itertools.count(1)  # numbers for objects that would otherwise be ordered by address
         self.context = contextvars.Context()
         self.ended = False  # whether the host has crashed, or the cluster was closed
+        self.halted: str | None = None  # why the life has ended in the middle of a turn, if it has
         self.status: Callable[[], Mapping[str, Any]] | None = None
         self.client: Any = None  # the object that serves this life's requests
         self.sockets: dict[int, OpenSocket] = {}  # by the kernel's handle
         self.descriptors: dict[int, OpenSocket] = {}
         self.threads: list[HostThread] = []
+        self.threading = ThreadTable(self)
         self.runnable: deque[HostThread] = deque()
         self.loops: list[Loop] = []
         self._alarms: list[tuple[int, int, Alarm]] = []
@@ -77,10 +80,8 @@ class Life:
         self.readings += 1
         if self.readings > FREE_READINGS:
             self.run_ahead(self.now_ns + READING_NS)
-            if running.thread is not None and self.readings % BUSY_TURNS == 0:
-                readings = self.readings
-                running.thread.pause()  # it may be waiting for another thread, or for a packet
-                self.readings = readings
+            if self.readings % BUSY_TURNS == 0:
+                let_others_run(self)  # it may be waiting for another thread, or for a packet
         return self.now_ns
 
     def run_ahead(self, time_ns: int) -> None:
@@ -104,6 +105,19 @@ class Life:
         if self._failure is None and not self.ended:
             self._failure = error
 
+    def halt(self, reason: str, error: BaseException | None = None) -> None:
+        """End the life in the middle of a turn, which then raises ``error``. Each later turn reports ``reason``."""
+        if not self.ended:
+            self.halted, self.ended, self._failure = reason, True, error or self._failure
+            self.threading.stuck = error
+
+    def _halted_error(self) -> HandlerError:
+        name = self.host.name
+        return HandlerError(
+            f"host {name!r} cannot continue, because {self.halted} in the middle of its code. Restart it with "
+            f"crash({name!r}) and recover({name!r}), or create a new cluster"
+        )
+
     def report(self, error: BaseException) -> None:
         """Record an exception that no code of the program has handled."""
         if not self.ended and not running.collecting:
@@ -124,6 +138,8 @@ class Life:
     def turn(self, cx: Context, now_ns: int, reading_ns: int) -> int | None:
         """Run the program until it waits. Returns the time at which it next has work to do, if there is one."""
         if self.ended:
+            if self.halted is not None:
+                raise self._halted_error()
             return None
         if now_ns >= self.now_ns:
             self.now_ns, self.wall_offset_ns = now_ns, EPOCH_NS + reading_ns - now_ns
@@ -135,6 +151,8 @@ class Life:
                 self._run_until_idle(now_ns)
             finally:
                 running.life = outer_life
+                if self.threading.borrowed:
+                    self.threading.give_back()
                 _set_running_loop(outer_loop)
                 sys.set_asyncgen_hooks(*outer_hooks)
         effects = self._effects

@@ -3,56 +3,125 @@
 from __future__ import annotations
 
 import _thread
+import ctypes
+import itertools
+import os
+import sys
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
+from weakref import WeakKeyDictionary
 
+from ..errors import NotSimulated
 from .clock import NEVER, after
 from .current import Killed, current_life, refuse, running
 
 if TYPE_CHECKING:
+    from threading import Thread
+
     from .life import Life
 
-__all__ = ["HostThread", "Waiters", "sleep", "wait_until", "wake_all"]
+__all__ = [
+    "HostThread",
+    "ThreadTable",
+    "Waiters",
+    "let_others_run",
+    "raise_in_thread",
+    "sleep",
+    "wait_until",
+    "wake_all",
+]
+
+MAX_THREADS = 1_000
+"""Number of threads that one host may have at a time."""
 
 MAX_KILLS = 20
 """How often a thread of an ended life may catch ``Killed`` and wait again before it is left parked."""
 
-_real_lock = _thread.allocate_lock
-_start_real_thread = _thread.start_new_thread
+PATIENCE_SECONDS = 1.0
+"""Real time that a thread of an ended life gets to unwind, before it is interrupted and then left behind."""
+
+POLL_SECONDS = 0.1
+"""Real time after which the scheduler, while a thread runs, looks whether it should stop waiting for it."""
+
+BUSY_ROUNDS, BUSY_ROUNDS_NS = 100, 1_000_000
+"""While the host's own loop sleeps, threads that never rest take as much time as a loop that never rests."""
+
+MAX_ROUNDS = 10_000
+"""Number of rounds that threads may run at one instant, while the host's own loop is blocked until they are done."""
+
+_forks = [0]  # the number of forks that led to this process; threads from before a fork are gone
+
+
+class ThreadTable:
+    """The state that a process keeps about its threads and locks, for one life."""
+
+    def __init__(self, life: Life) -> None:
+        # Identifiers differ between hosts and lives, because shared modules use them as keys.
+        self.idents = itertools.count((life.host.ip & 0xFFFF) << 40 | (life.number & 0xFFFF) << 24 | 1)
+        self.loop_ident = next(self.idents)  # of the host's own loop, which has no thread to itself
+        self.identity = object()  # marks the objects that this life has created, without keeping it alive
+        self.loop_thread: Thread | None = None
+        self.thread_numbers, self.executor_numbers = itertools.count(1), itertools.count()  # for default names
+        self.excepthook: Any = None  # the program's threading.excepthook
+        self.active: HostThread | None = None  # the thread that is running, unless the host's own loop is
+        self.stuck: BaseException | None = None  # the watchdog's report, if it has halted the life
+        self.held: dict[Any, Any] = {}  # the state of each lock that is held
+        self.getters: WeakKeyDictionary[Any, Waiters] = WeakKeyDictionary()  # the waiters of each SimpleQueue
+        self.copies: dict[int, Any] = {}  # this life's versions of shared objects, by the shared object's id
+        self.borrowed: dict[Any, Callable[[], object]] = {}  # undo the running code's effects on shared objects
+
+    def give_back(self) -> None:
+        """Leave shared objects as the outside expects them. The running code calls this before any other runs."""
+        borrowed = self.borrowed
+        while borrowed:
+            borrowed.popitem()[1]()
 
 
 class HostThread:
-    """A real thread that runs only between :meth:`resume` and its next wait."""
+    """A real thread that runs only between :meth:`resume` and its next wait.
+
+    A thread that the simulator starts for a program or a job is a main thread, to itself and the threads it starts.
+    """
 
     def __init__(self, life: Life, body: Callable[[], object]) -> None:
-        self.life, self.finished = life, False
+        if len(life.threads) >= MAX_THREADS:
+            refuse(f"running more than {MAX_THREADS:,} threads on a host", "Use a pool, or let threads end")
+        self.life, self.finished, self.ident = life, False, next(life.threading.idents)
         self.joiners: Waiters = {}
+        self.main: HostThread | None = self  # None stands for the host's own loop
+        self.public: Thread | None = None  # the object that the program knows this thread by
+        self.real_ident: int | None = None  # the real thread starts when it first runs
+        self.real_native_id: int | None = None
         self._body: Callable[[], object] | None = body
-        self._is_queued, self._kills = False, 0
-        self._resumed, self._parked = _real_lock(), _real_lock()
-        self._resumed.acquire()
-        self._parked.acquire()
-        self.ident = _start_real_thread(self._run, ())
+        self._is_queued, self._is_lost, self._kills, self._forks = False, False, 0, _forks[0]
+        self._resumed, self._parked = _Signal(), _Signal()
         life.threads.append(self)
         self.wake()
 
     def _run(self) -> None:
-        self._resumed.acquire()
         life, body, self._body = self.life, self._body, None
-        running.life, running.thread = life, self
         try:
-            if body is not None and not life.ended:
+            self.real_ident, self.real_native_id = _thread.get_ident(), _thread.get_native_id()
+            running.life, running.thread = life, self
+            if body is not None:
                 body()
         except (Killed, SystemExit):
             pass
         except BaseException as error:
             life.report(error)
         finally:
-            del body
-            self.finished = True
+            try:
+                del body
+                life.threading.give_back()
+            finally:
+                self._finish()
+                self._parked.send()
+
+    def _finish(self) -> None:
+        if not self.finished:
+            self.finished, self._body = True, None
             wake_all(self.joiners)
-            life.threads.remove(self)
-            self._parked.release()
+            self.life.threads.remove(self)
 
     def wake(self) -> None:
         """Make the thread runnable."""
@@ -63,26 +132,111 @@ class HostThread:
     def resume(self) -> None:
         """Run the thread until it waits or ends. Only the scheduler calls this."""
         self._is_queued = False
-        if not self.finished:
-            self._resumed.release()
-            self._parked.acquire()
+        if self.finished or self._is_lost:
+            return
+        table = self.life.threading
+        if table.borrowed:
+            table.give_back()
+        try:
+            table.active = self
+            if self._hand_over() and not self._parked.receive(True, POLL_SECONDS):
+                self._await_parking()
+        except BaseException:  # Ctrl+C, or the watchdog
+            self.life.halt("it was interrupted")
+            self._await_parking()
+            raise
+        finally:
+            table.active = None
+
+    def _hand_over(self) -> bool:
+        """Let the real thread run. Returns False if there is none."""
+        life = self.life
+        if self._body is None and self._forks == _forks[0] and not sys.is_finalizing():
+            self._resumed.send()
+            return True
+        if self._body is None:
+            advice = "Threads do not survive os.fork. Create the cluster in the child process"
+            life.fail(NotSimulated("continuing a thread of the parent process", life.host.name, advice))
+        elif not life.ended:
+            outer, running.life, self._forks = running.life, None, _forks[0]
+            try:
+                _thread.start_new_thread(self._run, ())
+                return True
+            except RuntimeError as error:
+                advice = f"The system says: {error}. Close clusters that are no longer needed, to free their threads"
+                life.fail(NotSimulated("one more thread", life.host.name, advice))
+            finally:
+                running.life = outer
+        self._finish()
+        return False
+
+    def _await_parking(self) -> None:
+        """Wait until the thread parks. If the life has ended and it does not, interrupt it, and then give up."""
+        polls = 0
+        try:
+            while not self._parked.receive(True, POLL_SECONDS):
+                polls += self.life.ended
+                if polls * POLL_SECONDS > 2 * PATIENCE_SECONDS:
+                    self._is_lost = True  # blocked in C code; it unwinds by itself if that ever returns
+                    return
+                if polls * POLL_SECONDS >= PATIENCE_SECONDS or self.life.halted is not None:
+                    self._kills = MAX_KILLS if polls > 3 else self._kills
+                    raise_in_thread(self.real_ident, Killed)
+        except BaseException:
+            self._is_lost = True
+            raise_in_thread(self.real_ident, Killed)
+            raise
 
     def park(self) -> None:
         """Return control to the scheduler until the thread is woken. Only the thread itself calls this."""
-        if self.life.ended:
+        life = self.life
+        if running.collecting:
+            raise Killed  # a finalizer runs at any time, so it must not let other code run
+        if life.ended:
             self._kills += 1
             if self._kills < MAX_KILLS:
                 raise Killed
-        self._parked.release()
-        self._resumed.acquire()
-        if self.life.ended:
+        if life.threading.borrowed:
+            life.threading.give_back()
+        self._parked.send()
+        self._resumed.receive()
+        if life.ended:
             raise Killed
 
     def pause(self) -> None:
         """Let the host's loop and its other threads run, and then continue."""
-        self.wake()
-        self.park()
+        if not running.collecting:
+            self.wake()
+            self.park()
 
+
+class _Signal:
+    """A real lock with which one thread lets another continue."""
+
+    __slots__ = ("receive", "send")
+
+    def __init__(self) -> None:
+        outer, running.life = running.life, None  # outside of hosts, a lock's methods are the real ones
+        try:
+            lock = _thread.allocate_lock()
+            self.receive, self.send = lock.acquire, lock.release
+        finally:
+            running.life = outer
+        self.receive()
+
+
+def raise_in_thread(real_ident: int | None, error: type[BaseException]) -> None:
+    """Raise an exception in a real thread, as soon as that executes Python code."""
+    if real_ident is not None:
+        ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(real_ident), ctypes.py_object(error))
+
+
+def _after_fork() -> None:
+    _forks[0] += 1
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)
 
 Waiters = dict[HostThread, None]
 """The threads that wait for something, in the order of their arrival."""
@@ -117,14 +271,33 @@ def wait_until(condition: Callable[[], object], queues: Iterable[Waiters], timeo
 def sleep(seconds: float) -> None:
     """Stop the calling thread, or the host's own loop, for a time. The host's other threads go on."""
     life, thread = current_life(), running.thread
+    if running.collecting:
+        return
     if thread is None:
         end_ns = after(life.now_ns, seconds)
-        _run_threads_until(life, bool, end_ns)
-        life.run_ahead(max(end_ns, life.now_ns))
+        if seconds > 0:
+            _run_threads_until(life, bool, end_ns)
+            life.run_ahead(max(end_ns, life.now_ns))
+        else:
+            let_others_run(life)
+            life.read_clock()
     elif seconds > 0:
         _wait_in_thread(thread, bool, [], after(life.now_ns, seconds))
     else:
         thread.pause()
+
+
+def let_others_run(life: Life) -> None:
+    """Let the host's other threads run once, for code that spins. The count of its clock readings goes on."""
+    readings = life.readings
+    if running.thread is not None:
+        running.thread.pause()
+    elif life.ended and not running.collecting:
+        raise Killed
+    elif not running.collecting:
+        life.wake_waiters()
+        life.run_threads()
+    life.readings = readings
 
 
 def _wait_in_thread(thread: HostThread, condition: Callable[[], object], queues: list[Waiters], end_ns: int) -> bool:
@@ -147,14 +320,23 @@ def _wait_in_thread(thread: HostThread, condition: Callable[[], object], queues:
 
 def _run_threads_until(life: Life, condition: Callable[[], object], end_ns: int) -> bool:
     """Run the threads while the host's own loop is blocked, until the condition holds or the time is ``end_ns``."""
-    if life.ended:
-        raise Killed
+    rounds = 0
     while not condition():
+        if life.ended or running.collecting:
+            raise Killed
         life.wake_waiters()
         if not life.run_threads():
-            if (alarm_ns := life.next_alarm_ns()) > end_ns:
+            if (alarm_ns := life.next_alarm_ns()) > end_ns or alarm_ns == NEVER:
                 return False
             life.run_ahead(max(alarm_ns, life.now_ns))
-        elif life.now_ns > end_ns:
+            rounds = 0
+        elif (
+            life.now_ns > end_ns
+            or (rounds := rounds + 1) >= MAX_ROUNDS
+            or (condition is bool and life.now_ns == end_ns)
+        ):
             return bool(condition())
+        elif rounds >= BUSY_ROUNDS and life.now_ns < end_ns:
+            rounds = 0
+            life.run_ahead(min(life.now_ns + BUSY_ROUNDS_NS, end_ns))
     return True

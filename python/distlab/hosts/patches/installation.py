@@ -4,7 +4,21 @@ from __future__ import annotations
 
 import threading
 
-from . import clocks, collector, event_loops, name_lookup, processes, real_sockets, socket_class
+from .. import stuck
+from . import (
+    clocks,
+    collector,
+    event_loops,
+    executors,
+    lock_classes,
+    name_lookup,
+    processes,
+    real_sockets,
+    simple_queues,
+    socket_class,
+    thread_class,
+    thread_locals,
+)
 
 __all__ = ["install"]
 
@@ -16,6 +30,12 @@ _PATCHES = [
     event_loops,
     name_lookup,
     socket_class,
+    lock_classes,
+    simple_queues,
+    thread_class,
+    thread_locals,
+    executors,
+    stuck,
 ]
 
 _lock = threading.Lock()

@@ -1,0 +1,247 @@
+"""Locks and condition variables on a host.
+
+Programs use the real lock objects, whenever those were created, but each life has its own state for each of them, as
+a process would. So a lock in a shared module never makes one host wait for another, and a crash leaves no lock held.
+
+Threads outside of hosts may use the same lock. To exclude them, the running code also holds the real lock, until it
+releases the lock or waits.
+"""
+
+from __future__ import annotations
+
+import _thread
+import operator
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from ..errors import DistlabError, NotSimulated
+from .current import Killed, refuse, running
+from .life import Life
+from .threads import HostThread, Waiters, wait_until, wake_all
+
+__all__ = ["METHODS", "poll_failed", "wait_for_change", "wait_for_notification"]
+
+OUTSIDE_SECONDS = 3.0
+"""Real time for which a host waits for a lock that a thread outside of hosts holds."""
+
+_Lock, _RLock = _thread.LockType, _thread.RLock
+_REAL = {cls: dict(vars(cls)) for cls in (_Lock, _RLock)}
+
+
+class _Held:
+    """The state of a lock that is held. An owner of None is the host's own loop."""
+
+    __slots__ = ("count", "owner", "waiters")
+
+    def __init__(self, owner: HostThread | None) -> None:
+        self.owner, self.count = owner, 1
+        self.waiters: Waiters = {}
+
+
+def _real(lock: Any) -> dict[str, Any]:
+    return _REAL[_Lock if type(lock) is _Lock else _RLock]
+
+
+def _seconds(blocking: Any, timeout: Any) -> float | None:
+    """Return how long to wait, after the real lock has rejected bad arguments."""
+    _REAL[_Lock]["acquire"](_thread.allocate_lock(), blocking, timeout)
+    if not blocking:
+        return 0
+    seconds = timeout if isinstance(timeout, float) else operator.index(timeout)
+    return None if seconds < 0 else seconds
+
+
+def _acquire(life: Life, lock: Any, blocking: Any = True, timeout: Any = -1) -> bool:
+    table, thread = life.threading, running.thread
+    seconds = None if blocking is True and type(timeout) is int and timeout == -1 else _seconds(blocking, timeout)
+    held = table.held.get(lock)
+    if held is None:
+        if not life.ended and not _borrow(life, lock, seconds):
+            return False
+        table.held[lock] = _Held(thread)
+        return True
+    if held.owner is thread and type(lock) is not _Lock:
+        held.count += 1
+        return True
+    if seconds == 0:
+        return poll_failed(life)
+    return _wait_for(life, lock, held, seconds)
+
+
+def _wait_for(life: Life, lock: Any, held: _Held, seconds: float | None) -> bool:
+    """Acquire a lock that is in use. A release hands it to the thread that has waited longest."""
+    thread, states = running.thread, life.threading.held
+    if life.ended and thread is None:
+        raise Killed
+    if thread is None:
+        return wait_until(lambda: lock not in states, [], seconds, "a wait for a lock") and _acquire(life, lock)
+    held.waiters[thread] = None
+    try:
+        if not wait_until(lambda: thread not in held.waiters, [], seconds, "a wait for a lock"):
+            return False
+    finally:
+        held.waiters.pop(thread, None)
+    return life.ended or _borrow(life, lock, None)
+
+
+def poll_failed(life: Life) -> bool:
+    """Count a failed attempt like a reading of the clock, so that code that spins on it lets the others run."""
+    life.read_clock()
+    return False
+
+
+def _borrow(life: Life, lock: Any, seconds: float | None) -> bool:
+    """Take the real lock. Returns False if the outside holds it and the caller does not want to wait."""
+    real, borrowed = _real(lock), life.threading.borrowed
+    if lock in borrowed:
+        return True
+    if real["acquire"](lock, False) or (seconds != 0 and real["acquire"](lock, True, OUTSIDE_SECONDS)):
+        borrowed[lock] = partial(_give_back, lock)
+        return True
+    if seconds != 0:
+        refuse("a wait for a lock that code outside of hosts holds", "Release it before the cluster runs")
+    return False
+
+
+def _give_back(lock: Any) -> None:
+    with suppress(RuntimeError):  # a method that was bound outside of hosts has released it
+        _real(lock)["release"](lock)
+
+
+def _release(life: Life, lock: Any) -> None:
+    table = life.threading
+    held = table.held.get(lock)
+    if held is None:
+        if not life.ended:
+            _real(lock)["release"](lock)  # the outside has acquired it, or this raises the usual error
+        return
+    if type(lock) is not _Lock:
+        if held.owner is not running.thread and not life.ended:
+            raise RuntimeError("cannot release un-acquired lock")
+        held.count -= 1
+        if held.count > 0:
+            return
+    if (give_back := table.borrowed.pop(lock, None)) is not None:
+        give_back()
+    if held.waiters:
+        held.owner, held.count = next(iter(held.waiters)), 1
+        del held.waiters[held.owner]
+        held.owner.wake()
+    else:
+        del table.held[lock]
+
+
+def _exit(life: Life, lock: Any, *exception: object) -> None:
+    _release(life, lock)
+
+
+def _locked(life: Life, lock: Any) -> bool:
+    return lock in life.threading.held or bool(_real(lock)["locked"](lock))
+
+
+def _recursion_count(life: Life, lock: Any) -> int:
+    held = life.threading.held.get(lock)
+    return held.count if held is not None and held.owner is running.thread else 0
+
+
+def _is_owned(life: Life, lock: Any) -> bool:
+    return _recursion_count(life, lock) > 0
+
+
+def _release_save(life: Life, lock: Any) -> tuple[int, int]:
+    if not (count := _recursion_count(life, lock)):
+        raise RuntimeError("cannot release un-acquired lock")
+    life.threading.held[lock].count = 1
+    _release(life, lock)
+    return count, _thread.get_ident()
+
+
+def _acquire_restore(life: Life, lock: Any, state: tuple[int, int]) -> None:
+    _acquire(life, lock)
+    life.threading.held[lock].count = state[0]
+
+
+METHODS: dict[str, Callable[..., Any]] = {
+    **dict.fromkeys(("acquire", "acquire_lock", "__enter__"), _acquire),
+    **dict.fromkeys(("release", "release_lock"), _release),
+    **dict.fromkeys(("locked", "locked_lock"), _locked),
+    "__exit__": _exit,
+    "_recursion_count": _recursion_count,
+    "_is_owned": _is_owned,
+    "_release_save": _release_save,
+    "_acquire_restore": _acquire_restore,
+}
+"""The methods of ``Lock`` and ``RLock`` on a host. Each takes the life, the lock and the arguments of the call."""
+
+
+class _Notification:
+    """Stands in a condition variable's list of waiters, in place of a lock."""
+
+    __slots__ = ("is_sent", "is_shared", "life", "waiters")
+
+    def __init__(self, life: Life, is_shared: bool) -> None:
+        self.life, self.is_shared, self.is_sent = life, is_shared, False
+        self.waiters: Waiters = {}
+
+    def release(self) -> None:
+        """Notify the waiter."""
+        life = self.life
+        if life.ended:
+            raise RuntimeError("the waiter has crashed")  # makes Condition.notify go on to the next one
+        if running.collecting:
+            return
+        self.is_sent = True
+        if running.life is life:
+            wake_all(self.waiters)
+        elif not self.is_shared:
+            name = life.host.name
+            what = f"waking a thread of host {name!r} from elsewhere, through an event or queue that it created,"
+            advice = f"Use hosts.execute({name!r}, ...), or create the object outside of hosts"
+            if running.life is not None:
+                refuse(what, advice)
+            # Condition.notify would swallow NotSimulated, which is a RuntimeError.
+            raise DistlabError(str(NotSimulated(what, advice=advice)))
+
+
+def wait_for_notification(life: Life, condition: Any, is_shared: bool, timeout: float | None) -> bool:
+    """Do what ``Condition.wait`` does."""
+    if not condition._is_owned():
+        raise RuntimeError("cannot wait on un-acquired lock")
+    seconds = None if timeout is None else _seconds(True, timeout) if timeout > 0 else 0
+    waiter = _Notification(life, is_shared)
+    condition._waiters.append(waiter)
+    state = condition._release_save()
+    try:
+        if seconds == 0:
+            return poll_failed(life) or waiter.is_sent
+        return wait_for_change(life, lambda: waiter.is_sent, waiter.waiters, seconds, is_shared)
+    finally:
+        with suppress(ValueError):
+            condition._waiters.remove(waiter)
+        condition._acquire_restore(state)
+
+
+def wait_for_change(
+    life: Life, condition: Callable[[], bool], waiters: Waiters, seconds: float | None, is_shared: bool
+) -> bool:
+    """Wait like :func:`wait_until`, and also poll the condition if other hosts or the outside may make it true.
+
+    The simulator cannot know when they do. The interval is a sixteenth of the time waited so far, from 1 ms to 1 s.
+    """
+    what, thread, since_ns = "a wait for an event, queue or future", running.thread, life.now_ns
+    if thread is None or not is_shared:
+        return wait_until(condition, [waiters], seconds, what)
+
+    def poll() -> None:
+        nonlocal alarm
+        if condition():
+            thread.wake()
+        alarm = life.at(life.now_ns + min(max((life.now_ns - since_ns) // 16, 10**6), 10**9), poll)
+
+    alarm = life.at(since_ns + 10**6, poll)
+    try:
+        return wait_until(condition, [waiters], seconds, what)
+    finally:
+        alarm.action = None

@@ -1,0 +1,79 @@
+"""Replaces the methods of ``threading.Lock`` and ``RLock``, and ``Condition.wait``.
+
+``Event``, ``Semaphore``, ``Barrier``, ``queue.Queue`` and the futures of ``concurrent.futures`` are built on these.
+"""
+
+from __future__ import annotations
+
+import _thread
+import sys
+import threading
+from types import BuiltinMethodType
+from typing import Any
+
+from ..current import running
+from ..life import Life
+from ..locks import METHODS, wait_for_notification
+from .host_methods import redirect_method
+from .redirect import redirect_attribute
+
+_CREATOR = "_distlab_creator"
+
+
+def install() -> None:
+    """Install the patch."""
+    for cls in (_thread.LockType, _thread.RLock):
+        for name in METHODS.keys() & vars(cls).keys():
+            redirect_method(cls, name, METHODS[name])
+    for name in ("acquire", "release", "locked", "_release_save", "_acquire_restore", "_is_owned"):
+        if name != "locked" or hasattr(_thread.RLock, name):
+            setattr(threading.Condition, name, _LockMethod(name))
+
+    def create(life: Life, condition: Any, *arguments: Any, **options: Any) -> None:
+        real_create(condition, *arguments, **options)
+        vars(condition)[_CREATOR] = life.threading.identity
+
+    def wait(life: Life, condition: Any, timeout: float | None = None) -> bool:
+        is_shared = vars(condition).get(_CREATOR) is not life.threading.identity
+        return wait_for_notification(life, condition, is_shared, timeout)
+
+    real_create = redirect_attribute(threading.Condition, "__init__", create)
+    redirect_attribute(threading.Condition, "wait", wait)
+    for name in ("acquire", "release"):
+        _keep_real(sys.modules["_frozen_importlib"]._ModuleLock, name)
+
+
+def _keep_real(cls: type, name: str) -> None:
+    """Make a method run as it does outside of hosts. The locks of imports belong to the process, as modules do."""
+
+    def outside(life: Life, *arguments: Any) -> Any:
+        try:
+            running.life = None
+            return real(*arguments)
+        finally:
+            running.life = life
+
+    real = redirect_attribute(cls, name, outside)
+
+
+class _LockMethod:
+    """A method that a condition variable has copied from its lock. A host looks a real one up again."""
+
+    def __init__(self, name: str) -> None:
+        self._name, self._default, self._running = name, vars(threading.Condition).get(name), running
+
+    def __get__(self, condition: Any, owner: type | None = None) -> Any:
+        method = None if condition is None else condition.__dict__.get(self._name)
+        if method is None:
+            if self._default is None:
+                raise AttributeError(self._name)
+            return self._default.__get__(condition, owner)
+        if self._running.life is not None and isinstance(method, BuiltinMethodType):
+            return getattr(method.__self__, method.__name__)
+        return method
+
+    def __set__(self, condition: Any, method: Any) -> None:
+        condition.__dict__[self._name] = method
+
+    def __delete__(self, condition: Any) -> None:
+        del condition.__dict__[self._name]

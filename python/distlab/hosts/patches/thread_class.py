@@ -1,0 +1,63 @@
+"""Replaces the start of threads, their names and identifiers, the functions that list them, and ``excepthook``."""
+
+from __future__ import annotations
+
+import _thread
+import threading
+from types import ModuleType
+from typing import Any
+
+from .. import thread_objects
+from ..current import running
+from .python_functions import redirect_function
+from .redirect import redirect_attribute, redirect_builtin
+
+_private: Any = threading  # for the module's private names
+
+
+def install() -> None:
+    """Install the patch."""
+    ident = thread_objects.current_ident
+    redirect_attribute(threading.Thread, "start", thread_objects.start)
+    for name in ("start_new_thread", "start_new"):
+        redirect_builtin(getattr(_thread, name), thread_objects.start_function)
+    redirect_builtin(_thread.get_ident, ident)
+    redirect_builtin(_thread.get_native_id, lambda life: thread_objects.native_id(ident(life)))
+    redirect_function(threading.current_thread, thread_objects.current_thread)
+    redirect_function(threading.main_thread, thread_objects.main_thread)
+    redirect_function(threading.enumerate, thread_objects.all_threads)
+    redirect_function(threading.active_count, lambda life: len(thread_objects.all_threads(life)))
+    redirect_function(_private._newname, lambda life, template: template % next(life.threading.thread_numbers))
+    redirect_function(_private._register_atexit, lambda life, *arguments, **options: None)  # a host never exits
+    if type(threading) is ModuleType:
+        threading.__class__ = _Module
+
+
+def _ignore(arguments: object, /) -> None:
+    """Do nothing. This is a host's default ``excepthook``: the exception is already in ``Hosts.errors``."""
+
+
+class _Module(ModuleType):
+    """The class of the module ``threading``, which gives each life an ``excepthook`` of its own."""
+
+    @property
+    def excepthook(self) -> Any:
+        if (life := running.life) is not None:
+            return life.threading.excepthook or _ignore
+        if "excepthook" not in vars(self):
+            raise AttributeError("module 'threading' has no attribute 'excepthook'")
+        return vars(self)["excepthook"]
+
+    @excepthook.setter
+    def excepthook(self, hook: Any) -> None:
+        if (life := running.life) is None:
+            vars(self)["excepthook"] = hook
+        else:
+            life.threading.excepthook = hook
+
+    @excepthook.deleter
+    def excepthook(self) -> None:
+        if (life := running.life) is None:
+            del vars(self)["excepthook"]
+        else:
+            life.threading.excepthook = None

@@ -1,0 +1,141 @@
+"""Stops a host that never returns control to the simulator, and reports where it was.
+
+The watchdog thread calls :func:`watch` while a turn runs. A turn that ends in time is not affected.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import signal
+import sys
+import threading
+import time
+import traceback
+from asyncio.events import _get_running_loop, _set_running_loop
+from dataclasses import dataclass, field
+from pathlib import Path
+from types import FrameType
+
+from .._usercode import watchdog
+from ..errors import LivelockError
+from .current import Killed, running
+from .life import Life
+from .threads import raise_in_thread
+
+__all__ = ["install"]
+
+IMPORT_FACTOR = 20
+"""Importing modules may take this many times the limit."""
+
+_SHOWN_FRAMES = 12
+_OWN_FOLDER = str(Path(__file__).parent)
+
+
+@dataclass
+class _Turn:
+    """The time that a turn has used, as far as the watchdog has seen."""
+
+    cpu_seconds: float = 0.0
+    real_seconds: float = 0.0
+    readings: dict[int, float] = field(default_factory=dict)  # the last CPU time of each real thread
+    attempts: int = 0  # to interrupt the host's own loop
+
+
+def install() -> None:
+    """Make the watchdog treat the turns of hosts as this module does."""
+    watchdog.WATCHERS[Life] = watchdog.Watcher(_Turn, watch, explain)
+
+
+def watch(life: Life, cluster_thread: int, turn: _Turn) -> None:
+    """Halt a life whose turn has exceeded its limit, and interrupt its own loop until the turn ends."""
+    active = life.threading.active
+    if life.halted is not None:
+        if active is None:  # otherwise the scheduler interrupts the thread that it waits for
+            _interrupt(life, cluster_thread, turn)
+        return
+    thread = cluster_thread if active is None else active.real_ident
+    if thread is None or (limit := life.host.site.time_limit) is None:
+        return
+    reading = watchdog.cpu_seconds(thread, None if active is None else active.real_native_id)
+    used, turn.readings[thread] = max(reading - turn.readings.get(thread, reading), 0), reading
+    frame = sys._current_frames().get(thread)
+    if frame is None or watchdog.is_debugged(thread):
+        return
+    is_importing = any("importlib._bootstrap" in it.f_code.co_filename for it, _ in traceback.walk_stack(frame))
+    weight = 1 / IMPORT_FACTOR if is_importing else 1
+    turn.cpu_seconds += used * weight
+    turn.real_seconds += watchdog.POLL_SECONDS * weight
+    if turn.cpu_seconds > limit or turn.real_seconds > watchdog.BLOCKING_FACTOR * max(limit, 0.25):
+        name = "its event loop" if active is None else f"thread {getattr(active.public, 'name', 'MainThread')!r}"
+        life.halt("it was stuck", _report(life, name, frame, turn, limit))
+
+
+def _report(life: Life, where: str, frame: FrameType, turn: _Turn, limit: float) -> LivelockError:
+    stack = list(traceback.extract_stack(frame))
+    own = [index for index, it in enumerate(stack) if it.filename.startswith(_OWN_FOLDER)]
+    stack = [it for it in stack[own[0] if own else 0 :] if not it.filename.startswith(_OWN_FOLDER)] or stack
+    if turn.cpu_seconds > turn.real_seconds / 50:
+        what = f"ran for more than {limit:g} s of real time without waiting for anything that is simulated"
+        cause = "No packet arrives and no other code of the host runs until it waits"
+    else:
+        what = f"was blocked for {turn.real_seconds:.3g} s of real time by something that is not simulated"
+        cause = "That may be a lock, queue or descriptor in C code, or a lock's method that was bound outside of hosts"
+    detail = (
+        f"host {life.host.name!r} is stuck: {where} {what}. {cause}. If it only needs longer, pass a larger "
+        "handler_time_limit to Hosts, or None. It was stopped here (most recent call last):\n"
+        + "".join(traceback.format_list(stack[-_SHOWN_FRAMES:])).rstrip()
+    )
+    return LivelockError(life.host.name, where, detail, stack[-1].lineno)
+
+
+def explain(life: Life, error: BaseException) -> BaseException:
+    """Return the exception to report for one that has ended a turn. After Ctrl+C, the life cannot continue."""
+    if running.life is life:  # the exception has hit the code that leaves the host
+        running.life = None
+    if _get_running_loop() is life.loop:
+        _set_running_loop(None)
+    life.threading.give_back()
+    if isinstance(error, KeyboardInterrupt):
+        life.halt("it was interrupted")
+    elif isinstance(error, Killed):
+        return life.threading.stuck or error
+    return error
+
+
+class _Interruption:
+    """Raises ``Killed`` when its truth is tested, if a halted life is running. A C function can do that test."""
+
+    def __bool__(self) -> bool:
+        if running.life is not None and running.life.halted is not None:
+            raise Killed
+        return False
+
+
+_INTERRUPTION = _Interruption()
+
+
+def _interrupt(life: Life, thread: int, turn: _Turn) -> None:
+    turn.attempts += 1
+    if turn.attempts % 4 != 0:
+        raise_in_thread(thread, Killed)
+    elif thread == threading.main_thread().ident and hasattr(signal, "SIGURG"):
+        _interrupt_lock(thread)
+    if turn.attempts == 30:
+        print(f"distlab cannot interrupt a host: {life.threading.stuck}", file=sys.stderr, flush=True)
+
+
+def _interrupt_lock(main_thread: int) -> None:
+    """End the main thread's wait for a real lock. A signal makes it run the interpreter's pending calls."""
+    pointer, api = ctypes.c_void_p, ctypes.pythonapi
+    get_handler = ctypes.PYFUNCTYPE(pointer, ctypes.c_int)(("PyOS_getsig", api))
+    set_handler = ctypes.PYFUNCTYPE(pointer, ctypes.c_int, pointer)(("PyOS_setsig", api))
+    if get_handler(signal.SIGURG) is not None:
+        return  # the signal is in use
+    add_call = ctypes.PYFUNCTYPE(ctypes.c_int, pointer, pointer)(("Py_AddPendingCall", api))
+    add_call(ctypes.cast(api.PyObject_IsTrue, pointer), id(_INTERRUPTION))
+    set_handler(signal.SIGURG, ctypes.cast(api.Py_IsInitialized, pointer))  # any C function without effects will do
+    try:
+        signal.pthread_kill(main_thread, signal.SIGURG)
+        time.sleep(0.05)
+    finally:
+        set_handler(signal.SIGURG, None)
