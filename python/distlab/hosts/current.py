@@ -5,6 +5,8 @@ from __future__ import annotations
 import sys
 import threading
 import weakref
+from collections.abc import Iterator
+from contextlib import contextmanager
 from types import FrameType
 from typing import TYPE_CHECKING, NoReturn
 
@@ -14,7 +16,7 @@ if TYPE_CHECKING:
     from .life import Life
     from .threads import HostThread
 
-__all__ = ["Killed", "current_life", "in_finalizer", "refuse", "running"]
+__all__ = ["Killed", "current_life", "in_finalizer", "outside_hosts", "refuse", "running"]
 
 
 class _Running(threading.local):
@@ -38,6 +40,17 @@ def current_life() -> Life:
     if (life := running.life) is None:
         raise NotSimulated("using a host's socket, event loop or thread from outside", advice="Use hosts.execute")
     return life
+
+
+@contextmanager
+def outside_hosts() -> Iterator[None]:
+    """Run a block as code outside of hosts runs: on the real clock, and without drawing from a host's streams."""
+    life, thread = running.life, running.thread
+    try:
+        running.life = running.thread = None
+        yield
+    finally:
+        running.life, running.thread = life, thread
 
 
 def in_finalizer() -> bool:

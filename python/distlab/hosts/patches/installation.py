@@ -8,17 +8,22 @@ from .. import stuck
 from . import (
     clocks,
     collector,
+    dates,
     event_loops,
     executors,
     lock_classes,
+    log_records,
     name_lookup,
     processes,
+    randomness,
     real_sockets,
     simple_queues,
     socket_class,
     thread_class,
     thread_locals,
+    uuids,
 )
+from .redirect import undone_on_error
 
 __all__ = ["install"]
 
@@ -26,6 +31,10 @@ _PATCHES = [
     real_sockets,  # first, so that it sees only the calls that no simulation has taken
     processes,
     clocks,
+    dates,
+    log_records,
+    randomness,
+    uuids,
     collector,
     event_loops,
     name_lookup,
@@ -42,7 +51,9 @@ _lock = threading.Lock()
 
 
 def install() -> None:
-    """Install the patches that are not installed yet."""
+    """Install the patches that are not installed yet. One that fails is undone, and the next call tries it again."""
     with _lock:
         while _PATCHES:
-            _PATCHES.pop(0).install()
+            with undone_on_error():
+                _PATCHES[0].install()
+            del _PATCHES[0]

@@ -1,28 +1,44 @@
 """Redirects a function of the standard library to a simulated one while a host is running.
 
-Programs bind built-in functions early: ``from time import monotonic``, default arguments, class and instance
-attributes, ``functools.partial``. Replacing the module's attribute would miss those, so :func:`redirect_builtin`
-changes the function object itself, through CPython's layout of ``PyCFunctionObject``.
+Programs bind functions early: ``from time import monotonic``, default arguments, class and instance attributes,
+``functools.partial``. Replacing the module's attribute would miss those, so :func:`redirect_builtin` changes the
+function object itself: it gives the object a subclass of its class, whose ``__call__`` selects the real or the
+simulated function. The object keeps its C function and its ``__self__``, and with them its hash, name, repr and pickle.
+The interpreter's specialized calls test for the exact class, so they do not bypass the subclass.
+
+The selection has returned before the selected function starts. It therefore adds no frame to a traceback, and warnings
+name the same line as before.
 """
 
 from __future__ import annotations
 
 import ctypes
-from collections.abc import Callable
-from functools import wraps
-from types import BuiltinFunctionType, ModuleType
+import gc
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial, wraps
+from types import BuiltinFunctionType, MethodType, ModuleType
 from typing import Any
 
 from ...errors import NotSimulated
 from ..current import running
+from .builtin_classes import set_class, set_class_attribute, subclass_of_final
 
-__all__ = ["redirect_attribute", "redirect_builtin"]
+__all__ = [
+    "redirect_attribute",
+    "redirect_builtin",
+    "redirect_class_method",
+    "switch",
+    "undone_on_error",
+]
 
-_VARARGS_AND_KEYWORDS = 0x1 | 0x2
-_FIELDS = ctypes.c_void_p * 5  # m_ml, m_self, m_module, m_weakreflist, vectorcall
+_CALLED_DIRECTLY = 0x4 | 0x8  # METH_NOARGS and METH_O: Cython calls the C function of these without asking the class
 
 
 class _MethodDef(ctypes.Structure):
+    """CPython's ``PyMethodDef``."""
+
     _fields_ = (
         ("name", ctypes.c_void_p),
         ("function", ctypes.c_void_p),
@@ -31,10 +47,22 @@ class _MethodDef(ctypes.Structure):
     )
 
 
-_copy_builtin = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p, ctypes.c_void_p)(
+class _Builtin(ctypes.Structure):
+    """The start of CPython's ``PyCFunctionObject``."""
+
+    _fields_ = (
+        ("header", ctypes.c_char * object.__basicsize__),
+        ("definition", ctypes.c_void_p),
+        ("owner", ctypes.c_void_p),
+        ("module", ctypes.c_void_p),
+    )
+
+
+_new_builtin = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p, ctypes.c_void_p)(
     ("PyCFunction_NewEx", ctypes.pythonapi)
 )
 _keep_forever = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_IncRef", ctypes.pythonapi))
+_undo_log: list[Callable[[], object]] = []
 
 
 def redirect_attribute(owner: Any, name: str, simulated: Callable[..., Any]) -> Callable[..., Any]:
@@ -42,40 +70,153 @@ def redirect_attribute(owner: Any, name: str, simulated: Callable[..., Any]) -> 
 
     On a host, ``simulated`` is called with the life, followed by the arguments of the call.
     """
-    real = getattr(owner, name)
-    setattr(owner, name, wraps(real)(_switch(real, simulated)))
-    return real  # type: ignore[no-any-return]
+    real: Callable[..., Any] = getattr(owner, name)
+    state = running  # a local reference outlives the module's globals when the interpreter exits
+
+    @wraps(real)
+    def redirected(*arguments: Any, **options: Any) -> Any:
+        life = state.life
+        return real(*arguments, **options) if life is None else simulated(life, *arguments, **options)
+
+    setattr(owner, name, redirected)
+    _undo_log.append(partial(setattr, owner, name, real))
+    return real
 
 
 def redirect_builtin(function: Any, simulated: Callable[..., Any]) -> Callable[..., Any]:
     """Change a built-in function in place, for every reference to it, and return a copy of the original.
 
-    On a host, ``simulated`` is called with the life, followed by the arguments of the call. A function that another
-    tool has already replaced with one in Python is an error.
+    On a host, ``simulated`` is called with the life, followed by the arguments of the call. If ``function`` is a mock
+    or another tool's replacement, the built-in function that it has replaced is changed.
     """
-    fields = _FIELDS.from_address(id(function) + object.__basicsize__)
-    if type(function) is not BuiltinFunctionType or fields[1] != id(function.__self__):
-        raise NotSimulated(f"{function!r} in place of a built-in function", advice="Undo the patch that replaced it")
-    definition, owner, module, weak_references, _ = fields
-    real = _copy_builtin(definition, owner, module)
-    # The function becomes PyObject_Call(target, args, kwargs). With a module as its target, its name, repr and
-    # pickle stay as they are.
-    target = type("Redirected", (ModuleType,), {"__call__": staticmethod(_switch(real, simulated))})("")
-    if isinstance(function.__self__, ModuleType):
-        vars(target).update(__name__=function.__self__.__name__)
-    original, call = _MethodDef.from_address(definition), ctypes.cast(ctypes.pythonapi.PyObject_Call, ctypes.c_void_p)
-    redirected = _MethodDef(original.name, call, _VARARGS_AND_KEYWORDS, original.doc)
-    for kept in (function, target, redirected):
-        _keep_forever(kept)
-    fields[:] = ctypes.addressof(redirected), id(target), module, weak_references, None  # atomic under the GIL
-    return real  # type: ignore[no-any-return]
+    if not issubclass(type(function), BuiltinFunctionType):
+        function = _find_replaced(function)
+    previous, signature = type(function), function.__text_signature__
+    real = _copy_builtin(function) if previous is BuiltinFunctionType else _callable(vars(previous)["__call__"].fget)
+    set_class(function, _builtin_class(function, signature, _selector(real, simulated)))
+    _undo_log.append(partial(set_class, function, previous))
+    return real
 
 
-def _switch(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[..., Any]:
-    state = running  # a local reference outlives the module's globals when the interpreter exits
+def redirect_class_method(cls: type, name: str, simulated: Callable[..., Any]) -> None:
+    """Redirect a class method of a built-in class, also for subclasses and where it is already bound.
 
-    def switch(*arguments: Any, **options: Any) -> Any:
+    On a host, ``simulated`` is called with the life and the class, followed by the arguments of the call.
+    """
+    descriptor, state, bind = vars(cls)[name], running, partial
+    own = descriptor.__get__(None, cls)
+
+    def select(method: Any) -> Any:
         life = state.life
-        return real(*arguments, **options) if life is None else simulated(life, *arguments, **options)
+        return descriptor.__get__(None, method.__self__) if life is None else bind(simulated, life, method.__self__)
 
-    return switch
+    redirected = _builtin_class(own, own.__text_signature__, select)
+    unbound, method_of = wraps(descriptor)(switch(descriptor, simulated)), MethodType
+
+    class ClassMethod:
+        def __get__(self, instance: object, owner: type | None = None) -> Any:
+            return own if owner is cls else method_of(unbound, owner or type(instance))
+
+    set_class(own, redirected)
+    set_class_attribute(cls, name, ClassMethod())
+    _undo_log.append(partial(set_class_attribute, cls, name, descriptor))
+    for it in gc.get_referrers(*_with_subclasses(cls)):
+        if type(it) is BuiltinFunctionType and _fields(it).definition == _fields(own).definition:
+            set_class(it, redirected)
+            _undo_log.append(partial(set_class, it, BuiltinFunctionType))
+
+
+def switch(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[..., Any]:
+    """Return a callable that is ``real`` outside of hosts, and on a host calls ``simulated`` with the life first.
+
+    Unlike a function, it adds no frame to the stack, and does not become a method in a class.
+    """
+    return _callable(_selector(real, simulated))
+
+
+@contextmanager
+def undone_on_error() -> Iterator[None]:
+    """Undo the redirections that the block has made, if it raises."""
+    _undo_log.clear()
+    try:
+        yield
+    except BaseException:
+        while _undo_log:
+            _undo_log.pop()()
+        raise
+    finally:
+        _undo_log.clear()
+
+
+def _selector(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[[object], Any]:
+    state, bind = running, MethodType
+
+    def select(_: object) -> Any:
+        life = state.life
+        return real if life is None else bind(simulated, life)
+
+    return select
+
+
+def _callable(select: Callable[[Any], Any]) -> Callable[..., Any]:
+    switched: Callable[..., Any] = type("Switch", (), {"__call__": property(select)})()
+    return switched
+
+
+def _builtin_class(function: Any, signature: str | None, select: Callable[[Any], Any]) -> type:
+    """Return a class for a built-in function, with which a call of it goes to the result of ``select(function)``."""
+    members = {
+        "__slots__": (),
+        "__call__": property(select),
+        "__class__": BuiltinFunctionType,
+        "__doc__": vars(BuiltinFunctionType)["__doc__"],
+        "__module__": function.__module__,
+        "__text_signature__": signature,  # CPython would derive it from flags that are changed
+        "__copy__": lambda self: self,
+        "__deepcopy__": lambda self, _: self,
+    }
+    return subclass_of_final(BuiltinFunctionType, members)
+
+
+def _fields(function: Any) -> _Builtin:
+    return _Builtin.from_address(id(function))
+
+
+def _copy_builtin(function: Any) -> Callable[..., Any]:
+    """Return a copy of a built-in function. Both have one definition, so tools that patch that still take effect."""
+    fields = _fields(function)
+    if fields.owner != id(function.__self__):
+        raise NotSimulated(f"redirecting {function!r} in this interpreter", advice="Use CPython")
+    copy: Callable[..., Any] = _new_builtin(fields.definition, fields.owner, fields.module)
+    definition = _MethodDef.from_buffer_copy(_MethodDef.from_address(fields.definition))
+    if definition.flags & _CALLED_DIRECTLY:
+        definition.flags &= ~_CALLED_DIRECTLY  # the objects have already chosen their calling convention
+        _keep_forever(definition)
+        fields.definition = _fields(copy).definition = ctypes.addressof(definition)
+    return copy
+
+
+def _find_replaced(replacement: object) -> Any:
+    """Return the built-in function in whose place a module of the standard library now has ``replacement``.
+
+    The tool that has replaced the function still refers to it, to restore it later, so the collector can find it.
+    """
+    places = {
+        (home, name)
+        for module_name, module in list(sys.modules.items())
+        if module_name in sys.stdlib_module_names and type(module) is ModuleType
+        for name, value in list(vars(module).items())
+        if value is replacement
+        for home in ((sys.modules["os"].name,) if module_name == "os" else (module_name, f"_{module_name}"))
+    }
+    for it in gc.get_objects():
+        if issubclass(type(it), BuiltinFunctionType):
+            owner = it.__self__
+            home = owner.__name__ if type(owner) is ModuleType else type(owner).__module__
+            if (home, it.__name__) in places:
+                return it
+    raise NotSimulated(f"{replacement!r} in place of a built-in function", advice="Undo the patch that replaced it")
+
+
+def _with_subclasses(cls: type) -> list[type]:
+    return [cls, *(it for child in type.__subclasses__(cls) for it in _with_subclasses(child))]

@@ -1,0 +1,50 @@
+"""Replaces ``datetime.now``, ``datetime.utcnow`` and ``date.today``. The classes stay the same objects."""
+
+from __future__ import annotations
+
+import datetime as dt  # noqa: F401  (creates the classes)
+import sys
+import warnings
+from typing import TYPE_CHECKING, Any
+
+from .clocks import wall_ns
+from .redirect import redirect_class_method
+
+if TYPE_CHECKING:
+    from ..life import Life
+
+_UTCNOW_WARNING = (
+    "datetime.datetime.utcnow() is deprecated and scheduled for removal in a future version. "
+    "Use timezone-aware objects to represent datetimes in UTC: datetime.datetime.now(datetime.UTC)."
+)
+
+
+def install() -> None:
+    """Install the patch."""
+    date_class = _builtin_subclass(object, "date")
+    datetime_class = _builtin_subclass(date_class, "datetime")
+    from_timestamp = vars(datetime_class)["fromtimestamp"]  # the real now() does not call a subclass's either
+    utc = _builtin_subclass(_builtin_subclass(object, "tzinfo"), "timezone").utc
+
+    def now(life: Life, cls: type, /, tz: Any = None) -> Any:
+        return from_timestamp(cls, _timestamp(life), tz)
+
+    def utcnow(life: Life, cls: type, /) -> Any:
+        if sys.version_info >= (3, 12):
+            warnings.warn(_UTCNOW_WARNING, DeprecationWarning, stacklevel=2)
+        it = now(life, datetime_class, utc)
+        return cls(it.year, it.month, it.day, it.hour, it.minute, it.second, it.microsecond, None)
+
+    redirect_class_method(datetime_class, "now", now)
+    redirect_class_method(datetime_class, "utcnow", utcnow)
+    redirect_class_method(date_class, "today", lambda life, cls: cls.fromtimestamp(_timestamp(life)))
+
+
+def _timestamp(life: Life) -> float:
+    """Return the Unix time, rounded down to microseconds."""
+    return wall_ns(life) // 1000 / 1e6
+
+
+def _builtin_subclass(base: type, name: str) -> Any:
+    """Return a class of the module ``datetime``, even while a tool that freezes time has replaced it there."""
+    return next(it for it in type.__subclasses__(base) if it.__name__ == name and it.__module__ == "datetime")
