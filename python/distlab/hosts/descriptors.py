@@ -1,8 +1,9 @@
-"""A host's open sockets, by descriptor, with the event loops and threads that wait for them."""
+"""A host's open sockets, by descriptor, with the event loops, pollers and threads that wait for them."""
 
 from __future__ import annotations
 
 import errno
+import operator
 import os
 from asyncio import Handle
 from typing import TYPE_CHECKING, Any
@@ -13,15 +14,35 @@ from .threads import Waiters, wake_all
 if TYPE_CHECKING:
     from .life import Life
     from .loop import Loop
+    from .polling import Poller
 
-__all__ = ["FIRST_DESCRIPTOR", "READ_EVENTS", "WRITE_EVENTS", "OpenSocket", "Watch", "find_socket", "os_error"]
+__all__ = [
+    "ERROR",
+    "FIRST_DESCRIPTOR",
+    "HANG_UP",
+    "READABLE",
+    "READ_EVENTS",
+    "READ_HANG_UP",
+    "WRITABLE",
+    "WRITE_EVENTS",
+    "Address",
+    "OpenSocket",
+    "Watch",
+    "descriptor_of",
+    "find_socket",
+    "os_error",
+    "refuse_foreign",
+]
 
 FIRST_DESCRIPTOR = 10**9
 """The lowest simulated descriptor. No real one is this high, so C code that is given one gets ``EBADF``."""
 
-READABLE, WRITABLE, ERROR, HANG_UP = 0x1, 0x4, 0x8, 0x10
+READABLE, WRITABLE, ERROR, HANG_UP, READ_HANG_UP = 0x1, 0x4, 0x8, 0x10, 0x2000
 READ_EVENTS = READABLE | ERROR | HANG_UP
 WRITE_EVENTS = WRITABLE | ERROR | HANG_UP
+
+Address = tuple[int, int]
+"""The kernel's form of a socket address: an IPv4 address as a number, and a port."""
 
 
 def os_error(number: int) -> OSError:
@@ -41,13 +62,22 @@ class Watch:
 
 
 class OpenSocket:
-    """A socket of the kernel, which one or more descriptors refer to."""
+    """A socket of the kernel, which one or more descriptors refer to. Pipes and event counters are built on it."""
+
+    is_plain = True
+    """Whether :meth:`send` and :meth:`receive` only call the kernel, so that a fast path may skip them."""
 
     def __init__(self, life: Life, handle: int, family: int, kind: int) -> None:
         self.life, self.handle, self.family, self.kind = life, handle, family, kind
-        self.options: dict[tuple[int, int], int | bytes] = {}
+        self.options: dict[str, int | bytes] = {}  # by name
         self.aborts = False  # whether closing resets the connection
+        self.blocking = True  # the opposite of O_NONBLOCK
+        self.listening = False
+        self.dropped_sends = 0  # since the end of the life
+        self.timeouts: dict[int, float | None] = {}  # SO_RCVTIMEO and SO_SNDTIMEO, by the events that they wait for
+        self.inheritable: set[int] = set()  # the descriptors without FD_CLOEXEC
         self.watches: dict[Loop, Watch] = {}
+        self.pollers: dict[tuple[Poller, int], None] = {}  # each with the descriptor that it has registered
         self.waiters: Waiters = {}
         self._descriptors = 0
         life.sockets[handle] = self
@@ -61,30 +91,80 @@ class OpenSocket:
 
     def close(self, descriptor: int) -> None:
         """Release a descriptor. The socket is closed with its last one."""
-        del self.life.descriptors[descriptor]
+        if self.life.descriptors.pop(descriptor, None) is None:
+            raise os_error(errno.EBADF)
         self._descriptors -= 1
         if not self._descriptors:
-            del self.life.sockets[self.handle]
-            self.life.kernel.close(self.handle, self.aborts)
-            for watch in self.watches.values():
-                watch.reader = watch.writer = None
-            self.notify()
+            self.release()
+        self.notify()
+
+    def release(self) -> None:
+        """Close the socket of the kernel."""
+        del self.life.sockets[self.handle]
+        self.life.kernel.close(self.handle, self.aborts)
+        for watch in self.watches.values():
+            watch.reader = watch.writer = None
+
+    def send(self, data: bytes, address: Address | None) -> int:
+        """Send without blocking, and return the number of bytes taken."""
+        return self.life.kernel.send(self.handle, data, address)
+
+    def receive(self, size: int, peek: bool) -> tuple[bytes, Address | None]:
+        """Receive without blocking, and return the bytes with the sender of a datagram."""
+        return self.life.kernel.receive_from(self.handle, size, peek)
+
+    def unread(self) -> int:
+        """Return the number of unread bytes of a stream, or the size of the next datagram."""
+        return (
+            len(self.life.kernel.receive_from(self.handle, 2**20, True)[0])
+            if self.life.kernel.readiness(self.handle) & READABLE
+            else 0
+        )
+
+    def shutdown(self, read: bool, write: bool) -> None:
+        """End one or both directions."""
+        self.listening &= not read
+        self.life.kernel.shutdown(self.handle, read, write)
 
     def readiness(self) -> int:
         """Return the bits that ``poll`` would report."""
         return self.life.kernel.readiness(self.handle)
 
     def notify(self) -> None:
-        """Tell the loops and threads that wait for this socket to test it again."""
+        """Tell the loops, pollers and threads that wait for this socket to test it again."""
         for loop, watch in self.watches.items():
             loop.poll_soon(watch)
+        if self.pollers:
+            for poller, descriptor in self.pollers:
+                poller.poll_soon(descriptor)
         if self.waiters:
             wake_all(self.waiters)
 
 
+def refuse_foreign(owner: Life, what: str) -> None:
+    """Refuse the use of an object that another life has created."""
+    refuse(
+        f"using {what} of life {owner.number} of host {owner.host.name!r}",
+        "Hosts share modules and their globals. Create it in the program, or list its package in `private`",
+    )
+
+
+def descriptor_of(life: Life, file: Any) -> int:
+    """Return a descriptor, or that of an object with ``fileno()``. A socket of another life is refused."""
+    if not isinstance(file, int):
+        if not hasattr(file, "fileno"):
+            raise TypeError("argument must be an int, or have a fileno() method.")
+        if isinstance(socket := getattr(file, "_open_socket", None), OpenSocket) and socket.life is not life:
+            refuse_foreign(socket.life, "a socket")
+        file = operator.index(file.fileno())
+    if file < 0:
+        raise ValueError(f"file descriptor cannot be a negative integer ({file})")
+    return int(file)
+
+
 def find_socket(life: Life, file: Any) -> OpenSocket:
     """Return the socket of a descriptor, or of an object with ``fileno()``. A real descriptor is refused."""
-    descriptor = file if isinstance(file, int) else file.fileno()
+    descriptor = file if isinstance(file, int) else descriptor_of(life, file)
     if (socket := life.descriptors.get(descriptor)) is not None:
         return socket
     if 0 <= descriptor < FIRST_DESCRIPTOR:

@@ -2,12 +2,29 @@
 
 from __future__ import annotations
 
+import operator
 import socket
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from .current import current_life
+if TYPE_CHECKING:
+    from .descriptors import Address
+    from .life import Life
 
-__all__ = ["dotted", "parse_address", "resolve", "show_address"]
+__all__ = [
+    "LOCALHOST",
+    "dotted",
+    "host_text",
+    "name_of",
+    "numeric_address",
+    "parse_address",
+    "resolve",
+    "show_address",
+    "unknown_name",
+]
+
+LOCALHOST = 0x7F00_0001
+
+_SPECIAL_NAMES = {"": 0, "<broadcast>": 0xFFFF_FFFF}
 
 
 def dotted(ip: int) -> str:
@@ -15,21 +32,62 @@ def dotted(ip: int) -> str:
     return socket.inet_ntoa(ip.to_bytes(4))
 
 
-def resolve(name: str) -> int:
-    """Return the IPv4 address of a host's name, of ``localhost``, or of an address in text."""
-    if (host := current_life().host.site.hosts.get(name)) is not None:
-        return host.ip
+def unknown_name() -> socket.gaierror:
+    """Return the error for a name that does not resolve."""
+    return socket.gaierror(socket.EAI_NONAME, "Name or service not known")
+
+
+def host_text(name: Any) -> str:
+    """Return a host's name or address, given as a string or as bytes, as a string."""
+    if isinstance(name, (bytes, bytearray)):
+        name = name.decode(errors="replace")
+    if not isinstance(name, str):
+        raise TypeError(f"str, bytes or bytearray expected, not {type(name).__name__}")
+    if "\0" in name:
+        raise TypeError("host name must not contain null character")
+    return name
+
+
+def numeric_address(text: str) -> int | None:
+    """Return the IPv4 address that is written in ``text``, or None if it is a name."""
     try:
-        return int.from_bytes(socket.inet_aton({"": "0.0.0.0", "localhost": "127.0.0.1"}.get(name, name)))
+        return int.from_bytes(socket.inet_aton(text)) if text.isascii() and len(text.split()) == 1 else None
     except OSError:
-        raise socket.gaierror(socket.EAI_NONAME, "Name or service not known") from None
+        return None
 
 
-def parse_address(address: Any) -> tuple[int, int]:
-    """Return the kernel's form of a pair ``(host, port)``."""
-    return resolve(address[0]), address[1]
+def resolve(life: Life, name: str) -> int:
+    """Return the IPv4 address of a host's name, of ``localhost``, or of an address in text. Case is ignored."""
+    if (ip := _SPECIAL_NAMES.get(name, numeric_address(name))) is not None:
+        return ip
+    hosts, folded = life.host.site.hosts, name.removesuffix(".").lower()
+    if folded == "localhost":
+        return LOCALHOST
+    host = hosts.get(name) or next((it for it in hosts.values() if it.name.lower() == folded), None)
+    if host is None:
+        raise unknown_name()
+    return host.ip
 
 
-def show_address(address: tuple[int, int]) -> tuple[str, int]:
+def name_of(life: Life, ip: int) -> str | None:
+    """Return the name of an IPv4 address, or None if it has none."""
+    if ip == LOCALHOST:
+        return "localhost"
+    return next((it.name for it in life.host.site.hosts.values() if it.ip == ip), None)
+
+
+def parse_address(life: Life, address: Any, caller: str) -> Address:
+    """Return the kernel's form of a pair ``(host, port)``. ``caller`` names the method in an error."""
+    if not isinstance(address, tuple):
+        raise TypeError(f"{caller}(): AF_INET address must be tuple, not {type(address).__name__}")
+    if len(address) != 2:
+        raise TypeError("AF_INET address must be a pair (host, port)")
+    name, port = host_text(address[0]), operator.index(address[1])
+    if not 0 <= port <= 65535:
+        raise OverflowError(f"{caller}(): port must be 0-65535.")
+    return resolve(life, name), port
+
+
+def show_address(address: Address) -> tuple[str, int]:
     """Return Python's form of an address of the kernel."""
     return dotted(address[0]), address[1]

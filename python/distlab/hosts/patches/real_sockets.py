@@ -19,6 +19,7 @@ from typing import Any, NoReturn
 
 from ..current import in_finalizer, refuse, running
 from ..descriptors import os_error
+from ..sockets import SimulatedSocket
 from .builtin_classes import set_class_attribute
 from .redirect import redirect_builtin
 
@@ -67,8 +68,6 @@ def install() -> None:
     for name, parameters in _DESCRIPTOR_FUNCTIONS.items():
         if hasattr(os, name):
             _guard_function(name, parameters)
-    for name in ("gethostbyaddr", "gethostbyname", "gethostbyname_ex", "getnameinfo", "socketpair"):
-        redirect_builtin(getattr(_socket, name), lambda *_, name=name: refuse(f"socket.{name}"))
 
 
 def _refuse_socket(call: str) -> NoReturn:
@@ -94,6 +93,8 @@ def _guard_method(real: Callable[..., Any], *, releases: bool) -> Callable[..., 
     @wraps(real)
     def guard(self: Any, /, *arguments: Any, **options: Any) -> Any:
         if state.life is not None:
+            if isinstance(self, SimulatedSocket):  # called through the class, as in `socket.socket.send(self, data)`
+                return getattr(SimulatedSocket, real.__name__)(self, *arguments, **options)
             is_open = _real_fileno(self) >= 0
             if is_open and not (releases and in_finalizer()):
                 _refuse_socket(real.__name__.lstrip("_"))

@@ -1,19 +1,72 @@
-"""Replaces the creation of ``socket.socket`` objects."""
+"""Replaces the creation of ``socket.socket`` objects, also those of subclasses, and ``socket.socketpair``.
+
+Refuses ``ssl.SSLContext.wrap_socket``, because OpenSSL would read the descriptor itself.
+"""
 
 from __future__ import annotations
 
 import _socket
+import errno
+import functools
 import socket
+import sys
 from typing import Any
 
-from ..current import running
-from ..sockets import SimulatedSocket
+from ..current import refuse, running
+from ..descriptors import os_error
+from ..life import Life
+from ..pipes import UNIX, open_socket_pair
+from ..sockets import SimulatedSocket, socket_kind
+from ..transfers import require_alive
+from .redirect import redirect_builtin
+
+_UNGUARDED_METHODS = "__init__ detach fileno getblocking getpeername getsockname getsockopt gettimeout"
+"""The methods that ``real_sockets`` does not wrap. Its guards forward the others."""
 
 
 def install() -> None:
     """Install the patch."""
     socket.socket.__new__ = staticmethod(_new_socket)  # type: ignore[assignment,method-assign]
+    for name in _UNGUARDED_METHODS.split():
+        _forward(name)
+    if hasattr(_socket, "socketpair"):
+        redirect_builtin(_socket.socketpair, _socket_pair)
 
 
 def _new_socket(cls: Any, *arguments: Any, **options: Any) -> Any:
-    return _socket.socket.__new__(cls if running.life is None else SimulatedSocket)
+    if running.life is None:
+        return _socket.socket.__new__(cls)
+    if issubclass(cls, getattr(sys.modules.get("ssl"), "SSLSocket", ())):
+        refuse("ssl.wrap_socket", "Use the TLS of asyncio, or ssl.SSLContext.wrap_bio")
+    return _socket.socket.__new__(_simulated_class(cls))
+
+
+@functools.cache
+def _simulated_class(cls: type) -> type:
+    """Return a subclass of ``cls`` in which :class:`SimulatedSocket` comes right before ``socket.socket``."""
+    if cls is socket.socket:
+        return SimulatedSocket
+    if issubclass(cls, SimulatedSocket):
+        return cls
+    return type(cls.__name__, (cls, SimulatedSocket), {"__module__": cls.__module__, "__qualname__": cls.__qualname__})
+
+
+def _forward(name: str) -> None:
+    """Make a call such as ``socket.socket.__init__(self)`` in a subclass reach the simulated method."""
+    real, simulated = getattr(socket.socket, name), getattr(SimulatedSocket, name)
+
+    @functools.wraps(real)
+    def method(self: Any, /, *arguments: Any, **options: Any) -> Any:
+        return (simulated if isinstance(self, SimulatedSocket) else real)(self, *arguments, **options)
+
+    setattr(socket.socket, name, method)
+
+
+def _socket_pair(life: Life, family: int = UNIX, kind: int = socket.SOCK_STREAM, protocol: int = 0, /) -> Any:
+    require_alive(life)
+    if family != UNIX:
+        raise os_error(errno.EOPNOTSUPP if family == socket.AF_INET else errno.EAFNOSUPPORT)
+    if protocol not in (0, UNIX):
+        raise os_error(errno.EPROTONOSUPPORT)
+    ends = open_socket_pair(life, socket_kind(kind))
+    return tuple(SimulatedSocket(family, kind, protocol, it.new_descriptor()) for it in ends)
