@@ -8,7 +8,7 @@ import weakref
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FrameType
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from ..errors import NotSimulated
 
@@ -16,7 +16,16 @@ if TYPE_CHECKING:
     from .life import Life
     from .threads import HostThread
 
-__all__ = ["Killed", "current_life", "in_finalizer", "outside_hosts", "refuse", "running"]
+__all__ = [
+    "Killed",
+    "callers",
+    "current_life",
+    "importing_shared_module",
+    "in_finalizer",
+    "outside_hosts",
+    "refuse",
+    "running",
+]
 
 
 class _Running(threading.local):
@@ -29,6 +38,9 @@ class _Running(threading.local):
 
 
 running = _Running()
+
+_SCHEDULERS = (f"{__package__}.life", f"{__package__}.unwinding")
+"""The modules through which the thread that runs the cluster enters a host."""
 
 
 class Killed(BaseException):
@@ -53,19 +65,34 @@ def outside_hosts() -> Iterator[None]:
         running.life, running.thread = life, thread
 
 
+def callers() -> Iterator[FrameType]:
+    """Yield the frames of the host's code that led to this call, the innermost first."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame is not None and frame.f_globals.get("__name__") not in _SCHEDULERS:
+        yield frame
+        frame = frame.f_back
+
+
 def in_finalizer() -> bool:
     """Return whether the caller was reached from a finalizer, whose object may belong to the outside."""
-    frame: FrameType | None = sys._getframe()
-    while frame is not None:
-        if frame.f_code.co_name == "__del__" or frame.f_code is weakref.finalize.__call__.__code__:
+    finalize = weakref.finalize.__call__.__code__
+    return running.collecting or any(it.f_code.co_name == "__del__" or it.f_code is finalize for it in callers())
+
+
+def importing_shared_module() -> bool:
+    """Return whether the caller was reached from the top level of a module that hosts share with the outside."""
+    for frame in callers():
+        spec: Any = frame.f_globals.get("__spec__") if frame.f_code.co_name == "<module>" else None
+        if getattr(spec, "_initializing", False) and getattr(sys.modules.get(spec.name), "__spec__", None) is spec:
             return True
-        frame = frame.f_back
-    return running.collecting
+    return False
 
 
 def refuse(what: str, advice: str = "") -> NoReturn:
     """Raise :class:`NotSimulated` in the program, and again from the call that runs the cluster."""
     life = current_life()
+    if importing_shared_module():
+        advice = f"{advice}. A module did this while it was imported: import it before the cluster runs".lstrip(". ")
     error = NotSimulated(what, life.host.name, advice)
     if not running.collecting:  # the collector runs at any time, and must not decide how a run ends
         life.fail(error)

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 from .._core import Context, Kernel
 from ..errors import HandlerError
 from .clock import EPOCH_NS, NEVER
-from .current import running
+from .current import refuse, running
 from .loop import BUSY_NS, BUSY_TURNS, Loop
 from .threads import HostThread, ThreadTable, let_others_run
 
@@ -61,6 +61,7 @@ class Life:
         self.ended = False  # whether the host has crashed, or the cluster was closed
         self.halted: str | None = None  # why the life has ended in the middle of a turn, if it has
         self.status: Callable[[], Mapping[str, Any]] | None = None
+        self.signals: dict[tuple[str, int], Any] = {}  # the handlers, timers and mask that the program has set
         self.client: Any = None  # the object that serves this life's requests
         self.sockets: dict[int, OpenSocket] = {}  # by the kernel's handle
         self.descriptors: dict[int, OpenSocket] = {}
@@ -141,6 +142,8 @@ class Life:
             if self.halted is not None:
                 raise self._halted_error()
             return None
+        if running.life is not None:
+            refuse("running a cluster of hosts inside a host")
         if now_ns >= self.now_ns:
             self.now_ns, self.wall_offset_ns = now_ns, EPOCH_NS + reading_ns - now_ns
             outer_life, outer_loop, outer_hooks = running.life, _get_running_loop(), sys.get_asyncgen_hooks()

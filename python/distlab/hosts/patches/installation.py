@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 
 from .. import stuck
+from ..current import refuse, running
 from . import (
     clocks,
     collector,
@@ -12,15 +13,20 @@ from . import (
     descriptor_calls,
     event_loops,
     executors,
+    exit_handlers,
     lock_classes,
     log_records,
     name_lookup,
+    native_packages,
     processes,
     randomness,
+    real_loops,
     real_sockets,
     selecting,
+    signals,
     simple_queues,
     socket_class,
+    standard_input,
     thread_class,
     thread_locals,
     uuids,
@@ -32,6 +38,11 @@ __all__ = ["install"]
 _PATCHES = [
     real_sockets,  # first, so that it sees only the calls that no simulation has taken
     processes,
+    exit_handlers,
+    native_packages,
+    real_loops,
+    signals,
+    standard_input,
     clocks,
     dates,
     log_records,
@@ -56,6 +67,8 @@ _lock = threading.Lock()
 
 def install() -> None:
     """Install the patches that are not installed yet. One that fails is undone, and the next call tries it again."""
+    if running.life is not None:
+        refuse("a cluster of hosts inside a host", "Add the programs to the outer cluster")
     with _lock:
         while _PATCHES:
             with undone_on_error():

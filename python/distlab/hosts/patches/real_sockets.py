@@ -1,17 +1,19 @@
 """Refuses a host the use of real sockets: those created outside of hosts, and those of the class ``_socket.socket``.
 
-Replaces the methods of ``_socket.socket`` and ``ssl.SSLSocket`` that make a system call, and the functions of ``os``
-that take a descriptor. The test comes before the call, so audit hooks do not see a call that is refused.
+Replaces the methods of ``_socket.socket`` and ``ssl.SSLSocket`` that make a system call, and ``open`` and the
+functions of ``os`` that take a descriptor. The check comes first, so audit hooks do not see a call that is refused.
 """
 
 from __future__ import annotations
 
+import _io
 import _socket
 import contextlib
 import errno
 import gc
 import os
 import stat
+import sys
 from collections.abc import Callable
 from functools import wraps
 from types import BuiltinMethodType
@@ -22,6 +24,7 @@ from ..descriptors import os_error
 from ..sockets import SimulatedSocket
 from .builtin_classes import set_class_attribute
 from .redirect import redirect_builtin
+from .standard_input import refuse_input
 
 _TRANSFERS = (
     *("_accept", "bind", "connect", "connect_ex", "listen", "setblocking", "setsockopt", "settimeout"),
@@ -45,6 +48,7 @@ _DESCRIPTOR_FUNCTIONS = {
 
 _LAST_STANDARD_STREAM = 2  # a service manager may connect these to sockets
 
+_SYSTEM = sys.modules[os.name]  # defines the functions of `os`, which other tools may have wrapped there
 _real_fileno = _socket.socket.fileno
 _real_fstat = os.fstat
 
@@ -66,8 +70,9 @@ def install() -> None:
         for name in _TLS_TRANSFERS:
             setattr(ssl.SSLSocket, name, _guard_method(getattr(ssl.SSLSocket, name), releases=False))
     for name, parameters in _DESCRIPTOR_FUNCTIONS.items():
-        if hasattr(os, name):
+        if hasattr(_SYSTEM, name):
             _guard_function(name, parameters)
+    _guard_open()
 
 
 def _refuse_socket(call: str) -> NoReturn:
@@ -116,11 +121,22 @@ def _guard_bound_methods(guards: dict[str, Callable[..., Any]]) -> None:
 def _guard_function(name: str, parameters: tuple[str, ...]) -> None:
     def guard(_: object, /, *arguments: Any, **options: Any) -> Any:
         descriptors = (*arguments[: len(parameters)], *map(options.get, parameters))
+        if name.startswith("read") and descriptors[0] == 0:
+            refuse_input()
         if any(map(_is_real_socket, descriptors)) and not (name == "close" and in_finalizer()):
             _refuse_socket(f"os.{name}")
         return real(*arguments, **options)
 
-    real = redirect_builtin(getattr(os, name), guard)
+    real = redirect_builtin(getattr(_SYSTEM, name), guard)
+
+
+def _guard_open() -> None:
+    def guard(_: object, /, *arguments: Any, **options: Any) -> Any:
+        if _is_real_socket(arguments[0] if arguments else options.get("file")):
+            _refuse_socket("open")
+        return real(*arguments, **options)
+
+    real = redirect_builtin(_io.open, guard)
 
 
 def _is_real_socket(descriptor: object) -> bool:
