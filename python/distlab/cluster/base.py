@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, Unpack, cast
 
 from .. import units
 from .._core import World, nanoseconds
@@ -53,12 +53,19 @@ from .workload import Load, Workload
 if TYPE_CHECKING:
     from ..exploring.exploration import Exploration
 
-__all__ = ["Cluster", "load"]
+__all__ = ["Checkpoint", "Cluster", "load"]
 
 _ZONES = "lists of names of nodes"
 
 NODE_BYTES = 12_000
 """Upper bound on the address space per node, in bytes: about 7 kB, plus spare capacity in the list of nodes."""
+
+
+class Checkpoint(Protocol):
+    """A moment of a run, from which it can be continued any number of times."""
+
+    def fork(self) -> Cluster:
+        """Return a cluster at that moment."""
 
 
 class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, Repeatable, Picklable):
@@ -113,6 +120,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         Mapping[str, MutantScenario]
     ] = {}  # the scenario that exposes each mutant, if it needs one
     _breaking_point: ClassVar[Limit | None] = None  # faults just beyond the fault model, which break a guarantee
+    _forks_by_replay: ClassVar[bool] = False  # whether a fork costs as much as the run so far
+    _has_long_faults: ClassVar[bool] = False  # whether some random faults must outlast timeouts of several seconds
     _loaded: int = 0  # number of workloads started
     _default_trace: ClassVar[TraceLevel] = "summary"  # a subclass that overrides it passes it to this constructor
     _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded")  # attributes to save, besides those of base classes
@@ -152,12 +161,15 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     def _begin(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
         """Create the simulated world from its settings, and start the nodes."""
         fits(NODE_BYTES * len(nodes), "nodes", len(nodes))
-        self._world = World(settings)
+        self._world = self._new_world(settings)
         self._scheduled: list[tuple[int, int, Callable[[Any], object]]] = []
         self._planned = 0
         self._lineage = object()  # token shared by a cluster and its forks, compared by identity
         self._steps: list[int] = []  # in a replay: the trace length before the first step, and after each step
         self._join(nodes)
+
+    def _new_world(self, settings: dict[str, Any]) -> World:
+        return World(settings)
 
     def __init_subclass__(cls, **rest: Any) -> None:
         """Complete the subclass's signature, and register it so that :func:`load` finds it by its protocol."""
@@ -342,15 +354,27 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
 
         Forking is cheap, because both clusters share the data that neither has changed.
         """
-        copy = object.__new__(type(self))
-        copy.__dict__.update(self.__dict__)
+        copy = self._copy()
         copy._world = self._world.fork(None if seed is None else units.seed(seed))
-        copy._scheduled = list(self._scheduled)
-        copy._detach_journal()
         copy._connect()
         if seed is not None:
             copy._record("fork", {"seed": seed})
         return copy
+
+    def _copy(self) -> Self:
+        """Return a copy of the Python side of the cluster. The caller must give it a world of its own."""
+        copy = object.__new__(type(self))
+        copy.__dict__.update(self.__dict__)
+        copy._scheduled = list(self._scheduled)
+        copy._detach_journal()
+        return copy
+
+    def _checkpoint(self) -> Checkpoint:
+        """Return a checkpoint of the present moment."""
+        return self.fork()
+
+    def _release(self) -> None:
+        """Free the threads and files of a cluster that this package has created for one run, and no longer runs."""
 
     @journaled
     def snapshot(
@@ -500,6 +524,9 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
 
     # -- model checking -------------------------------------------------------------------------------
 
+    def _require_explorable(self) -> None:
+        """Raise an error if this kind of cluster cannot be model-checked."""
+
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
         """Model-check the cluster: visit every state reachable from the current one, in every order of events.
 
@@ -594,6 +621,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         """
         from ..exploring.clusters import replay
 
+        self._require_explorable()
         steps = units.listed(steps, "steps", "the steps of a counterexample")
         return cast("Self", replay(self, steps, calls, units.flag(strict, "strict"), invariants, always or {}))
 

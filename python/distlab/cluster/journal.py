@@ -55,6 +55,10 @@ class RecordedCall(NamedTuple):
     events_before, events_after : int or None
         The number of events before the call, and when it returned. They tell whether the cluster ran between two calls
         of one instant.
+    is_method : bool
+        Whether ``name`` is a method of the cluster even though ``again`` is given.
+    has_raised : bool
+        Whether that method raised an exception.
     """
 
     now_ns: int
@@ -67,6 +71,8 @@ class RecordedCall(NamedTuple):
     inside: bool = False
     events_before: int | None = None
     events_after: int | None = None
+    is_method: bool = False
+    has_raised: bool = False
 
     def do(self, cluster: Cluster) -> None:
         """Repeat the call on a cluster."""
@@ -99,7 +105,10 @@ class RecordedCall(NamedTuple):
         if self.name == "fork":
             return f"cluster = cluster.fork({listed})"
         method = "apply_fault" if self.name == "strike" else self.name
-        return f"cluster.{method}({listed})" if self.again is None else f"dl.{self.name}(cluster, {listed})"
+        if self.again is not None and not self.is_method:
+            return f"dl.{self.name}(cluster, {listed})"
+        call = f"cluster.{method}({listed})"
+        return source.attempt(call) if self.has_raised else call
 
 
 def journaled(method: Callable[Concatenate[_C, _P], _R]) -> Callable[Concatenate[_C, _P], _R]:
@@ -173,6 +182,31 @@ class Journal:
             call = self._recorded_calls[count]
             self._recorded_calls[count] = call._replace(ended_ns=ended_ns, events_after=world.events)
 
+    @contextmanager
+    def _written_run(
+        self, name: str, arguments: tuple[Any, ...], options: Mapping[str, Any], start: Callable[[Any], object]
+    ) -> Iterator[None]:
+        """Record a method that runs the cluster, and whose exceptions are results. ``start`` repeats its beginning."""
+        world, index, is_nested = cast("Cluster", self)._world, len(self._recorded_calls), self._is_recording
+        has_raised = True
+        try:
+            with self._written(name, arguments, options, start):
+                if not is_nested and index < len(self._recorded_calls):
+                    self._recorded_calls[index] = self._recorded_calls[index]._replace(is_method=True)
+                yield
+            has_raised = False
+        finally:
+            if has_raised and not is_nested and index < len(self._recorded_calls):
+                call = self._recorded_calls[index]
+                self._recorded_calls[index] = call._replace(
+                    ended_ns=world.now, events_after=world.events, has_raised=True
+                )
+
+    @classmethod
+    def _replay_remarks(cls) -> list[str]:
+        """Return the comments that precede the code of a replay."""
+        return []
+
     def _record(self, name: str, options: Mapping[str, Any]) -> None:
         """Record a call that has already been made."""
         with self._written(name, (), options):
@@ -236,7 +270,7 @@ class RunRecord(NamedTuple):
 
         The definitions that the code needs are added to ``source``.
         """
-        source, lines, now = source or Source(), [], 0
+        source, lines, now = source or Source(), self.kind._replay_remarks(), 0
         if self.made is None:
             source.require("cluster", "it was loaded from a file: cluster = dl.load(path)")
         else:

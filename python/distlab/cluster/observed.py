@@ -361,6 +361,10 @@ class Observed(Journal):
         """Return the number of faults that were injected or planned, without their repairs."""
         return len(self._run_record().plan.episodes)
 
+    def _unhandled_errors(self) -> list[tuple[str, BaseException]]:
+        """Return the exceptions in the nodes' code that did not stop the run, each with its node."""
+        return []
+
     def _check_results(self) -> None:
         """Raise an error if a result outside the history is wrong after a fault run. Subclasses override this."""
 

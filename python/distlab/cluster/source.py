@@ -33,6 +33,14 @@ def with_attributes(cls, attributes):
     return made
 """
 
+_ATTEMPT = """
+def attempt(call):
+    try:
+        call()
+    except (Exception, asyncio.CancelledError, SystemExit) as error:
+        print(f"as in the original run, a call raised {error!r}")
+"""
+
 _PURE = set(vars(builtins)) - {"print", "open", "input", "next", "exec", "eval", "type", "globals", "setattr"}
 """The built-in names without side effects. A constructor that uses only these can safely be called again."""
 
@@ -76,6 +84,12 @@ class Source(Definitions):
     def require(self, name: str, reason: str) -> None:
         """Make the program refuse to run unless its caller has defined a name."""
         self.lines.append(_guard(name, reason))
+
+    def attempt(self, call: str) -> str:
+        """Return an expression that makes a call which raised an exception in the original run, and goes on."""
+        if _ATTEMPT not in self.lines:
+            self.lines += ["import asyncio", _ATTEMPT]
+        return f"attempt(lambda: {call})"
 
     def arguments(self, arguments: Iterable[Any], options: Mapping[str, Any]) -> str:
         """Return the argument list of a call."""

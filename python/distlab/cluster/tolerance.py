@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Mapping
+from dataclasses import InitVar, dataclass, field, fields, replace
 from typing import Any
 
 from .._saved import Savable
+from ..distributions import distribution
 from ..units import Duration
 from .workload import frozen_arrivals
 
@@ -77,6 +78,10 @@ class Tolerance(Savable):
         Whether a fixed set of fewer than a third of the nodes may be Byzantine, and send false messages.
     amid : mapping of str to Amid
         Named situations for coverage: :func:`distlab.swarm` counts how often a fault hits a node in each.
+    lasts : Distribution, duration, or pair of durations, optional
+        The time from a random fault to its repair, as for :class:`Hazard`. By default each run draws a mean of at most
+        1 s for each kind of fault; for :class:`Hosts`, some faults last 3 to 10 s instead. Every fault ends by the time
+        ``until`` of the run.
 
     Examples
     --------
@@ -94,10 +99,34 @@ class Tolerance(Savable):
     load: Mapping[str, Any] | None = None
     amid: Mapping[str, Amid] = field(default_factory=dict)
     liars: bool = False
+    lasts: InitVar[Any] = None  # an attribute only if it is set, so that other fault models are saved without it
 
-    def __post_init__(self) -> None:
+    def __post_init__(self, lasts: Any) -> None:
+        if lasts is not None:
+            distribution(lasts, "lasts")
+            object.__setattr__(self, "lasts", lasts)
         if isinstance(self.load, Mapping):
             object.__setattr__(self, "load", frozen_arrivals(self.load))
+
+    def _options(self) -> dict[str, Any]:
+        """Return the arguments that create this fault model."""
+        found = {it.name: getattr(self, it.name) for it in fields(self)}
+        return found | {name: it for name, it in vars(self).items() if name == "lasts"}
+
+    def _as_code(self, arguments: Callable[..., str]) -> str:
+        defaults = Tolerance()._options()
+        changed = {
+            name: it
+            for name, it in self._options().items()
+            if type(it) is not type(defaults.get(name)) or it != defaults[name]
+        }
+        return f"dl.Tolerance({arguments((), changed)})"
+
+    def __eq__(self, other: object) -> bool:
+        return self._options() == other._options() if isinstance(other, Tolerance) else NotImplemented
+
+    def __repr__(self) -> str:
+        return f"{type(self).__qualname__}({', '.join(f'{name}={it!r}' for name, it in self._options().items())})"
 
 
 def under_leases(tolerance: Tolerance) -> Tolerance:

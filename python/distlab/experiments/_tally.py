@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pickle
+import re
 from collections import Counter
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import suppress
@@ -33,6 +34,7 @@ class Tally:
     runs: int = 0
     evidence: Evidence = field(default_factory=Evidence)
     seen: Counter[str] = field(default_factory=Counter)
+    errors: Counter[str] = field(default_factory=Counter)  # unhandled exceptions, by node, type and message
     reached: set[str] = field(default_factory=set)  # the names of the predicates of `sometimes` that held
     fingerprints: list[tuple[int, int]] = field(default_factory=list)  # the seed and fingerprint of each cluster
     expectations: Expectations | None = None  # those of the last cluster
@@ -45,6 +47,7 @@ class Tally:
         self.runs += later.runs
         self.evidence += later.evidence
         self.seen.update(later.seen)
+        self.errors.update(later.errors)
         self.reached |= later.reached
         self.fingerprints += later.fingerprints
         self.expectations = later.expectations or self.expectations
@@ -65,8 +68,12 @@ class Search:
         cluster = self.run.make(seed)
         if not isinstance(cluster, Cluster):
             raise ParameterTypeError("make(seed)", cluster, "a cluster")
-        validate_setup(cluster, self.run.healed, self.run.invariants)
-        return cluster, random_plan(cluster, self.run.healed, self.within, self.beyond)
+        try:
+            validate_setup(cluster, self.run.healed, self.run.invariants)
+            return cluster, random_plan(cluster, self.run.healed, self.within, self.beyond)
+        except BaseException:
+            cluster._release()
+            raise
 
     def tally(self, outcome: Outcome) -> Tally:
         """Summarize one run."""
@@ -77,6 +84,7 @@ class Search:
             runs=1,
             evidence=Evidence.of(cluster),
             seen=seen,
+            errors=Counter(f"{node}: {_headline(it)}" for node, it in cluster._unhandled_errors()),
             fingerprints=[(cluster.seed, cluster.fingerprint)],
             reached={name for name, holds in self.wanted.items() if holds is not None and holds(cluster)},
             expectations=Expectations.of(cluster),
@@ -87,7 +95,19 @@ class Search:
 
     def tally_of_seed(self, seed: int) -> Tally:
         """Make one run, and summarize it."""
-        return self.tally(self.run(seed, *self.begin(seed)))
+        return self.run_and_tally(seed, *self.begin(seed))
+
+    def run_and_tally(self, seed: int, cluster: Cluster, plan: Plan) -> Tally:
+        """Make the run that :meth:`begin` has prepared, summarize it, and release its cluster."""
+        try:
+            return self.tally(self.run(seed, cluster, plan))
+        finally:
+            cluster._release()
+
+
+def _headline(error: BaseException) -> str:
+    """Return the type of an exception and the beginning of its message, without the addresses of objects."""
+    return re.sub(r" at 0x[0-9a-fA-F]+", "", error_text(error).partition("\n")[0])[:200]
 
 
 @dataclass(frozen=True)

@@ -117,6 +117,9 @@ def _page(cluster: Cluster, path: Path) -> None:
     from ..widgets import player
 
     again = cluster._run_record().again(cluster._world.events - MAX_EVENTS)
-    again.watch(False)
-    until, title = max(cluster.now, again.now), path.parent.name
-    player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)
+    try:
+        again.watch(False)
+        until, title = max(cluster.now, again.now), path.parent.name
+        player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)
+    finally:
+        again._release()

@@ -93,7 +93,11 @@ class Failure(Savable):
         """
         if self._stopped is not None:
             return self  # each attempt would take the handler's whole time limit, or end this process
-        return self._shrink(Checkpoints(self.run, self.seed)) or self._shrink(None) or self
+        cluster = self.run.make(self.seed)
+        if cluster._forks_by_replay:  # a checkpoint would save nothing
+            cluster._release()
+            return self._shrink(None) or self
+        return self._shrink(Checkpoints(self.run, cluster)) or self._shrink(None) or self
 
     def _shrink(self, checkpoints: Checkpoints | None) -> Failure | None:
         """Shrink the plan, resuming from ``checkpoints`` if given. Return None if no full run confirms the failure."""
@@ -108,6 +112,7 @@ class Failure(Savable):
             else:
                 found = self.run(self.seed, self.run.make(self.seed), plan, stop_ns)
                 error, now = found.error, found.cluster.now
+                found.cluster._release()
             if error is None or violated(error) != self.broken:
                 return False
             time = now
@@ -127,7 +132,10 @@ class Failure(Savable):
     def _rerun(self, plan: Plan) -> Failure | None:
         """Run another plan, and return its failure if it violates the same property."""
         found = self.run(self.seed, self.run.make(self.seed), plan)
-        return found.failure() if found.error is not None and violated(found.error) == self.broken else None
+        try:
+            return found.failure() if found.error is not None and violated(found.error) == self.broken else None
+        finally:
+            found.cluster._release()
 
     def _shrunk_exception(self) -> Exception:
         """Return the exception of the shrunk run, with its replay code in the message or in a note."""
@@ -135,7 +143,9 @@ class Failure(Savable):
         repeats = error is None and self.run.make is not _not_pickled
         if repeats:
             shrunk = self.shrink()
-            error = self.run(self.seed, self.run.make(self.seed), shrunk.plan).error
+            found = self.run(self.seed, self.run.make(self.seed), shrunk.plan)
+            found.cluster._release()
+            error = found.error
         if error is None:
             error = InvariantViolation(self.broken, self.detail, self.seed, time=self.time, plan=self.plan)
             if repeats:
@@ -203,6 +213,7 @@ class Run:
             is_set_up = not seen or str(getattr(error, "parameter", "")).startswith(
                 ("tolerance.", "invariants[", "check()")
             )
+            is_set_up |= getattr(error, "parameter", "") == "client"  # a client of hosts lacks a method
             if (is_argument and is_set_up) or isinstance(error, VacuousWarning):
                 raise
             return Outcome(self, seed, cluster, plan, seen[0] if seen else {}, error, result, unchecked)
@@ -245,8 +256,7 @@ def raise_if_failed(result: object) -> None:
 class Checkpoints:
     """Checkpoints of a run without faults, so that shrinking simulates the time before the first fault only once."""
 
-    def __init__(self, run: Run, seed: int) -> None:
-        cluster = run.make(seed)
+    def __init__(self, run: Run, cluster: Cluster) -> None:
         self._run = run
         self._criteria = prepare(cluster, run.healed, run.invariants)
         self._checkpoints = [cluster]

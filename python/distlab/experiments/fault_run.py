@@ -39,6 +39,9 @@ LOAD_AFTER_REPAIR = units.SECOND
 REDRAWS = 8
 """Number of further draws, with more frequent faults, if a short run has by chance drawn no fault."""
 
+LONG_FAULT = ("3s", "10s")
+"""The range of the lengths of faults that must outlast the timeouts of real libraries."""
+
 MULTI_NODE = ("partition", "cut", "oneway_cut", "lossy", "duplicates", "corrupt", "ring", "bridge")
 """The hazards that affect several nodes, and therefore cannot target a role."""
 
@@ -281,12 +284,18 @@ def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, b
         return values[int(rng.random() * len(values))]  # unlike choice(), stable across Python versions
 
     roles = cluster._declared_roles if cluster._world.python_nodes() else cluster._roles
-    hazards = []
+    hazards, own_length = [], vars(cluster.tolerance).get("lasts")
+    length: Any
     chosen = [name for name in names if rng.random() < 0.4] or [one_of(names)] if names else []
     for name in [*chosen, *_known(beyond, "beyond", tuple(HAZARD_KINDS))]:
         every, lasts = one_of((0.3, 1.0, 3.0)), one_of((0.03, 0.3, 1.0))
         role = None if name in MULTI_NODE else one_of((None, *roles))
-        hazards.append(Hazard(MILD.get(name, name), Exponential(every), Exponential(lasts), role=role))
+        if cluster._has_long_faults and rng.random() < 0.4:
+            every, length = 3.0, LONG_FAULT  # more frequent ones would all overlap
+        else:
+            length = Exponential(lasts)
+        length = length if own_length is None else own_length
+        hazards.append(Hazard(MILD.get(name, name), Exponential(every), length, role=role))
     lies = Plan()
     if wants_byzantine or (allows_byzantine and within is None and rng.random() < 0.5):
         max_count = (size - 1) // 3  # fewer than a third
@@ -300,9 +309,10 @@ def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, b
     start, most_down = cluster._world.now, cluster.tolerance.most_down
     plan = lies + cluster._random_plan(hazards, start, until_ns, cluster.nodes, most_down, (), cluster.seed)
     quarter = Exponential(units.seconds(max((until_ns - start) // 4, 1)))
+    length = quarter if own_length is None else own_length
     for _ in range(0 if plan else REDRAWS):
         name = one_of([*names, *beyond])
-        hazards, seed = [Hazard(MILD.get(name, name), quarter, quarter)], int(rng.random() * 2**32)
+        hazards, seed = [Hazard(MILD.get(name, name), quarter, length)], int(rng.random() * 2**32)
         if plan := cluster._random_plan(hazards, start, until_ns, cluster.nodes, most_down, (), seed):
             break
     return plan

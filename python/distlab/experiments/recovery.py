@@ -48,11 +48,14 @@ def require_service(cluster: Cluster, healed: int, drain: Callable[[Cluster], No
     """
     if not _untested(cluster, healed):
         return
+    fork = cluster.fork()
     try:
-        _probe(cluster.fork(), healed, drain)
+        _probe(fork, healed, drain)
     except Exception:
         _probe(cluster, healed, drain)  # fails in the same way, so that the cluster's history shows the failure
         raise
+    finally:
+        fork._release()
 
 
 def _untested(cluster: Cluster, healed: int) -> list[dict[str, Any]]:

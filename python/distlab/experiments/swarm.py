@@ -69,6 +69,9 @@ class Swarm(Savable):
         The numbers of ``faults``, ``requests`` and ``successes`` in all runs.
     vacuous : str or None
         The reason why the runs tested nothing, such as that no request was sent; None if they are not vacuous.
+    errors : dict of str to int
+        For :class:`Hosts`: how often each exception was left unhandled, by host, type and message. These do not fail a
+        run, unless you pass ``check=lambda hosts: not hosts.errors``.
     """
 
     runs: int = 0
@@ -78,6 +81,7 @@ class Swarm(Savable):
     unknown: list[Failure] = field(default_factory=list)
     evidence: Evidence = field(default_factory=Evidence)
     vacuous: str | None = None
+    errors: dict[str, int] = field(default_factory=dict)
 
     @property
     def ok(self) -> bool | None:
@@ -127,15 +131,26 @@ class Swarm(Savable):
 
     def __repr__(self) -> str:
         if self.vacuous and not self.missing:
-            return f"<Swarm of {self.runs} runs: vacuous, {self.vacuous}>"
+            return f"<Swarm of {self.runs} runs: vacuous, {self.vacuous}{self._errors_text()}>"
         unknown = f", {len(self.unknown)} unknown" if self.unknown else ""
         missing = f", never: {', '.join(self.missing)}" if self.missing else ""
         failures = f"{len(self.failures)} failure{'' if len(self.failures) == 1 else 's'}"
         counts = f"{failures}{unknown}, {len(self.coverage)} coverage points reached"
-        return f"<Swarm of {self.runs} runs: {counts}{missing}>"
+        return f"<Swarm of {self.runs} runs: {counts}{missing}{self._errors_text()}>"
+
+    def _errors_text(self) -> str:
+        count = sum(self.errors.values())
+        return (
+            f"; {count:,} unhandled error{'' if count == 1 else 's'}, such as {next(iter(self.errors))}"
+            if count
+            else ""
+        )
+
+    def _parts(self) -> dict[str, Any]:
+        return {name: it for name, it in super()._parts().items() if it or name != "errors"}
 
     def _repr_html_(self) -> str:
-        rows = [[name, str(count)] for name, count in self.coverage.items()]
+        rows = [[name, str(count)] for name, count in (self.coverage | self.errors).items()]
         return table(["situation", "times"], rows, repr(self))
 
 
@@ -224,7 +239,7 @@ def swarm(
     run = Run(make, nanoseconds(until, "until"), check, selection(invariants, "invariants"))
     found = search(run, seeds, within, beyond, wanted, limit, progress, checked(executor))
     if found.vacuous:
-        warn_vacuous(f"the swarm is vacuous: {found.vacuous}")
+        warn_vacuous(f"the swarm is vacuous: {found.vacuous}{found._errors_text()}")
     return found
 
 
@@ -255,6 +270,7 @@ def search(
                     break
     found.runs, found.evidence = total.runs, total.evidence
     found.coverage = dict(sorted(total.seen.items(), key=lambda it: (-it[1], it[0])))
+    found.errors = dict(sorted(total.errors.items(), key=lambda it: (-it[1], it[0])))
     found.missing = [name for name in wanted if name not in total.reached and name not in found.coverage]
     if not found.failures and total.expectations is not None:
         expects_faults, has_check = wants_faults(within, beyond), run.check is not None or bool(wanted)
@@ -271,7 +287,7 @@ def _on_all_cores(settings: Search, seeds: range) -> Generator[Tally, None, None
         for seed in seeds:
             cluster, plan = settings.begin(seed)
             if not in_flight and cluster._world.python_nodes():  # Python nodes hold the GIL, so threads gain nothing
-                yield settings.tally(run(seed, cluster, plan))
+                yield settings.run_and_tally(seed, cluster, plan)
                 continue
             in_flight.append((cluster, pool.submit(run, seed, cluster, plan, None, cancelled)))
             while in_flight and (len(in_flight) > 2 * threads or seed == seeds[-1]):

@@ -421,6 +421,7 @@ def explore(
         *_claims("eventually", "eventually", eventually),
     ]
     if is_cluster(system):
+        system._require_explorable()
         groups = None if isinstance(symmetry, bool) else _groups(symmetry)
         if symmetry is True:
             raise ParameterError("symmetry", symmetry, "groups of interchangeable nodes, such as [['db0', 'db1']]")

@@ -2,33 +2,64 @@
 
 from __future__ import annotations
 
+import os
 import weakref
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Self, Unpack
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
+from numbers import Integral
+from typing import Any, NoReturn, Self, Unpack, cast
 
-from .. import units
-from ..cluster.base import Cluster
+from .. import _hash_seed, units
+from .._core import Kernel, World
+from ..cluster.base import Checkpoint, Cluster
+from ..cluster.faults import Hazard
 from ..cluster.journal import journaled
-from ..cluster.options import ClusterOptions
-from ..errors import ParameterError, ParameterTypeError
+from ..cluster.operation import Op
+from ..cluster.options import ClusterOptions, TraceLevel
+from ..cluster.own_nodes import COMMON_ROLES
+from ..cluster.plan import Plan
+from ..cluster.snapshot import SnapshotAlgorithm
+from ..cluster.workload import Load, Workload
+from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ..errors import (
+    ManualModeError,
+    NotSimulated,
+    ParameterError,
+    ParameterTypeError,
+    SerializationError,
+    UnexplorableError,
+    UnknownNode,
+)
 from ..units import Duration
+from . import arguments as checks
+from .differences import complete_trace, explain
 from .host import Site
-from .launching import launch
+from .launching import Job, describe
 from .patches import install
+from .replaying import LoggedWorld, WorldLog, refuse_lies
 from .resolver import dotted
+from .serving import split_request
 
 __all__ = ["Hosts"]
+
+_METHODS = {"update": "write", "insert": "write"}
+"""The client's method for each kind of operation of a workload, where the names differ."""
 
 
 class Hosts(Cluster):
     """A cluster whose nodes run unchanged Python programs, with simulated sockets, threads, clocks and files.
 
+    A program starts with each life of its host, the first time in this constructor. An ``async def`` runs on the host's
+    own event loop. A plain ``def`` runs in a thread, and may call ``asyncio.run``. If a program returns, the tasks,
+    threads and servers that it started go on. If it raises an exception, its host crashes, and the call that ran the
+    cluster raises that exception.
+
     Parameters
     ----------
     programs : mapping of str to callable or None
-        The program of each host: a function without arguments that starts with each life, or None for no program.
+        The program of each host: a function without arguments, or None for no program.
     client : callable, optional
-        Creates the object that serves requests, once for each life of a client host.
+        Creates the object that serves requests, once for each life of a host that gets one: see :meth:`workload`.
     timeout : duration
         The time after which a request ends with an unknown outcome.
     private : sequence of str
@@ -38,7 +69,23 @@ class Hosts(Cluster):
         is not simulated for four times as long, it is stopped with a :class:`LivelockError`. None sets no limit.
     **options
         As for :class:`Cluster`.
+
+    Examples
+    --------
+    >>> import asyncio
+    >>> import distlab as dl
+    >>> async def server():
+    ...     await asyncio.start_server(lambda reader, writer: writer.write(b"hello"), port=7)
+    >>> async def greeting():
+    ...     reader, writer = await asyncio.open_connection("server", 7)
+    ...     return await reader.readexactly(5)
+    >>> with dl.Hosts({"server": server, "ann": None}, seed=1) as hosts:
+    ...     hosts.execute("ann", greeting)
+    b'hello'
     """
+
+    _forks_by_replay = True
+    _has_long_faults = True
 
     def __init__(
         self,
@@ -50,15 +97,34 @@ class Hosts(Cluster):
         handler_time_limit: Duration | None = "5s",
         **options: Unpack[ClusterOptions],
     ) -> None:
-        if not isinstance(programs, Mapping) or not all(it is None or callable(it) for it in programs.values()):
-            raise ParameterTypeError("programs", programs, "a mapping of names to functions or None")
-        install()
-        self._site = Site(client, units.seconds(units.positive(timeout, "timeout")), tuple(private))
-        if handler_time_limit is not None:
-            self._site.time_limit = units.seconds(units.positive(handler_time_limit, "handler_time_limit"))
+        programs, packages = checks.checked_programs(programs), checks.checked_packages(private)
+        if client is not None:
+            checks.check_function(client, (), "client", "a class or function without arguments, or None")
+        limit = None if handler_time_limit is None else _seconds(handler_time_limit, "handler_time_limit")
+        self._new_site = partial(Site, client, _seconds(timeout, "timeout"), packages, limit)
         self._servers = list(programs)
-        self._close = weakref.finalize(self, self._site.close)
-        super().__init__({name: self._site.add(name, it) for name, it in programs.items()}, **options)
+        if self._made is not None:  # the caller may change its mapping later
+            given = {name: it for name, it in self._made[1].items() if name != "programs"}
+            self._made = (programs,), given | ({"private": packages} if packages else {})
+        install()
+        _hash_seed.record_use()
+        try:
+            super().__init__(programs, **options)
+        except BaseException:
+            if hasattr(self, "_close"):
+                self._close()
+            raise
+
+    def _new_world(self, settings: dict[str, Any]) -> World:
+        return self._own(LoggedWorld(settings, self._new_site))
+
+    def _own(self, world: LoggedWorld) -> World:
+        """Make a simulator this cluster's, which then frees its hosts when it is closed or dropped."""
+        self._logged, self._site = world, world.site
+        self._close = weakref.finalize(self, world.site.close)
+        return cast(World, world)
+
+    # -- reading --------------------------------------------------------------------------------------
 
     @property
     def nodes(self) -> list[str]:
@@ -67,43 +133,335 @@ class Hosts(Cluster):
 
     @property
     def errors(self) -> list[tuple[str, BaseException]]:
-        """The exceptions of callbacks, threads and tasks that no code has handled, each with the name of its host."""
-        loops = [(host.name, it) for host in self._site.hosts.values() for life in host.lives for it in life.loops]
-        return self._site.errors + [(name, it) for name, loop in loops for it in loop.tasks.unretrieved()]
+        """The exceptions that no code has handled, each with the name of its host.
+
+        They come from callbacks, threads, tasks that were never awaited, and the client's methods.
+
+        Examples
+        --------
+        >>> import asyncio
+        >>> import distlab as dl
+        >>> async def program():
+        ...     asyncio.get_running_loop().call_later(1, divmod, 1, 0)
+        >>> [(host, type(error).__name__) for host, error in dl.Hosts({"a": program}).run_for("2s").errors]
+        [('a', 'ZeroDivisionError')]
+        """
+        return self._site.unhandled()
+
+    def _unhandled_errors(self) -> list[tuple[str, BaseException]]:
+        return self.errors
 
     def address(self, host: str) -> str:
-        """Return the IPv4 address of a host. Programs may call this too."""
-        return dotted(self._site.hosts[host if host in self._site.hosts else self._known(host)].ip)
+        """Return the IPv4 address of a host. Programs may call this too.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Hosts({"a": None, "b": None}).address("b")
+        '127.77.0.2'
+        """
+        if not isinstance(host, str) or host not in self._site.hosts:
+            raise UnknownNode(host, tuple(self._site.hosts))
+        return dotted(self._site.hosts[host].ip)
+
+    def status(self, node: str) -> dict[str, Any]:
+        """Return the result of the function that a host's program has set as ``dl.here().status``.
+
+        It is empty without such a function. A host that is down has the role ``"down"`` if any host has had a role.
+        """
+        if self.up(node):
+            return self._world.status(node)
+        return {"role": "down"} if self._site.has_roles or self._reported_roles() else {}
+
+    def node(self, name: str) -> NoReturn:
+        """Raise a :class:`ParameterError`, because a host has no object. Use :meth:`status` or :meth:`execute`."""
+        problem = f"host {self._known(name)!r} runs a program, and has no object: use status() or execute()"
+        raise ParameterError("name", name, "a node written with dl.Node", problem)
+
+    def _reported_roles(self) -> list[str]:
+        roles = (self._world.status(it).get("role") for it in self._site.hosts)
+        return [it for it in roles if isinstance(it, str)]
+
+    @property
+    def _roles(self) -> tuple[str, ...]:
+        """The roles that a fault may name. A program may report its first role at any time, so the usual ones count."""
+        return tuple(dict.fromkeys([*COMMON_ROLES, *self._reported_roles()]))
+
+    # -- running code and requests --------------------------------------------------------------------
 
     def execute(self, host: str, function: Callable[..., Any], *arguments: Any, timeout: Duration = "60s") -> Any:
-        """Run the cluster until a function has ended on a host, and return its result or raise its exception."""
-        if not self.up(host):
+        """Run the cluster until a function has ended on a host, and return its result or raise its exception.
+
+        The call is not part of the history. Forks and replays repeat it, with the same objects as arguments.
+
+        Parameters
+        ----------
+        host : str
+            The host on which to run the function. If it is paused, the function starts when it resumes.
+        function : callable
+            An ``async def``, which runs on the host's loop, or a plain function, which runs in a thread.
+        *arguments
+            The arguments of the function.
+        timeout : duration
+            The simulated time after which to stop waiting. The function is not cancelled.
+
+        Raises
+        ------
+        TimeoutError
+            If the function has not ended in time, for example because its host has crashed.
+        ParameterError
+            If the host is down.
+
+        Examples
+        --------
+        >>> import asyncio
+        >>> import distlab as dl
+        >>> hosts = dl.Hosts({"a": None})
+        >>> hosts.execute("a", asyncio.sleep, 30, "done"), hosts.now
+        ('done', 30.0)
+        """
+        with units.called("host", "node"):
+            is_up = self.up(host)
+        checks.check_function(function, arguments, "function", "a function that takes the arguments")
+        deadline_ns = self._world.now + units.positive(timeout, "timeout")
+        if not is_up:
             raise ParameterError("host", host, "a host that is up")
-        ended = self._start_job(host, function, arguments)
-        if not self.run_until(lambda: bool(ended), timeout):
-            raise TimeoutError(f"{function!r} has not ended on host {host!r} within {timeout}")
-        result, error = ended[0]
-        if error is not None:
-            raise error
-        return result
+        if self.manual:
+            raise ManualModeError("execute runs the cluster, which is in manual mode: set manual = False first")
+
+        def start(cluster: Hosts) -> Job:
+            return cluster._logged.start_job(host, function, arguments)
+
+        options = {} if timeout == "60s" else {"timeout": timeout}
+        with self._written_run("execute", (host, function, *arguments), options, start):
+            job = start(self)
+            try:
+                self._run_with_callbacks(deadline_ns, partial(self._logged.run_job, job))
+            finally:
+                self._logged.leave_job(job)
+            if job.is_running():
+                raise TimeoutError(f"{describe(function)} has not ended within {timeout}{self._obstacle(host, job)}")
+            if job.error is not None:
+                try:
+                    raise job.error
+                finally:
+                    job.error = None  # the traceback refers to the job, and a cycle would keep the cluster alive
+        return job.result
+
+    def _obstacle(self, host: str, job: Job) -> str:
+        """Return the end of the message for a job that has timed out."""
+        lives = self._site.hosts[host].lives
+        if self.up(host) and self._world.is_paused(host):
+            return f", because host {host!r} is paused"
+        if job.life is None or not self.up(host) or job.life is not lives[-1]:
+            return f", because host {host!r} has crashed"
+        return f" on host {host!r}"
+
+    @workload_method()
+    def workload(self, clients: Clients = 1, **options: Unpack[WorkloadOptions]) -> Load:
+        """Start a workload, whose requests call the methods of the ``client`` objects.
+
+        The request ``("write", key, value)`` calls ``write(key, value)``: an ``async def`` on the host's loop, or a
+        plain method in a thread. A return is ``"ok"``, and its value must be plain data. :class:`CallFailed` gives its
+        ``status``. Other exceptions, and the end of the cluster's ``timeout``, are ``"info"``. Those exceptions are
+        also in :attr:`errors`, unless they are an ``OSError``.
+
+        Parameters
+        ----------
+        clients : int or list of str
+            The number of client hosts, which are named ``c0, c1, ...``, or their names. Those that do not exist yet are
+            added. In a closed loop, each has one request in flight.
+        **options
+            As for :class:`distlab.Workload`.
+
+        Examples
+        --------
+        >>> import asyncio
+        >>> import distlab as dl
+        >>> class Client:
+        ...     async def read(self, key):
+        ...         await asyncio.sleep(0.1)
+        >>> hosts = dl.Hosts({"store": None}, client=Client)
+        >>> load = hosts.workload(clients=2, reads=1.0, limit=10)
+        >>> hosts.run_for("1s").nodes, load.counts()
+        (['store'], {'ok': 10, 'fail': 0, 'info': 0})
+        """
+        names = self._client_names(1 if clients is None else clients)
+        workload = workload_of(self, names, options, first_value=self._unused_value())
+        self._check_requests(workload)
+        if new := [it for it in names if it not in self._site.hosts]:
+            self._join(dict.fromkeys(new))
+        return self.load(workload)
+
+    def _client_names(self, clients: int | Sequence[str]) -> list[str]:
+        """Return the names of a workload's clients. Numbered names that belong to ``nodes`` are skipped."""
+        if isinstance(clients, Integral):
+            count, taken = units.count(clients, "clients", most=Kernel.MAX_HOSTS), set(self._servers)
+            names = [it for it in units.names(count + len(taken), "clients", "c") if it not in taken][:count]
+        else:
+            names = units.names(clients, "clients")
+        for name in names:
+            checks.check_name(name, "clients")
+        checks.check_distinct([*self._site.hosts, *names], "clients")
+        checks.check_count(len(self._site.hosts.keys() | names), "clients")
+        return names
+
+    def _check_requests(self, workload: Workload) -> None:
+        mix = workload._data(self._world.now)[0]["mix"]
+        checks.check_methods(self._site.client, (_METHODS.get(it, it) for it, share in mix.items() if share))
 
     @journaled
-    def _start_job(self, host: str, function: Callable[..., Any], arguments: tuple[Any, ...]) -> list[Any]:
-        """Start a function on a host. Returns a list that receives its result and its exception."""
-        ended: list[Any] = []
-        number = next(self._site.job_numbers)
-        self._site.jobs[number] = lambda life: launch(
-            life, function, arguments, lambda *outcome: life.emit(lambda _: ended.append(outcome))
+    def load(self, workload: Workload) -> Load:
+        """Start a workload on hosts that exist. Returns the running workload."""
+        self._check_requests(units.instance(workload, "workload", Workload))
+        return super().load(workload)
+
+    @journaled
+    def call(self, node: str, call: Any) -> Op:
+        """Send a request such as ``("write", key, value)`` to the client object of a host, and return the operation.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> class Client:
+        ...     async def double(self, number):
+        ...         return 2 * number
+        >>> hosts = dl.Hosts({"a": None}, client=Client)
+        >>> op = hosts.call("a", ("double", 21))
+        >>> hosts.run_until(op), op.result
+        (True, 42)
+        """
+        self._known(node)
+        if (parts := split_request(call)) is None:
+            raise ParameterTypeError("call", call, "a tuple of a method's name and its arguments: ('read', key)")
+        checks.check_methods(self._site.client, parts[:1])
+        return super().call(node, call)
+
+    def _callable_nodes(self) -> list[str]:
+        return [] if self._site.client is None else list(self._site.hosts)
+
+    # -- repeating the run ----------------------------------------------------------------------------
+
+    def fork(self, seed: int | None = None) -> Self:
+        """Return a copy of the cluster, which continues exactly as the original does.
+
+        Running programs cannot be copied, so the copy repeats the whole run. That takes as long as the run did, and
+        repeats the programs' effects on shared objects and files.
+
+        Raises
+        ------
+        NotSimulated
+            If ``seed`` is given.
+        ParameterError
+            If the run does not repeat. The message names the first event that differs.
+        """
+        if seed is not None:
+            raise NotSimulated("fork(seed=...)", advice="Create a new cluster with that seed")
+        return self._repeated(self._logged.log(), self._logged)
+
+    def again(self, *, trace: TraceLevel = "full") -> Self:
+        """Repeat the run so far on a new cluster with another trace level, and return that cluster.
+
+        Parameters
+        ----------
+        trace : {"full", "summary", "off"}
+            The trace level of the repeated run.
+
+        Raises
+        ------
+        ParameterError
+            If the run does not repeat. The message names the first event that differs.
+        """
+        level = units.choice(trace, "trace", ("off", "summary", "full"))
+        found = self._repeated(self._logged.log().at_trace_level(level), self._logged)
+        if self._made is not None:
+            found._made = self._made[0], {**self._made[1], "trace": level}
+        return found
+
+    def _repeated(self, log: WorldLog, original: LoggedWorld | None = None) -> Self:
+        """Return a copy of this cluster whose simulator has repeated a log."""
+        world, differs_at = log.replay()
+        if differs_at is not None:
+            world.site.close()
+            problem = explain(log, None if original is None else complete_trace(original, original.log()))
+            raise ParameterError("cluster", self, "programs whose run depends only on the seed", problem)
+        copy = self._copy()
+        copy._world = copy._own(world)
+        copy._connect()
+        return copy
+
+    def _checkpoint(self) -> Checkpoint:
+        return _LazyFork(self._copy(), self._logged.log())
+
+    def _check_service(self, takes: Any, node: str | None, kind: str | None) -> None:
+        if node is not None:
+            self._known(node)
+        with Hosts({"any": None}) as empty:  # the base class would try the setting on a fork
+            empty.service(takes, kind=kind)
+
+    @classmethod
+    def _replay_remarks(cls) -> list[str]:
+        return [_hash_seed.remark()]
+
+    # -- refusals -------------------------------------------------------------------------------------
+
+    def _random_plan(self, hazards: Iterable[str | Hazard], *rest: Any, **options: Any) -> Plan:
+        hazards = list(hazards)
+        refuse_lies(Hazard.of(it).to_data()["strike"] for it in hazards)  # the plan may have none by chance
+        return super()._random_plan(hazards, *rest, **options)
+
+    def snapshot(
+        self, initiator: str | None = None, *, algorithm: SnapshotAlgorithm = "chandy_lamport", unsafe: bool = False
+    ) -> NoReturn:
+        """Raise :class:`NotSimulated`, because the state of a running program cannot be recorded."""
+        raise NotSimulated("a snapshot of running programs", advice="Use fork(), which repeats the run")
+
+    def save(self, path: str | os.PathLike[str] | None = None) -> NoReturn:
+        """Raise :class:`SerializationError`, because running programs are not data. The same holds for pickling."""
+        problem = "running programs cannot be saved or pickled: keep the seed and the fault plan, which repeat the run"
+        raise SerializationError("cluster", repr(self), "a cluster whose nodes are data", problem)
+
+    @classmethod
+    def load_from(cls, source: bytes | str | os.PathLike[str], nodes: Sequence[type] = ()) -> NoReturn:
+        """Raise :class:`SerializationError`, because hosts are never saved."""
+        problem = "running programs cannot be saved, so there are none to load: dl.load opens other clusters"
+        raise SerializationError("source", source, "a saved cluster of another class", problem)
+
+    def _require_explorable(self) -> NoReturn:
+        raise UnexplorableError(
+            "hosts cannot be model-checked, because the state of a running program cannot be copied or compared. "
+            "Use dl.swarm, which tries many seeds and faults"
         )
-        self._world.post(host, host, ("execute", number))
-        return ended
+
+    # -- closing --------------------------------------------------------------------------------------
 
     def close(self) -> None:
-        """Free the tasks, threads and files of all hosts. Dropping the cluster does the same."""
+        """Free the tasks, threads and files of all hosts. Leaving a ``with`` block or dropping the cluster does too.
+
+        The history, the trace and ``errors`` can still be read, but the cluster cannot run any further.
+        """
+        self._logged.close()
         self._close()
+
+    def _release(self) -> None:
+        self.close()
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *exception: object) -> None:
         self.close()
+
+
+def _seconds(duration: Duration, parameter: str) -> float:
+    return units.seconds(units.positive(duration, parameter))
+
+
+class _LazyFork:
+    """A checkpoint that costs nothing until it is forked."""
+
+    def __init__(self, shell: Hosts, log: WorldLog) -> None:
+        self._shell, self._log = shell, log  # the shell has the cluster's attributes at that time
+
+    def fork(self) -> Hosts:
+        return self._shell._repeated(self._log)

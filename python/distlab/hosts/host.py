@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable
+from asyncio.events import _get_running_loop, _set_running_loop
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from .._core import Context, Kernel
+from ..errors import ParameterTypeError
 from .current import running
 from .disk import HostDisk
-from .launching import launch, serve
+from .launching import start_program
 from .life import Life
+from .serving import Server
 from .unwinding import unwind
 
 __all__ = ["Host", "Site"]
@@ -19,21 +22,28 @@ __all__ = ["Host", "Site"]
 class Site:
     """The hosts of one cluster and their settings. It does not refer to the cluster, so that one can be dropped."""
 
-    def __init__(self, client: Any, timeout: float, private: tuple[str, ...]) -> None:
+    def __init__(self, client: Any, timeout: float, private: tuple[str, ...], time_limit: float | None) -> None:
         self.client, self.timeout, self.private = client, timeout, private
-        self.time_limit: float | None = None  # real seconds for one turn of a host
+        self.time_limit = time_limit  # real seconds for one turn of a host
         self.hosts: dict[str, Host] = {}
         self.errors: list[tuple[str, BaseException]] = []
         self.jobs: dict[int, Callable[[Life], object]] = {}  # functions of execute that have not started yet
         self.job_numbers = itertools.count()
+        self.has_roles = False  # whether the status of any host has had a role
 
     def add(self, name: str, program: Callable[[], Any] | None) -> Host:
         """Create a host. Hosts must join the cluster in this order, which determines their addresses."""
         host = self.hosts[name] = Host(self, name, Kernel.address_of(len(self.hosts)), program)
         return host
 
+    def unhandled(self) -> list[tuple[str, BaseException]]:
+        """Return the reported exceptions, and then those of tasks that no code has asked for, with their hosts."""
+        loops = [(host.name, it) for host in self.hosts.values() for life in host.lives for it in life.loops]
+        return self.errors + [(name, it) for name, loop in loops for it in loop.tasks.unretrieved()]
+
     def close(self) -> None:
         """End all lives, and free their tasks, threads and files."""
+        self.errors = self.unhandled()
         for host in self.hosts.values():
             while host.lives:
                 unwind(host.lives.pop())
@@ -56,15 +66,8 @@ class Host:
             self.lives[-1].ended = True
         life = Life(self, cx, kernel, number)
         self.lives.append(life)
-
-        def done(_: Any, error: BaseException | None) -> None:
-            if isinstance(error, SystemExit):
-                error = RuntimeError(f"the program exited with status {error.code!r}") if error.code else None
-            if error is not None:
-                life.fail(error)
-
         if (program := self.program) is not None:
-            life.at(0, lambda: launch(life, program, (), done))
+            life.at(0, lambda: start_program(life, program))
         return life
 
     def crash(self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None) -> None:
@@ -74,11 +77,14 @@ class Host:
 
     def serve(self, life: Life, op: int, request: Any) -> None:
         """Start serving a request."""
-        serve(life, op, request)
+        if life.client is None:
+            life.client = Server(life, self.site.client, self.site.timeout)
+        life.client.serve(op, request)
 
     def on_message(self, life: Life, message: Any) -> None:
         """Start the job that the message ``("execute", number)`` names."""
-        self.site.jobs.pop(message[1])(life)
+        if (start := self.site.jobs.pop(message[1], None)) is not None:  # the message may have been duplicated
+            start(life)
 
     def report(self, error: BaseException) -> None:
         """Record an exception that no code of the program has handled."""
@@ -88,9 +94,16 @@ class Host:
         """Return the status that the program reports. Reading it does not affect the run."""
         if not self.lives or (life := self.lives[-1]).status is None:
             return {}
-        outer, readings = running.life, life.readings
+        outer, outer_loop, readings = running.life, _get_running_loop(), life.readings
         try:
             running.life, life.readings = life, -(2**62)
-            return dict(life.status())
+            _set_running_loop(life.loop)
+            status = life.status()
         finally:
+            life.threading.give_back()
             running.life, life.readings = outer, readings
+            _set_running_loop(outer_loop)
+        if not isinstance(status, Mapping):
+            raise ParameterTypeError(f"status() of host {self.name!r}", status, "a dict")
+        self.site.has_roles |= "role" in status
+        return dict(status)

@@ -1,29 +1,34 @@
-"""Starts functions on a host: its program, the jobs of ``execute``, and the requests of workloads."""
+"""Starts functions on a host: its program, and the jobs of ``execute``."""
 
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import inspect
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any
 
-from ..errors import CallFailed
+from ..errors import HandlerError
 from .current import Killed
 from .threads import HostThread
 
 if TYPE_CHECKING:
     from .life import Life
 
-__all__ = ["Done", "launch", "serve"]
+__all__ = ["Done", "Job", "describe", "launch", "start_program"]
 
 Done = Callable[[Any, BaseException | None], object]
 """Receives a function's result and None, or None and its exception."""
 
 
-def launch(life: Life, function: Callable[..., Any], arguments: tuple[Any, ...], done: Done) -> None:
-    """Start an ``async def`` on the host's loop, or a plain function in a thread. An awaitable result is awaited."""
+def launch(life: Life, function: Callable[..., Any], arguments: tuple[Any, ...], done: Done) -> Callable[[], object]:
+    """Start an ``async def`` on the host's loop, or a plain function in a thread. An awaitable result is awaited.
 
-    async def finish(start: Callable[[], Awaitable[Any]]) -> None:
+    The function has its own copy of the life's context variables. Returns a function that cancels its task.
+    """
+    tasks: list[asyncio.Task[None]] = []
+
+    async def on_loop(start: Callable[[], Awaitable[Any]]) -> None:
         try:
             result = await start()
         except (Killed, GeneratorExit, KeyboardInterrupt):
@@ -41,35 +46,72 @@ def launch(life: Life, function: Callable[..., Any], arguments: tuple[Any, ...],
         except BaseException as error:
             done(None, error)
         else:
-            if inspect.iscoroutine(result):
-                life.loop.create_task(finish(lambda: result), context=life.context.copy())
+            if inspect.isawaitable(result):
+                tasks.append(life.loop.create_task(on_loop(lambda: result), context=contextvars.copy_context()))
             else:
                 done(result, None)
 
+    context = life.context.copy()
     if inspect.iscoroutinefunction(function):
-        life.loop.create_task(finish(lambda: function(*arguments)), context=life.context.copy())
+        tasks.append(life.loop.create_task(on_loop(lambda: function(*arguments)), context=context))
     else:
-        HostThread(life, in_thread)
+        HostThread(life, lambda: context.run(in_thread))
+    return lambda: [it.cancel() for it in tasks]
 
 
-def serve(life: Life, op: int, request: Any) -> None:
-    """Serve the request ``(method, *arguments)`` with the life's client object, and respond to the operation."""
-    site = life.host.site
+def start_program(life: Life, program: Callable[[], Any]) -> None:
+    """Start a host's program. If it raises an exception, so does the call that runs the cluster."""
 
-    def respond(value: Any, outcome: Any) -> None:
-        life.emit(lambda cx: cx.reply(op, value, outcome=outcome))
+    def done(result: Any, error: BaseException | None) -> None:
+        if inspect.isgenerator(result) or inspect.isasyncgen(result):
+            error = HandlerError(f"the program {describe(program)} returned a generator, which would never run")
+        elif isinstance(error, SystemExit):
+            exited, error = error, HandlerError(f"the program {describe(program)} exited with status {error.code!r}")
+            error.__cause__ = exited
+            if not exited.code:
+                return
+        if error is not None:
+            life.fail(error)
 
-    async def call() -> None:
-        try:
-            async with asyncio.timeout(site.timeout):
-                if life.client is None:
-                    life.client = site.client()
-                respond(await getattr(life.client, request[0])(*request[1:]), "ok")
-        except CallFailed as error:
-            respond(None, error.status)
-        except Exception as error:
-            respond(None, "info")
-            if not isinstance(error, OSError):
+    launch(life, program, (), done)
+
+
+class Job:
+    """A call of ``execute``.
+
+    Attributes
+    ----------
+    is_running : callable
+        Returns a true value until the function has ended. The simulator calls it after every event, so it is a method
+        of a list, which runs no Python code.
+    is_awaited : bool
+        Whether ``execute`` is still waiting for the outcome.
+    life : Life or None
+        The life in which the function was started.
+    """
+
+    def __init__(self, number: int, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
+        self.number, self._function, self._arguments = number, function, arguments
+        self._unfinished = [None]
+        self.is_running, self.is_awaited = self._unfinished.__len__, True
+        self.life: Life | None = None
+        self.result: Any = None
+        self.error: BaseException | None = None
+
+    def start(self, life: Life) -> None:
+        """Start the function. It ends for the caller when the simulator has reached the time of its end."""
+
+        def end(result: Any, error: BaseException | None) -> None:
+            if self.is_awaited:
+                self.result, self.error = result, error
+                self._unfinished.clear()
+            elif error is not None:
                 life.report(error)
 
-    life.loop.create_task(call(), context=life.context.copy())
+        self.life = life
+        launch(life, self._function, self._arguments, lambda *outcome: life.emit(lambda _: end(*outcome)))
+
+
+def describe(function: Any) -> str:
+    """Return the name of a function, for a message."""
+    return str(getattr(function, "__qualname__", None) or repr(function))

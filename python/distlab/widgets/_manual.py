@@ -107,7 +107,7 @@ class ManualRecording(Recording):
 
     def checkpoint(self) -> None:
         """Keep a fork of every position, since a manual run cannot be replayed from an earlier checkpoint."""
-        self.checkpoints.append((self.position, self.cluster.fork()))
+        self.checkpoints.append((self.position, self.cluster._checkpoint()))
 
     def moment(self, position: int, time_ns: int) -> tuple[Cluster, dict[int, int]]:
         return self.checkpoints[position][1].fork(), {}

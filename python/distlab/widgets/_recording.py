@@ -21,6 +21,7 @@ from ._observed_world import ObservedWorld
 
 if TYPE_CHECKING:
     from ..cluster import Cluster
+    from ..cluster.base import Checkpoint
 
 CHECKPOINT = 256
 """The number of events between checkpoints, which are forks. Other moments are restored by running one forward."""
@@ -158,7 +159,7 @@ class Recording(Runner):
         self.start_ns = self._world.now if start_ns is None else start_ns
         self.times_ns: list[int] = []
         self.captions: list[tuple[str, int]] = []  # the caption and last position of each script action
-        self.checkpoints: list[tuple[int, Cluster]] = []
+        self.checkpoints: list[tuple[int, Checkpoint]] = []
         self._rows: list[tuple[int, int, int, int, int]] = []  # position, kind, node, label, number
         self._messages: list[Message] = []
         self._states: list[tuple[int, int, int]] = []  # position, node, state
@@ -201,12 +202,12 @@ class Recording(Runner):
         """Take the first checkpoint. If ``done`` is set, an action was just applied, and is recorded first."""
         if done:
             self._poll(force=True)
-        self.checkpoints.append((self.position, self.cluster.fork()))
+        self.checkpoints.append((self.position, self.cluster._checkpoint()))
 
     def checkpoint(self) -> None:
         """Keep a fork as a checkpoint every ``CHECKPOINT`` positions."""
         if self.position % CHECKPOINT == 0:
-            self.checkpoints.append((self.position, self.cluster.fork()))
+            self.checkpoints.append((self.position, self.cluster._checkpoint()))
 
     def time_ns(self, position: int) -> int:
         """Return the time at which a position was reached."""

@@ -1,0 +1,108 @@
+"""Validates the arguments of ``Hosts`` and its methods, before any program runs."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any
+
+from .. import units
+from .._core import Kernel
+from ..errors import ParameterError, ParameterTypeError
+from .launching import describe
+from .serving import class_of, lacks_method
+
+__all__ = [
+    "check_count",
+    "check_distinct",
+    "check_function",
+    "check_methods",
+    "check_name",
+    "checked_packages",
+    "checked_programs",
+]
+
+
+def checked_programs(programs: Any) -> dict[str, Callable[[], Any] | None]:
+    """Return the programs by the names of their hosts."""
+    if not isinstance(programs, Mapping):
+        raise ParameterTypeError("programs", programs, "a mapping of the names of hosts to functions or None")
+    if not programs:
+        raise ParameterError("programs", programs, "at least one host")
+    check_count(len(programs), "programs")
+    for name, program in programs.items():
+        check_name(name, "programs")
+        if program is not None:
+            check_function(program, (), f"programs[{name!r}]", "a function without arguments, or None")
+    check_distinct(programs, "programs")
+    return dict(programs)
+
+
+def check_name(name: Any, parameter: str) -> None:
+    """Reject the name of a host if a lookup of it would give another address."""
+    allowed = "names of hosts, other than 'localhost' and IP addresses"
+    text = units.name(name, parameter, "the name of a host")
+    if text.lower().rstrip(".") == "localhost" or not text.strip("0123456789.") or "\0" in text:
+        raise ParameterError(parameter, name, allowed)
+
+
+def check_distinct(names: Iterable[str], parameter: str) -> None:
+    """Reject names that a lookup cannot tell apart."""
+    known: dict[str, str] = {}
+    for name in names:
+        if (other := known.setdefault(name.lower(), name)) != name:
+            raise ParameterError(parameter, [other, name], "names of hosts that differ in more than their case")
+
+
+def check_count(count: int, parameter: str) -> None:
+    """Reject more hosts than there are addresses."""
+    if count > Kernel.MAX_HOSTS:
+        raise ParameterError(parameter, count, f"at most {Kernel.MAX_HOSTS:,} hosts, including clients")
+
+
+def check_function(function: Any, arguments: Sequence[Any], parameter: str, allowed: str) -> None:
+    """Reject anything that cannot be called with these arguments, or whose code a call would not run."""
+    if inspect.iscoroutine(function):
+        function.close()  # avoids a second message, the warning that it was never awaited
+        problem = f"expected a function, got a coroutine: pass {describe(function)} itself, without calling it"
+        raise ParameterTypeError(parameter, function, allowed, problem)
+    if not callable(function):
+        raise ParameterTypeError(parameter, function, allowed)
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        problem = f"{describe(function)} contains yield, so a call would not run it: use a def or async def without it"
+        raise ParameterTypeError(parameter, function, allowed, problem)
+    try:
+        signature = inspect.signature(function, follow_wrapped=False)  # a decorator may supply arguments
+    except (TypeError, ValueError):  # some built-in functions have none
+        return
+    try:
+        signature.bind(*arguments)
+    except TypeError as error:
+        count = f"{len(arguments)} argument{'' if len(arguments) == 1 else 's'}"
+        problem = f"{describe(function)} cannot be called with {count}: {error}. Bind them with functools.partial"
+        raise ParameterTypeError(parameter, function, allowed, problem) from None
+
+
+def checked_packages(private: Any) -> tuple[str, ...]:
+    """Return the names of the private packages."""
+    allowed = "a list of names of packages, such as ['myapp']"
+    names = units.members(private, "private", allowed)
+    for name in names:
+        if not all(part.isidentifier() for part in units.name(name, "private", allowed).split(".")):
+            raise ParameterError("private", name, allowed)
+    return tuple(names)
+
+
+def check_methods(client: Any, methods: Iterable[str]) -> None:
+    """Reject requests for which there is no client, or whose method its class certainly lacks."""
+    if client is None:
+        problem = "these hosts take no requests: pass client=, a class whose methods serve them, to dl.Hosts"
+        raise ParameterError("client", None, "a class whose methods serve the requests", problem)
+    if (kind := class_of(client)) is None or hasattr(kind, "__getattr__"):
+        return
+    # A method may also be an attribute that the constructor sets.
+    functions = [it for base in kind.__mro__ for it in vars(base).values() if inspect.isfunction(it)]
+    assigned = {name for it in functions if it.__name__ == "__init__" for name in it.__code__.co_names}
+    for method in methods:
+        if not hasattr(kind, method) and not assigned & {method, "setattr", "__dict__"}:
+            raise lacks_method(kind, method)

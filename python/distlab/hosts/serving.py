@@ -1,0 +1,156 @@
+"""Serves the requests of workloads and of ``call`` with the methods of a client object, and decides their outcomes."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from .._core import Context
+from ..errors import CallFailed, ParameterError, SerializationError
+from .clock import after
+from .launching import launch
+
+if TYPE_CHECKING:
+    from .life import Life
+
+__all__ = ["Server", "class_of", "lacks_method", "split_request"]
+
+FREE_REQUESTS = 100
+"""Number of requests in a row that a client may serve at one instant, each as soon as the previous one has ended."""
+
+REQUEST_NS = 1_000_000
+"""The time that each further one takes. Otherwise a closed loop with a client that never waits would stop time."""
+
+
+def split_request(request: Any) -> tuple[str, tuple[Any, ...]] | None:
+    """Return the method and the arguments of a request such as ``("read", key)``, or None if it has another form."""
+    parts = (request,) if isinstance(request, str) else request
+    if isinstance(parts, tuple | list) and parts and isinstance(parts[0], str):
+        return parts[0], tuple(parts[1:])
+    return None
+
+
+def class_of(client: Any) -> type | None:
+    """Return the class of the objects that ``client`` creates, if that is known without calling it."""
+    while isinstance(client, partial):
+        client = client.func
+    return client if isinstance(client, type) else None
+
+
+def lacks_method(kind: type, method: str) -> ParameterError:
+    """Return the error for a request that a client's class cannot serve."""
+    problem = f"{kind.__name__} has no method {method!r}, which the requests ({method!r}, ...) call"
+    return ParameterError("client", kind, f"a class with a method {method!r}", problem)
+
+
+class Server:
+    """The requests of one life, and its client object, which the first of them creates."""
+
+    def __init__(self, life: Life, create: Callable[[], Any], timeout: float) -> None:
+        self.life, self.timeout, self._create = life, timeout, create
+        self._client: list[Any] = []  # empty until it is created
+        self._waiting: list[Request] = []  # the requests that arrived while it was being created
+        self._responded_ns, self._in_a_row = -1, 0
+
+    def serve(self, op: int, call: Any) -> None:
+        """Start serving a request."""
+        request = Request(self, op, call)
+        if self._client:
+            request.start(self._client[0])
+            return
+        self._waiting.append(request)
+        if len(self._waiting) == 1:
+            is_blocking = _is_blocking(class_of(self._create))
+            launch(self.life, self._create if is_blocking else self._create_on_loop, (), self._created)
+
+    async def _create_on_loop(self) -> Any:
+        """Create the client where a loop is running, as sessions and connection pools of asyncio require."""
+        client = self._create()
+        return await client if inspect.iscoroutine(client) else client
+
+    def _created(self, client: Any, error: BaseException | None) -> None:
+        """Start the waiting requests, or end them with the error. The next request then tries again."""
+        waiting, self._waiting = self._waiting, []
+        if error is None:
+            self._client.append(client)
+        for request in waiting:
+            if error is None:
+                request.start(client)
+            else:
+                request.end(None, error)
+
+    def delay_ns(self, began_ns: int) -> int:
+        """Return the time to add to a request that began at ``began_ns`` and ends now."""
+        now_ns = self.life.now_ns
+        self._in_a_row = self._in_a_row + 1 if self._responded_ns == began_ns == now_ns else 0
+        delay_ns = REQUEST_NS if self._in_a_row > FREE_REQUESTS else 0
+        self._responded_ns = now_ns + delay_ns
+        return delay_ns
+
+
+def _is_blocking(kind: type | None) -> bool:
+    """Return whether a client's class has only plain methods, so that its constructor may block too."""
+    if kind is None:
+        return False
+    members = (getattr(it, "__func__", it) for base in kind.__mro__ for it in vars(base).values())
+    return not any(map(inspect.iscoroutinefunction, members))
+
+
+class Request:
+    """A request in flight. It gets one response: when its method ends, or at the timeout."""
+
+    def __init__(self, server: Server, op: int, call: Any) -> None:
+        self._server, self._life, self._op, self._call = server, server.life, op, call
+        self._began_ns = self._life.now_ns
+        self._alarm = self._life.at(after(self._began_ns, server.timeout), self._time_out)
+        self._cancel: Callable[[], object] | None = None
+        self._has_responded = False
+
+    def start(self, client: Any) -> None:
+        """Call the client's method."""
+        if self._has_responded:
+            return
+        name, arguments = split_request(self._call) or ("", ())
+        if callable(method := getattr(client, name, None)):
+            self._cancel = launch(self._life, method, arguments, self.end)
+        else:
+            self._life.fail(lacks_method(type(client), name))
+
+    def end(self, result: Any, error: BaseException | None) -> None:
+        """Respond with the outcome of the method, and report an exception that is not an expected failure."""
+        if error is None:
+            self._respond(result, "ok")
+        elif isinstance(error, CallFailed):
+            self._respond(None, error.status)
+        elif isinstance(error, KeyboardInterrupt):
+            self._life.fail(error)
+        else:
+            is_cancelled = self._has_responded and not isinstance(error, Exception)
+            if not is_cancelled and not isinstance(error, OSError):
+                self._life.report(error)
+            self._respond(None, "info")
+
+    def _time_out(self) -> None:
+        """Respond at once, and cancel the method. One that runs in a thread cannot be cancelled, and goes on."""
+        self._respond(None, "info")
+        if self._cancel is not None:
+            self._cancel()
+
+    def _respond(self, result: Any, outcome: Any) -> None:
+        if self._has_responded:
+            return
+        life, self._has_responded, self._alarm.action = self._life, True, None
+        reply = partial(self._reply, result, outcome)
+        if delay_ns := self._server.delay_ns(self._began_ns):
+            life.at(life.now_ns + delay_ns, lambda: life.emit(reply))
+        else:
+            life.emit(reply)
+
+    def _reply(self, result: Any, outcome: Any, cx: Context) -> None:
+        try:
+            cx.reply(self._op, result, outcome=outcome)
+        except SerializationError as error:
+            error.add_note(f"the history needs plain data, and this is the client's result for {self._call!r}")
+            raise
