@@ -22,7 +22,8 @@ from .._core import Context, Kernel
 from ..errors import HandlerError
 from .clock import EPOCH_NS, NEVER
 from .current import refuse, running
-from .loop import BUSY_NS, BUSY_TURNS, Loop
+from .loop import BUSY_NS, BUSY_TURNS, Loop, OwnLoop
+from .tasks import swap_current_task
 from .threads import HostThread, ThreadTable, let_others_run
 
 if TYPE_CHECKING:
@@ -69,10 +70,11 @@ class Life:
         self.threading = ThreadTable(self)
         self.runnable: deque[HostThread] = deque()
         self.loops: list[Loop] = []
+        self._scheduler_context = contextvars.Context()  # keeps the variables of the outside from the program
         self._alarms: list[tuple[int, int, Alarm]] = []
         self._effects: deque[tuple[int, Callable[[Context], object]]] = deque()
         self._failure: BaseException | None = None
-        self.loop = Loop(self)
+        self.loop = OwnLoop(self)
 
     # -- services for the program ---------------------------------------------------------------------
 
@@ -147,16 +149,21 @@ class Life:
         if now_ns >= self.now_ns:
             self.now_ns, self.wall_offset_ns = now_ns, EPOCH_NS + reading_ns - now_ns
             outer_life, outer_loop, outer_hooks = running.life, _get_running_loop(), sys.get_asyncgen_hooks()
+            outer_task = None
             try:
+                if outer_loop is not None:
+                    outer_task = swap_current_task(outer_loop, None)
                 running.life = self
                 _set_running_loop(self.loop)
                 sys.set_asyncgen_hooks(*self.loop.generator_hooks)
-                self._run_until_idle(now_ns)
+                self._scheduler_context.run(self._run_until_idle, now_ns)
             finally:
                 running.life = outer_life
                 if self.threading.borrowed:
                     self.threading.give_back()
                 _set_running_loop(outer_loop)
+                if outer_task is not None:
+                    swap_current_task(outer_loop, outer_task)
                 sys.set_asyncgen_hooks(*outer_hooks)
         effects = self._effects
         while effects and effects[0][0] <= now_ns:

@@ -1,18 +1,61 @@
-"""Replaces the creation of asyncio's event loops, so that ``asyncio.run`` in a host's thread gets a simulated one."""
+"""Replaces asyncio's event loop policy and the creation of selector event loops.
+
+Each life has a policy of its own, so ``asyncio.run`` in a host's thread gets a simulated loop whatever policy the
+outside has set, and a policy or loop that a program sets stays on its host.
+"""
 
 from __future__ import annotations
 
+import asyncio
+import sys
 from asyncio.selector_events import BaseSelectorEventLoop
+from functools import cache
 from typing import Any
 
 from ..current import running
+from ..life import Life
 from ..loop import Loop
+from .python_functions import redirect_function
+
+_events: Any = asyncio.events
+_PRIVATE = "_" if sys.version_info >= (3, 14) else ""  # the public names of policies are deprecated there
+_AbstractPolicy: Any = getattr(_events, f"{_PRIVATE}AbstractEventLoopPolicy")
+_DefaultPolicy: Any = getattr(
+    sys.modules["asyncio.windows_events" if sys.platform == "win32" else "asyncio.unix_events"],
+    f"{_PRIVATE}DefaultEventLoopPolicy",
+)
 
 
 def install() -> None:
     """Install the patch."""
     BaseSelectorEventLoop.__new__ = staticmethod(_new_loop)  # type: ignore[assignment,method-assign]
+    redirect_function(getattr(_events, f"{_PRIVATE}get_event_loop_policy"), _get_policy)
+    redirect_function(getattr(_events, f"{_PRIVATE}set_event_loop_policy"), _set_policy)
+
+
+class _HostPolicy(_DefaultPolicy):  # type: ignore[misc]
+    """The default policy, with the same kind of loop on every platform."""
+
+    _loop_factory = Loop
+
+
+def _get_policy(life: Life) -> Any:
+    if life.loop.policy is None:
+        life.loop.policy = _HostPolicy()
+    return life.loop.policy
+
+
+def _set_policy(life: Life, policy: Any) -> None:
+    if policy is not None and not isinstance(policy, _AbstractPolicy):
+        raise TypeError(f"policy must be an instance of AbstractEventLoopPolicy or None, not '{type(policy).__name__}'")
+    life.loop.policy = policy
 
 
 def _new_loop(cls: type, *arguments: Any, **options: Any) -> Any:
-    return object.__new__(cls) if running.life is None or cls is Loop else Loop(running.life)
+    return object.__new__(cls if running.life is None or issubclass(cls, Loop) else _simulated_class(cls))
+
+
+@cache
+def _simulated_class(cls: type) -> type:
+    """Return the class of a host's loop that keeps the methods of a program's own subclass."""
+    return Loop if issubclass(Loop, cls) else type(cls.__name__, (cls, Loop), {"__module__": cls.__module__})

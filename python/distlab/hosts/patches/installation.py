@@ -7,6 +7,7 @@ import threading
 from .. import stuck
 from ..current import refuse, running
 from . import (
+    asyncio_tasks,
     clocks,
     collector,
     dates,
@@ -18,6 +19,7 @@ from . import (
     log_records,
     name_lookup,
     native_packages,
+    object_order,
     processes,
     randomness,
     real_loops,
@@ -27,8 +29,10 @@ from . import (
     simple_queues,
     socket_class,
     standard_input,
+    standard_streams,
     thread_class,
     thread_locals,
+    transports,
     uuids,
 )
 from .redirect import undone_on_error
@@ -50,6 +54,9 @@ _PATCHES = [
     uuids,
     collector,
     event_loops,
+    asyncio_tasks,
+    object_order,
+    transports,
     name_lookup,
     socket_class,
     selecting,
@@ -74,3 +81,4 @@ def install() -> None:
             with undone_on_error():
                 _PATCHES[0].install()
             del _PATCHES[0]
+        standard_streams.install()
