@@ -19,7 +19,6 @@ from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any
 
 from .._core import Context, Kernel
-from ..errors import HandlerError
 from .clock import EPOCH_NS, NEVER
 from .current import refuse, running
 from .loop import BUSY_NS, BUSY_TURNS, Loop, OwnLoop
@@ -60,7 +59,7 @@ class Life:
         self.serials = itertools.count(1)  # numbers for objects that would otherwise be ordered by address
         self.context = contextvars.Context()
         self.ended = False  # whether the host has crashed, or the cluster was closed
-        self.halted: str | None = None  # why the life has ended in the middle of a turn, if it has
+        self.halted: BaseException | None = None  # why the life has ended in the middle of a turn, if it has
         self.status: Callable[[], Mapping[str, Any]] | None = None
         self.signals: dict[tuple[str, int], Any] = {}  # the handlers, timers and mask that the program has set
         self.client: Any = None  # the object that serves this life's requests
@@ -108,18 +107,11 @@ class Life:
         if self._failure is None and not self.ended:
             self._failure = error
 
-    def halt(self, reason: str, error: BaseException | None = None) -> None:
-        """End the life in the middle of a turn, which then raises ``error``. Each later turn reports ``reason``."""
+    def halt(self, error: BaseException) -> None:
+        """End the life in the middle of a turn. The turn raises ``error``, and the simulator then crashes the host."""
         if not self.ended:
-            self.halted, self.ended, self._failure = reason, True, error or self._failure
-            self.threading.stuck = error
-
-    def _halted_error(self) -> HandlerError:
-        name = self.host.name
-        return HandlerError(
-            f"host {name!r} cannot continue, because {self.halted} in the middle of its code. Restart it with "
-            f"crash({name!r}) and recover({name!r}), or create a new cluster"
-        )
+            self.halted = self._failure = error
+            self.ended = True
 
     def report(self, error: BaseException) -> None:
         """Record an exception that no code of the program has handled."""
@@ -141,8 +133,6 @@ class Life:
     def turn(self, cx: Context, now_ns: int, reading_ns: int) -> int | None:
         """Run the program until it waits. Returns the time at which it next has work to do, if there is one."""
         if self.ended:
-            if self.halted is not None:
-                raise self._halted_error()
             return None
         if running.life is not None:
             refuse("running a cluster of hosts inside a host")

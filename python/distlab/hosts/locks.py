@@ -14,6 +14,7 @@ import operator
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from itertools import compress
 from typing import Any
 
 from ..errors import DistlabError, NotSimulated
@@ -62,7 +63,8 @@ def _acquire(life: Life, lock: Any, blocking: Any = True, timeout: Any = -1) -> 
             return False
         table.held[lock] = _Held(thread)
         return True
-    if held.owner is thread and type(lock) is not _Lock:
+    if (held.owner is thread and type(lock) is not _Lock) or (life.readings < 0 and seconds != 0):
+        # A status function gets any lock, because it must not let the holder run.
         held.count += 1
         return True
     if seconds == 0:
@@ -97,17 +99,21 @@ def _borrow(life: Life, lock: Any, seconds: float | None) -> bool:
     real, borrowed = _real(lock), life.threading.borrowed
     if lock in borrowed:
         return True
-    if real["acquire"](lock, False) or (seconds != 0 and real["acquire"](lock, True, OUTSIDE_SECONDS)):
-        borrowed[lock] = partial(_give_back, lock)
-        return True
+    for limit in (0, OUTSIDE_SECONDS) if seconds != 0 else (0,):
+        # One call of C code acquires the lock and records that, so that Ctrl+C cannot come in between.
+        borrowed.update(compress([(lock, partial(_give_back, lock))], map(real["acquire"], [lock], [True], [limit])))
+        if lock in borrowed:
+            return True
     if seconds != 0:
         refuse("a wait for a lock that code outside of hosts holds", "Release it before the cluster runs")
     return False
 
 
 def _give_back(lock: Any) -> None:
-    with suppress(RuntimeError):  # a method that was bound outside of hosts has released it
+    try:
         _real(lock)["release"](lock)
+    except RuntimeError:  # a method that was bound outside of hosts has released it
+        return
 
 
 def _release(life: Life, lock: Any) -> None:
@@ -117,14 +123,14 @@ def _release(life: Life, lock: Any) -> None:
         if not life.ended:
             _real(lock)["release"](lock)  # the outside has acquired it, or this raises the usual error
         return
-    if type(lock) is not _Lock:
-        if held.owner is not running.thread and not life.ended:
-            raise RuntimeError("cannot release un-acquired lock")
-        held.count -= 1
-        if held.count > 0:
-            return
-    if (give_back := table.borrowed.pop(lock, None)) is not None:
-        give_back()
+    if type(lock) is not _Lock and held.owner is not running.thread and not life.ended and life.readings >= 0:
+        raise RuntimeError("cannot release un-acquired lock")
+    held.count -= 1
+    if held.count > 0:
+        return
+    if lock in table.borrowed:
+        _give_back(lock)
+        del table.borrowed[lock]
     if held.waiters:
         held.owner, held.count = next(iter(held.waiters)), 1
         del held.waiters[held.owner]

@@ -67,7 +67,7 @@ def watch(life: Life, cluster_thread: int, turn: _Turn) -> None:
     turn.real_seconds += watchdog.POLL_SECONDS * weight
     if turn.cpu_seconds > limit or turn.real_seconds > watchdog.BLOCKING_FACTOR * max(limit, 0.25):
         name = "its event loop" if active is None else f"thread {getattr(active.public, 'name', 'MainThread')!r}"
-        life.halt("it was stuck", _report(life, name, frame, turn, limit))
+        life.halt(_report(life, name, frame, turn, limit))
 
 
 def _report(life: Life, where: str, frame: FrameType, turn: _Turn, limit: float) -> LivelockError:
@@ -89,17 +89,18 @@ def _report(life: Life, where: str, frame: FrameType, turn: _Turn, limit: float)
 
 
 def explain(life: Life, error: BaseException) -> BaseException:
-    """Return the exception to report for one that has ended a turn. After Ctrl+C, the life cannot continue."""
+    """Return the exception to report for one that has ended a turn. The simulator then crashes the host."""
     if running.life is life:  # the exception has hit the code that leaves the host
         running.life = None
     if _get_running_loop() is life.loop:
         _set_running_loop(None)
     life.threading.give_back()
     if isinstance(error, KeyboardInterrupt):
-        life.halt("it was interrupted")
-    elif isinstance(error, Killed):
-        return life.threading.stuck or error
-    return error
+        life.halt(error)
+    if isinstance(life.halted, KeyboardInterrupt):
+        life.halted.add_note(f"host {life.host.name!r} was interrupted in the middle of its code, and has crashed")
+        life.host.report(life.halted)
+    return life.halted or error
 
 
 class _Interruption:
@@ -121,7 +122,7 @@ def _interrupt(life: Life, thread: int, turn: _Turn) -> None:
     elif thread == threading.main_thread().ident and hasattr(signal, "SIGURG"):
         _interrupt_lock(thread)
     if turn.attempts == 30:
-        print(f"distlab cannot interrupt a host: {life.threading.stuck}", file=sys.stderr, flush=True)
+        print(f"distlab cannot interrupt a host: {life.halted}", file=sys.stderr, flush=True)
 
 
 def _interrupt_lock(main_thread: int) -> None:

@@ -55,6 +55,19 @@ class _Handle:
         return False
 
 
+class _MainThread(_private._MainThread):  # type: ignore[misc]
+    """Created on demand, even by a status function, so it takes none of the host's numbers for its hash."""
+
+    def __hash__(self) -> int:
+        return self._hash  # type: ignore[no-any-return]
+
+
+class _DummyThread(_private._DummyThread):  # type: ignore[misc]
+    """A thread that ``_thread.start_new_thread`` has started."""
+
+    __hash__ = _MainThread.__hash__
+
+
 def current_ident(life: Life) -> int:
     """Return the identifier of the running thread, which is the same in every run."""
     return life.threading.loop_ident if (thread := running.thread) is None else thread.ident
@@ -83,7 +96,8 @@ def _public(life: Life, thread: HostThread | None) -> Thread:
     public = life.threading.loop_thread if thread is None else thread.public
     if public is None:
         is_main = thread is None or thread.main is thread
-        public = Thread.__new__(_private._MainThread if is_main else Thread)
+        public = object.__new__(_MainThread if is_main else _DummyThread)
+        vars(public)["_hash"] = life.threading.loop_ident if thread is None else thread.ident
         Thread.__init__(public, name="MainThread" if is_main else _private._newname("Dummy-%d"), daemon=not is_main)
         _attach(public, life, thread)
     return public

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
-from ..errors import NotSimulated
+from ..errors import HandlerError, NotSimulated
 from .clock import NEVER, after
 from .current import Killed, current_life, refuse, running
 
@@ -64,7 +64,6 @@ class ThreadTable:
         self.thread_numbers, self.executor_numbers = itertools.count(1), itertools.count()  # for default names
         self.excepthook: Any = None  # the program's threading.excepthook
         self.active: HostThread | None = None  # the thread that is running, unless the host's own loop is
-        self.stuck: BaseException | None = None  # the watchdog's report, if it has halted the life
         self.held: dict[Any, Any] = {}  # the state of each lock that is held
         self.getters: WeakKeyDictionary[Any, Waiters] = WeakKeyDictionary()  # the waiters of each SimpleQueue
         self.copies: dict[int, Any] = {}  # this life's versions of shared objects, by the shared object's id
@@ -74,7 +73,9 @@ class ThreadTable:
         """Leave shared objects as the outside expects them. The running code calls this before any other runs."""
         borrowed = self.borrowed
         while borrowed:
-            borrowed.popitem()[1]()
+            key = next(iter(borrowed))
+            borrowed[key]()  # before the entry goes, in case Ctrl+C comes in between
+            del borrowed[key]
 
 
 class HostThread:
@@ -141,8 +142,8 @@ class HostThread:
             table.active = self
             if self._hand_over() and not self._parked.receive(True, POLL_SECONDS):
                 self._await_parking()
-        except BaseException:  # Ctrl+C, or the watchdog
-            self.life.halt("it was interrupted")
+        except BaseException as error:  # Ctrl+C, or the watchdog
+            self.life.halt(error)
             self._await_parking()
             raise
         finally:
@@ -294,7 +295,7 @@ def let_others_run(life: Life) -> None:
         running.thread.pause()
     elif life.ended and not running.collecting:
         raise Killed
-    elif not running.collecting:
+    elif not running.collecting and readings >= 0:
         life.wake_waiters()
         life.run_threads()
     life.readings = readings
@@ -320,23 +321,23 @@ def _wait_in_thread(thread: HostThread, condition: Callable[[], object], queues:
 
 def _run_threads_until(life: Life, condition: Callable[[], object], end_ns: int) -> bool:
     """Run the threads while the host's own loop is blocked, until the condition holds or the time is ``end_ns``."""
-    rounds = 0
+    if life.readings < 0:
+        raise HandlerError(f"the status function of host {life.host.name!r} must not wait or sleep")
+    rounds = 0  # without rest
     while not condition():
         if life.ended or running.collecting:
             raise Killed
         life.wake_waiters()
-        if not life.run_threads():
-            if (alarm_ns := life.next_alarm_ns()) > end_ns or alarm_ns == NEVER:
-                return False
-            life.run_ahead(max(alarm_ns, life.now_ns))
+        if life.run_threads():
+            rounds += 1
+        elif (alarm_ns := life.next_alarm_ns()) > end_ns or alarm_ns == NEVER:
+            return False
+        else:
             rounds = 0
-        elif (
-            life.now_ns > end_ns
-            or (rounds := rounds + 1) >= MAX_ROUNDS
-            or (condition is bool and life.now_ns == end_ns)
-        ):
-            return bool(condition())
-        elif rounds >= BUSY_ROUNDS and life.now_ns < end_ns:
+            life.run_ahead(max(alarm_ns, life.now_ns))
+        if rounds >= BUSY_ROUNDS and life.now_ns < end_ns:
             rounds = 0
             life.run_ahead(min(life.now_ns + BUSY_ROUNDS_NS, end_ns))
+        elif life.now_ns > end_ns or rounds >= (BUSY_ROUNDS if condition is bool else MAX_ROUNDS):
+            return bool(condition())
     return True

@@ -42,6 +42,7 @@ def placed(place, function):
     async def main():
         if dl.here().life > 1:
             return
+        await asyncio.sleep(0.1)
         if place == "thread":
             await asyncio.to_thread(function)
         elif place == "task":
@@ -59,11 +60,9 @@ def check_outside():
     with pytest.raises(dl.HandlerError):
         dl.here()
 
-def check_halted(hosts, why):
+def check_crashed(hosts):
     check_outside()
-    with pytest.raises(dl.HandlerError, match=f"host 'a' cannot continue, because it was {why}"):
-        hosts.execute("a", int)
-    assert hosts.crash("a").recover("a").execute("a", int) == 0
+    assert not hosts.up("a") and hosts.recover("a").execute("a", int) == 0
 
 def press_ctrl_c(times, ready):
     def press():
@@ -103,7 +102,7 @@ def test_stuck_host_is_reported_with_its_stack(place, function, words):
             hosts.run_for("1s")
         text = str(caught.value)
         assert caught.value.node == "a" and "host 'a' is stuck: " + {words!r} in text and "in {function}" in text, text
-        check_halted(hosts, "stuck")
+        check_crashed(hosts)
     """)
 
 
@@ -154,7 +153,8 @@ def test_second_ctrl_c_stops_a_host_in_the_middle_of_its_code(place, function):
         press_ctrl_c(2, lambda: counter[0])
         with pytest.raises(KeyboardInterrupt):
             hosts.run_for("1s")
-        check_halted(hosts, "interrupted")
+        check_crashed(hosts)
+        assert [(name, type(it)) for name, it in hosts.errors] == [("a", KeyboardInterrupt)]
     """)
 
 

@@ -330,3 +330,27 @@ def test_too_many_threads_are_refused(monkeypatch):
     on_host(lambda: [in_threads(4, time.sleep) for _ in range(3)])
     with pytest.raises(dl.NotSimulated, match="more than 5 threads"):
         on_host(in_threads, 5, time.sleep)
+
+
+def test_status_function_passes_a_held_lock_and_does_not_change_the_run():
+    def main():
+        lock = threading.Lock()
+
+        def status():
+            with lock:
+                return {"thread": current_thread().name}
+
+        dl.here().status = status
+        with lock:
+            time.sleep(1)
+            assert lock.locked()
+        return lock.locked(), [it.name for it in {Thread() for _ in range(30)}]
+
+    def run(is_watched):
+        with dl.Hosts({"a": None}) as hosts:
+            if is_watched:
+                hosts.at("0.5s").do(lambda it: seen.append(it.status("a")["thread"]))
+            return hosts.execute("a", main)
+
+    seen = []
+    assert run(True) == run(False) and seen == ["MainThread"] and not run(True)[0]

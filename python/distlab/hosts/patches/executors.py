@@ -6,6 +6,7 @@ An executor in a shared module serves each life with threads of that life, and t
 from __future__ import annotations
 
 import copy
+import logging
 import queue
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -43,8 +44,14 @@ def install() -> None:
 
     real_create = redirect_attribute(ThreadPoolExecutor, "__init__", create)
     real_add_thread = redirect_attribute(ThreadPoolExecutor, "_adjust_thread_count", add_thread)
+    logging.getLogger("concurrent.futures").addFilter(_is_not_unwinding)
     for name in ("submit", "shutdown"):
         _use_own_version(name)
+
+
+def _is_not_unwinding(record: logging.LogRecord) -> bool:
+    """Drop what a worker logs about the exception that unwinds it."""
+    return running.life is None or not running.life.ended
 
 
 def _use_own_version(name: str) -> None:

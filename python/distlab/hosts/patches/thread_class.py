@@ -9,6 +9,7 @@ from typing import Any
 
 from .. import thread_objects
 from ..current import running
+from .object_order import hash_by_number
 from .python_functions import redirect_function
 from .redirect import redirect_attribute, redirect_builtin
 
@@ -18,6 +19,7 @@ _private: Any = threading  # for the module's private names
 def install() -> None:
     """Install the patch."""
     ident = thread_objects.current_ident
+    hash_by_number(threading.Thread)
     redirect_attribute(threading.Thread, "start", thread_objects.start)
     for name in ("start_new_thread", "start_new"):
         redirect_builtin(getattr(_thread, name), thread_objects.start_function)
