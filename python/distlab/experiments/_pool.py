@@ -6,12 +6,14 @@ import pickle
 import queue
 import time
 import uuid
+import warnings
 from collections import deque
 from collections.abc import Callable, Iterator
 from concurrent.futures import BrokenExecutor, Executor, Future, InvalidStateError, ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any, NamedTuple, Self
 
+from .. import _hash_seed
 from .._process import cores
 from ..errors import ParameterError
 from . import _executors
@@ -54,20 +56,27 @@ class Done(NamedTuple):
     result: Any
 
 
+class OtherHashSeed(Exception):
+    """A worker has run hosts, but its hash seed is not that of the process that started the experiment."""
+
+
 class _Task:
     """A batch as an executor gets it. Dask looks for task keys inside lists and dicts, but not inside an object."""
 
     def __init__(self, work: Work, shared: Any, part: Any, limit_seconds: float) -> None:
         self.work, self.shared, self.part, self.limit_seconds = work, shared, part, limit_seconds
         self.token = uuid.uuid4().hex  # otherwise Dask answers a repeated batch from its cache, even with an error
+        self.hash_key = _hash_seed.key()
 
 
 def run_batch(task: _Task) -> tuple[int, Any, float]:
     """Execute a batch. Return the number of runs made, their result, and their duration in seconds."""
     is_pickled = isinstance(task.shared, bytes)
     shared, part = (loaded(task.shared), unpickled(task.part)) if is_pickled else (task.shared, task.part)
-    began = time.perf_counter()
+    began, uses = time.perf_counter(), _hash_seed.uses()
     count, result = task.work(shared, part, lambda: time.perf_counter() - began > task.limit_seconds)
+    if _hash_seed.uses() != uses and _hash_seed.key() != task.hash_key:
+        raise OtherHashSeed
     return count, result, time.perf_counter() - began
 
 
@@ -210,6 +219,11 @@ class Batches:
                 self._change_payload(error)
             self._put_back(runs)
             return None
+        except OtherHashSeed:
+            if sent is self._sent:
+                self._stay_in_process()
+            self._put_back(runs)
+            return None
         except Exception as error:
             if not _executors.is_death(error):
                 raise
@@ -225,6 +239,17 @@ class Batches:
         fitting = int(count * self._pace.seconds / max(seconds, 1e-6))
         self._size = max(1, min(fitting, 4 * self._size, MAX_BATCH))
         return Done(runs[:count], result)
+
+    def _stay_in_process(self) -> None:
+        """Continue in this process, since runs of hosts with another hash seed may not repeat here."""
+        if not self._is_default:
+            text = (
+                "the executor is not used: runs of dl.Hosts depend on the hash seed, and its workers have another one "
+                "than this process. Start both with the same PYTHONHASHSEED"
+            )
+            warnings.warn(text, RuntimeWarning, stacklevel=2)
+        self._sent = self._shared
+        self._start(ThreadPoolExecutor(1))
 
     def _change_payload(self, error: NotLoaded) -> None:
         """Switch to the next pickle of the user's code, since a worker could not load the current one."""

@@ -11,14 +11,16 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from .. import units
+from .._process import cores
 from .._usercode.watchdog import was_stopped
 from ..cluster import Cluster
 from ..cluster.plan import Plan
 from ..cluster.source import Source
 from ..errors import BudgetExceeded, ParameterTypeError
+from ._payload import payloads
 from ._pool import Batches
 from ._rows import error_text
-from ._workers import WorkerDied
+from ._workers import WorkerDied, Workers
 from .evidence import Evidence, Expectations
 from .failure import Failure, Outcome, Run
 from .fault_run import random_plan, validate_setup
@@ -137,6 +139,28 @@ def on_executor(search: Search, seeds: range, executor: Any) -> Generator[Tally,
                     tally = _received(search, seeds[position], part)
                     position += tally.runs
                     yield tally
+
+
+def on_own_workers(search: Search, seeds: range, control: tuple[int, int]) -> Generator[Tally, None, int]:
+    """Yield the tallies of all seeds but the first from new processes. Return the number of runs, which may be 0.
+
+    The first seed has already run in this process, with the seed and fingerprint ``control``. The workers are used only
+    if they repeat that run: they lack the changes that were made to modules at run time, for example.
+    """
+    if next(payloads(search), None) is None:
+        return 0
+    with Workers(cores()) as workers:
+        try:
+            repeated = list(on_executor(search, seeds[:1], workers))[0].fingerprints
+        except Exception:  # the workers cannot load the user's code
+            return 0
+        if repeated != [control]:
+            return 0
+        try:
+            yield from on_executor(search, seeds[1:], workers)
+        finally:
+            workers.shutdown(wait=False, cancel_futures=True)
+    return len(seeds) - 1
 
 
 def _run_some(search: Search, seeds: range, is_overdue: Callable[[], bool]) -> tuple[int, list[Tally | _Raised]]:

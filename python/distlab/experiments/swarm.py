@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from threading import Event
 from typing import TYPE_CHECKING, Any
 
-from .. import units
+from .. import _hash_seed, units
 from .._aliases import aliases
 from .._core import nanoseconds
 from .._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
@@ -30,7 +30,7 @@ from ..errors.vacuous import warn_vacuous
 from ..units import Duration
 from ._executors import checked
 from ._progress import progress_bar
-from ._tally import Search, Tally, on_executor
+from ._tally import Search, Tally, on_executor, on_own_workers
 from .evidence import Evidence
 from .failure import Failure, Make, Outcome, Run
 from .fault_run import wants_faults
@@ -43,6 +43,8 @@ __all__ = ["Failure", "Swarm", "swarm"]
 CANCEL_SECONDS = 1.0
 """Maximum time to wait for the runs in other threads to stop, after Ctrl+C or ``max_failures`` failures."""
 
+WORKER_SECONDS = 2.0
+"""Real time after which a swarm of hosts continues in worker processes, if most of its runs are still to come."""
 
 MAX_FINGERPRINTS = 10_000
 """Number of runs whose fingerprints are kept. Each later run is compared with these to detect identical runs."""
@@ -199,7 +201,9 @@ def swarm(
     executor : concurrent.futures.Executor, optional
         Makes the runs, as for :func:`distlab.sweep`: a process pool or a ``dask.distributed.Client``, say. The result
         is the same as without it, and a run that ends its worker process is a failure. By default threads of this
-        process make the runs, and nodes written in Python use one core.
+        process make the runs, and nodes written in Python use one core. Runs of :class:`Hosts` depend on the hash
+        seed, so they use only processes that have the same one. If ``PYTHONHASHSEED`` is set, a swarm of hosts that
+        takes more than a few seconds starts such processes itself; ``make`` and ``check`` then run there.
     progress : bool
         Whether to show a progress bar (needs ``tqdm``).
     enough
@@ -283,11 +287,18 @@ def _on_all_cores(settings: Search, seeds: range) -> Generator[Tally, None, None
     run, threads, cancelled = settings.run, cores(), Event()
     in_flight: deque[tuple[Cluster, Future[Outcome]]] = deque()
     pool = ThreadPoolExecutor(threads)
+    began, may_use_workers = time.monotonic(), threads > 1 and _hash_seed.fixed() is not None
     try:
         for seed in seeds:
             cluster, plan = settings.begin(seed)
             if not in_flight and cluster._world.python_nodes():  # Python nodes hold the GIL, so threads gain nothing
-                yield settings.run_and_tally(seed, cluster, plan)
+                tally = settings.run_and_tally(seed, cluster, plan)
+                (control,) = tally.fingerprints
+                yield tally
+                if may_use_workers and cluster._forks_by_replay and _is_long(began, seed, seeds):
+                    may_use_workers = False
+                    if (yield from on_own_workers(settings, range(seed, seeds.stop), control)):
+                        return
                 continue
             in_flight.append((cluster, pool.submit(run, seed, cluster, plan, None, cancelled)))
             while in_flight and (len(in_flight) > 2 * threads or seed == seeds[-1]):
@@ -297,6 +308,12 @@ def _on_all_cores(settings: Search, seeds: range) -> Generator[Tally, None, None
         cancelled.set()
         pool.shutdown(wait=False, cancel_futures=True)
         _interrupt(in_flight)
+
+
+def _is_long(began: float, seed: int, seeds: range) -> bool:
+    """Return whether the runs after ``seed`` will take long enough to repay the start of worker processes."""
+    spent = time.monotonic() - began
+    return spent > WORKER_SECONDS and (seeds.stop - seed - 1) / (seed + 1 - seeds.start) > 2
 
 
 def _interrupt(runs: Sequence[tuple[Cluster, Future[Outcome]]]) -> None:

@@ -21,6 +21,7 @@ from ..cluster.plan import Plan
 from ..cluster.snapshot import SnapshotAlgorithm
 from ..cluster.workload import Load, Workload
 from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ..distributions import distribution
 from ..errors import (
     ManualModeError,
     NotSimulated,
@@ -74,11 +75,16 @@ class Hosts(Cluster):
     --------
     >>> import asyncio
     >>> import distlab as dl
+    >>> def greet(reader, writer):
+    ...     writer.write(b"hello")
+    ...     writer.close()
     >>> async def server():
-    ...     await asyncio.start_server(lambda reader, writer: writer.write(b"hello"), port=7)
+    ...     await asyncio.start_server(greet, port=7)
     >>> async def greeting():
     ...     reader, writer = await asyncio.open_connection("server", 7)
-    ...     return await reader.readexactly(5)
+    ...     text = await reader.read()
+    ...     writer.close()
+    ...     return text
     >>> with dl.Hosts({"server": server, "ann": None}, seed=1) as hosts:
     ...     hosts.execute("ann", greeting)
     b'hello'
@@ -396,8 +402,9 @@ class Hosts(Cluster):
     def _check_service(self, takes: Any, node: str | None, kind: str | None) -> None:
         if node is not None:
             self._known(node)
-        with Hosts({"any": None}) as empty:  # the base class would try the setting on a fork
-            empty.service(takes, kind=kind)
+        trial = LoggedWorld({}, self._new_site)  # the base class would try the setting on a fork
+        trial.spawn({"any": None})
+        trial.set_service({"node": None, "kind": kind, "takes": distribution(takes, "takes")})
 
     @classmethod
     def _replay_remarks(cls) -> list[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import random
 from asyncio.events import _get_running_loop, _set_running_loop
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -30,6 +31,7 @@ class Site:
         self.jobs: dict[int, Callable[[Life], object]] = {}  # functions of execute that have not started yet
         self.job_numbers = itertools.count()
         self.has_roles = False  # whether the status of any host has had a role
+        self.spare_random = random.Random(0)  # for status functions, whose calls must not affect the run
 
     def add(self, name: str, program: Callable[[], Any] | None) -> Host:
         """Create a host. Hosts must join the cluster in this order, which determines their addresses."""
@@ -95,13 +97,16 @@ class Host:
         if not self.lives or (life := self.lives[-1]).status is None:
             return {}
         outer, outer_loop, readings = running.life, _get_running_loop(), life.readings
+        generators = life.random, life.entropy
         try:
             running.life, life.readings = life, -(2**62)
+            life.random = life.entropy = self.site.spare_random
             _set_running_loop(life.loop)
             status = life.status()
         finally:
             life.threading.give_back()
             running.life, life.readings = outer, readings
+            life.random, life.entropy = generators
             _set_running_loop(outer_loop)
         if not isinstance(status, Mapping):
             raise ParameterTypeError(f"status() of host {self.name!r}", status, "a dict")

@@ -252,7 +252,7 @@ class LoggedWorld:
     def _do_start_job(self, host: str, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Job:
         job = Job(next(self.site.job_numbers), function, arguments)
         self._jobs[job.number], self.site.jobs[job.number] = job, job.start
-        self._world.inject(host, host, ("execute", job.number))
+        self._world.post(host, host, ("execute", job.number))  # a message to itself bypasses the network and its faults
         return job
 
     def run_job(self, job: Job, deadline_ns: int) -> bool:

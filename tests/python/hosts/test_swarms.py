@@ -1,0 +1,230 @@
+"""Swarms, shrinking, sweeps and the pytest plugin on hosts."""
+
+import asyncio
+import os
+import pickle
+import subprocess
+import sys
+from dataclasses import replace
+from functools import partial
+
+import pytest
+
+import distlab as dl
+from distlab.experiments.fault_run import random_plan
+
+NS = 1_000_000_000
+
+
+async def store():
+    """Serve a register from memory, so that a crash loses it."""
+    value = [b"\n"]
+
+    async def serve(reader, writer):
+        try:
+            if (line := await reader.readline()).strip():
+                value[0] = line
+            writer.write(value[0])
+        except OSError:
+            pass
+        finally:
+            writer.close()
+
+    await asyncio.start_server(serve, port=80)
+
+
+class Client:
+    async def read(self, key):
+        return await self.write(key, "")
+
+    async def write(self, key, value):
+        reader, writer = await asyncio.open_connection("store", 80)
+        try:
+            writer.write(f"{value}\n".encode())
+            line = (await reader.readuntil()).strip()
+            return int(line) if line and value == "" else None
+        except asyncio.IncompleteReadError:
+            raise dl.CallFailed("write") from None
+        finally:
+            writer.close()
+
+
+def make(seed, hazards=("crash",), **tolerance):
+    hosts = dl.Hosts({"store": store}, client=Client, timeout="0.3s", seed=seed)
+    load = {"clients": 1, "keys": 1, "think": "100ms", "reads": 0.8}
+    hosts.tolerance = dl.Tolerance(hazards, **{"most_down": 1, "consistent": "linearizable", "load": load} | tolerance)
+    return hosts
+
+
+def test_a_swarm_finds_and_shrinks_a_lost_write_and_closes_its_clusters():
+    made = []
+    found = dl.swarm(lambda seed: made.append(make(seed)) or made[-1], runs=9, until="1s", max_failures=1)
+    least = found.failures[0].shrink()
+    assert least.broken == "linearizable" and [list(it[2]) for it in least.plan.episodes] == [["crash"]]
+    assert len(made) > 3 and not any(it._close.alive for it in made)
+    assert "PYTHONHASHSEED" in least.replay
+    with pytest.raises(dl.ConsistencyViolation):
+        exec(least.replay, {})
+    assert not least.cluster(trace="full").history.check("linearizable").ok
+
+
+def test_a_swarm_passes_faults_that_the_program_tolerates():
+    found = dl.swarm(partial(make, hazards=("pause", "isolate")), runs=2, until="1s")
+    assert found.ok and not found.vacuous and not found.errors and found.evidence.successes > 10
+
+
+def test_a_workload_that_has_ended_is_probed_on_a_fork():
+    hosts = make(1, load=None)
+    load = hosts.workload(keys=1, limit=4)
+    dl.endure(hosts, [(0.5, {"pause": {"node": "store"}})], until="1s")
+    assert len(hosts.history) == len(load) == 4
+
+
+def test_a_swarm_that_tested_nothing_says_so_and_shows_the_errors():
+    class Broken:
+        async def read(self, key):
+            await asyncio.sleep(0.2)
+
+        async def write(self, key, value):
+            raise KeyError("typo")
+
+    def broken(seed):
+        hosts = dl.Hosts({"a": None}, client=Broken, seed=seed)
+        hosts.tolerance = dl.Tolerance(("pause",), most_down=1, consistent="linearizable", load={"rate": 20})
+        return hosts
+
+    with pytest.warns(dl.VacuousWarning, match="'write' succeeded.*c0: KeyError: 'typo'"):
+        found = dl.swarm(broken, runs=1, until="1s")
+    assert found.errors["c0: KeyError: 'typo'"] >= 10 and "unhandled errors" in repr(found)
+    assert pickle.loads(pickle.dumps(found)).errors == found.errors
+    with pytest.warns(dl.VacuousWarning, match="no fault.*no property"):
+        dl.swarm(lambda seed: dl.Hosts({"a": None}, seed=seed), runs=1)
+
+
+def test_the_status_must_converge_and_come_to_rest():
+    def program():
+        me = dl.here()
+        me.status = lambda: {"life": me.life, "restarts": me.life - 1, "same": 1}
+        return asyncio.sleep(0.1)
+
+    def endured(**tolerance):
+        hosts = dl.Hosts({"a": program, "b": program})
+        hosts.tolerance = dl.Tolerance(**tolerance)
+        return dl.endure(hosts, [(1, {"crash": {"node": "a"}})])
+
+    endured(alike=("same",))
+    for name, tolerance in ("converges", {"alike": ("life",)}), ("comes to rest", {"idle": ("restarts",)}):
+        with pytest.raises(dl.InvariantViolation) as caught:
+            endured(**tolerance)
+        assert caught.value.invariant == name
+    with pytest.raises(dl.ParameterError, match="tolerance.alike"):
+        endured(alike=("typo",))
+
+
+def lengths(cluster):
+    return [end - begin for begin, end, _ in random_plan(cluster, 100 * NS, None).episodes if end < 100]
+
+
+def test_some_faults_of_hosts_last_seconds_and_a_tolerance_sets_the_length():
+    plans = [lengths(make(seed)) for seed in range(12)]
+    long = [it for it in plans if min(it) >= 3]
+    assert 0 < len(long) < len(plans) and max(map(max, long)) <= 10
+    raft = dl.Raft(3)
+    raft.tolerance = replace(raft.tolerance, hazards=("crash",), lasts="2s")
+    for cluster in make(1, lasts="2s"), raft:
+        assert {round(it, 6) for it in lengths(cluster)} == {2.0}
+
+
+def test_the_length_of_faults_is_part_of_a_tolerance_only_if_it_is_set():
+    plain, long = dl.Tolerance(("crash",)), dl.Tolerance(("crash",), lasts=("3s", "4s"))
+    assert plain != long == replace(long) == pickle.loads(pickle.dumps(long))
+    assert (plain.lasts, "lasts" in repr(plain), "lasts" in repr(long)) == (None, False, True)
+    raft = dl.Raft(1)
+    for tolerance in plain, long:
+        raft.tolerance = tolerance
+        assert dl.load(raft.save()).tolerance == tolerance
+        assert (b"lasts" in pickle.dumps(tolerance)) == ("lasts" in raft._run_record().replay) == (tolerance is long)
+    with pytest.raises(dl.ParameterError, match="lasts"):
+        dl.Tolerance(lasts="long")
+
+
+def run_script(tmp_path, text, hash_seed, *arguments):
+    script = tmp_path / "test_script.py"
+    script.write_text(text)
+    env = {name: it for name, it in os.environ.items() if name != "PYTHONHASHSEED"}
+    env |= {} if hash_seed is None else {"PYTHONHASHSEED": hash_seed}
+    command = [sys.executable, *arguments, str(script)]
+    return subprocess.run(command, env=env, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
+
+
+PROCESSES = """
+import asyncio, multiprocessing, os, sys, warnings
+from concurrent.futures import ProcessPoolExecutor
+import distlab as dl
+
+def make(seed):
+    hosts = dl.Hosts({"a": lambda: asyncio.sleep(1)}, seed=seed)
+    hosts.tolerance = dl.Tolerance(("pause",), most_down=1)
+    return hosts
+
+def is_worker(hosts):
+    return os.getpid() != int(os.environ["PARENT"])
+
+def uses_workers(**options):
+    with warnings.catch_warnings(record=True) as caught:
+        found = dl.swarm(make, runs=8, sometimes={"worker": is_worker}, **options)
+    return found.ok, len(caught), found.runs
+
+if __name__ == "__main__":
+    os.environ["PARENT"] = str(os.getpid())
+    module = sys.modules[dl.swarm.__module__]
+    module.WORKER_SECONDS, module.cores = 0, lambda: 2
+    print("default", *uses_workers())
+    print("sweep", any(dl.sweep(lambda seed: {"worker": is_worker(make(seed))}, {}, seeds=2)["worker"]))
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+        print("executor", *uses_workers(executor=pool))
+    print(dl.swarm(make, runs=1, check=lambda hosts: False).failures[0].replay)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("hash_seed", "expected"),
+    [
+        ("7", ["default True 0 8", "sweep True", "executor True 0 8", "PYTHONHASHSEED=7"]),
+        (None, ["default False 0 8", "sweep False", "executor False 1 8", "No PYTHONHASHSEED was set"]),
+    ],
+)
+def test_processes_are_used_only_with_the_same_hash_seed(tmp_path, hash_seed, expected):
+    pytest.importorskip("cloudpickle")
+    done = run_script(tmp_path, PROCESSES, hash_seed)
+    assert [it for it in expected if it not in done.stdout] == [], done.stdout + done.stderr
+
+
+PLUGIN = """
+import asyncio, pytest
+import distlab as dl
+
+async def program():
+    life = dl.here().life
+    dl.here().status = lambda: {"life": life}
+    while True:
+        await asyncio.sleep(0.5)
+
+@pytest.mark.distlab(runs=3)
+def test_never_restarts(dl_seed):
+    with dl.Hosts({"a": program}, seed=dl_seed) as hosts:
+        hosts.execute("a", asyncio.sleep, 0.1)
+        hosts.nemesis("crash", "pause", until="9s", most_down=1)
+        assert hosts.run(until="10s").status("a")["life"] == 1
+"""
+
+
+@pytest.mark.slow
+def test_the_pytest_plugin_shrinks_a_failure_and_keeps_all_artifacts(tmp_path):
+    done = run_script(tmp_path, PLUGIN, "7", "-m", "pytest", "--dl-artifacts=kept")
+    (folder,) = (tmp_path / "kept").iterdir()
+    names = {"failure.txt", "history.jsonl", "plan.json", "player.html", "replay.py", "trace.jsonl"}
+    assert {it.name for it in folder.iterdir()} == names, done.stdout
+    assert len(dl.Plan.load(folder / "plan.json").episodes) == 1
+    assert "PYTHONHASHSEED=7" in (folder / "replay.py").read_text()
