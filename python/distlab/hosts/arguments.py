@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import inspect
+import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from importlib import invalidate_caches
+from importlib.util import find_spec
 from typing import Any
 
 from .. import units
@@ -88,8 +91,14 @@ def checked_packages(private: Any) -> tuple[str, ...]:
     allowed = "a list of names of packages, such as ['myapp']"
     names = units.members(private, "private", allowed)
     for name in names:
-        if not all(part.isidentifier() for part in units.name(name, "private", allowed).split(".")):
-            raise ParameterError("private", name, allowed)
+        if not units.name(name, "private", allowed).isidentifier():
+            raise ParameterError("private", name, "names of top-level packages or modules, without dots")
+        if name in sys.stdlib_module_names or name in ("distlab", "__main__"):
+            raise ParameterError("private", name, "packages other than distlab, __main__ and the standard library")
+        if name not in sys.modules and find_spec(name) is None:
+            invalidate_caches()
+            if find_spec(name) is None:
+                raise ParameterError("private", name, "names of packages that can be imported")
     return tuple(names)
 
 

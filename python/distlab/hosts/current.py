@@ -8,7 +8,7 @@ import weakref
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FrameType
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from ..errors import NotSimulated
 
@@ -20,7 +20,6 @@ __all__ = [
     "Killed",
     "callers",
     "current_life",
-    "importing_shared_module",
     "in_finalizer",
     "outside_hosts",
     "refuse",
@@ -33,6 +32,8 @@ class _Running(threading.local):
     """The life whose code this thread is running, or None outside of hosts."""
     thread: HostThread | None = None
     """The host's thread that this is, or None on the thread that runs the cluster and the hosts' own loops."""
+    importer: Life | None = None
+    """The life for which this thread is importing a shared module, which runs as code outside of hosts does."""
     collecting: bool = False
     """Whether the cyclic collector is running. Finalizers may then belong to any host, and must have no effect."""
 
@@ -79,20 +80,9 @@ def in_finalizer() -> bool:
     return running.collecting or any(it.f_code.co_name == "__del__" or it.f_code is finalize for it in callers())
 
 
-def importing_shared_module() -> bool:
-    """Return whether the caller was reached from the top level of a module that hosts share with the outside."""
-    for frame in callers():
-        spec: Any = frame.f_globals.get("__spec__") if frame.f_code.co_name == "<module>" else None
-        if getattr(spec, "_initializing", False) and getattr(sys.modules.get(spec.name), "__spec__", None) is spec:
-            return True
-    return False
-
-
 def refuse(what: str, advice: str = "") -> NoReturn:
     """Raise :class:`NotSimulated` in the program, and again from the call that runs the cluster."""
     life = current_life()
-    if importing_shared_module():
-        advice = f"{advice}. A module did this while it was imported: import it before the cluster runs".lstrip(". ")
     error = NotSimulated(what, life.host.name, advice)
     if not running.collecting:  # the collector runs at any time, and must not decide how a run ends
         life.fail(error)

@@ -14,6 +14,7 @@ from .current import running
 from .disk import HostDisk
 from .launching import start_program
 from .life import Life
+from .patches import separate_modules_for
 from .serving import Server
 from .unwinding import unwind
 
@@ -32,6 +33,8 @@ class Site:
         self.job_numbers = itertools.count()
         self.has_roles = False  # whether the status of any host has had a role
         self.spare_random = random.Random(0)  # for status functions, whose calls must not affect the run
+        if private:
+            separate_modules_for(self)
 
     def add(self, name: str, program: Callable[[], Any] | None) -> Host:
         """Create a host. Hosts must join the cluster in this order, which determines their addresses."""

@@ -22,6 +22,7 @@ from .._core import Context, Kernel
 from .clock import EPOCH_NS, NEVER
 from .current import refuse, running
 from .loop import BUSY_NS, BUSY_TURNS, Loop, OwnLoop
+from .modules import PrivateModules
 from .tasks import swap_current_task
 from .threads import HostThread, ThreadTable, let_others_run
 
@@ -57,6 +58,7 @@ class Life:
         self.readings = 0  # readings of a clock since the last wait
         self.random, self.entropy = (random.Random(_draw_seed(cx)) for _ in range(2))
         self.serials = itertools.count(1)  # numbers for objects that would otherwise be ordered by address
+        self.modules = PrivateModules(host.site.private)
         self.context = contextvars.Context()
         self.ended = False  # whether the host has crashed, or the cluster was closed
         self.halted: BaseException | None = None  # why the life has ended in the middle of a turn, if it has
@@ -79,6 +81,8 @@ class Life:
 
     def read_clock(self) -> int:
         """Return the time for the program. Code that spins on the clock sees it advance."""
+        if running.collecting:  # finalizers run at any time, and must not change the run
+            return self.now_ns
         self.readings += 1
         if self.readings > FREE_READINGS:
             self.run_ahead(self.now_ns + READING_NS)

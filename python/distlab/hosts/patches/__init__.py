@@ -5,5 +5,6 @@ thread is running a host, and otherwise calls the original, so code outside of h
 """
 
 from .installation import install
+from .module_table import separate_modules_for
 
-__all__ = ["install"]
+__all__ = ["install", "separate_modules_for"]

@@ -13,6 +13,7 @@ from .redirect import redirect_class_method
 if TYPE_CHECKING:
     from ..life import Life
 
+_IMMUTABLE = 1 << 8  # Py_TPFLAGS_IMMUTABLETYPE, which the module's fallback classes in Python lack
 _UTCNOW_WARNING = (
     "datetime.datetime.utcnow() is deprecated and scheduled for removal in a future version. "
     "Use timezone-aware objects to represent datetimes in UTC: datetime.datetime.now(datetime.UTC)."
@@ -47,4 +48,5 @@ def _timestamp(life: Life) -> float:
 
 def _builtin_subclass(base: type, name: str) -> Any:
     """Return a class of the module ``datetime``, even while a tool that freezes time has replaced it there."""
-    return next(it for it in type.__subclasses__(base) if it.__name__ == name and it.__module__ == "datetime")
+    classes = (it for it in type.__subclasses__(base) if it.__flags__ & _IMMUTABLE)
+    return next(it for it in classes if it.__name__ == name and it.__module__ == "datetime")

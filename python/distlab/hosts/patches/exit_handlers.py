@@ -10,7 +10,6 @@ import atexit
 from collections.abc import Callable
 from typing import Any
 
-from ..current import importing_shared_module
 from .redirect import redirect_builtin
 
 
@@ -18,7 +17,7 @@ def install() -> None:
     """Install the patch."""
 
     def register(_: object, function: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
-        if importing_shared_module() or not callable(function):
+        if not callable(function):
             return real(function, *arguments, **options)
         return function
 

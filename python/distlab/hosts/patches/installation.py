@@ -15,6 +15,8 @@ from . import (
     event_loops,
     executors,
     exit_handlers,
+    import_guards,
+    imports,
     lock_classes,
     log_records,
     name_lookup,
@@ -66,6 +68,8 @@ _PATCHES = [
     thread_class,
     thread_locals,
     executors,
+    imports,
+    import_guards,
     stuck,
 ]
 

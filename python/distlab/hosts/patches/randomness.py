@@ -26,6 +26,7 @@ _FIRST_PID = 2**22  # above the numbers of all real processes
 _PIDS_PER_HOST = 1000
 
 _shared: Any = vars(random)["_inst"]  # the functions of the module are methods of this object
+_unrelated = random.Random()  # for finalizers, which the collector runs at any time
 
 
 def install() -> None:
@@ -38,10 +39,18 @@ def install() -> None:
     _redirect_temporary_names()
 
 
+def _generator(life: Life) -> random.Random:
+    return _unrelated if running.collecting else life.random
+
+
+def _entropy(life: Life) -> random.Random:
+    return _unrelated if running.collecting else life.entropy
+
+
 def _urandom(life: Life, size: Any, /) -> bytes:
     if (size := operator.index(size)) < 0:
         raise ValueError("negative argument not allowed")
-    return life.entropy.randbytes(size)
+    return _entropy(life).randbytes(size)
 
 
 def _redirect_generator() -> None:
@@ -49,10 +58,10 @@ def _redirect_generator() -> None:
     shared, state = _shared, running
 
     def own(life: Life | None, generator: Any) -> Any:
-        return life.random if generator is shared and life is not None else generator
+        return _generator(life) if generator is shared and life is not None else generator
 
     def seed(life: Life, generator: Any, value: Any = None, /) -> None:
-        real_seed(own(life, generator), life.entropy.getrandbits(128) if value is None else value)
+        real_seed(own(life, generator), _entropy(life).getrandbits(128) if value is None else value)
 
     def set_spare(generator: Any, value: float | None) -> None:
         own(state.life, generator).__dict__["gauss_next"] = value
@@ -64,11 +73,11 @@ def _redirect_generator() -> None:
     spare = property(lambda generator: own(state.life, generator).__dict__.get("gauss_next"), set_spare)
     random.Random.gauss_next = spare  # type: ignore[attr-defined]
 
-    redirect_builtin(random.random, lambda life: life.random.random())
-    redirect_builtin(random.getrandbits, lambda life, bits, /: life.random.getrandbits(bits))
+    redirect_builtin(random.random, lambda life: _generator(life).random())
+    redirect_builtin(random.getrandbits, lambda life, bits, /: _generator(life).getrandbits(bits))
     for name in ("random", "getrandbits"):  # each access to these methods would bind a new, real one
         method = getattr(_random.Random, name).__get__(shared)
-        redirect_builtin(method, lambda life, *arguments, name=name: getattr(life.random, name)(*arguments))
+        redirect_builtin(method, lambda life, *arguments, name=name: getattr(_generator(life), name)(*arguments))
         setattr(shared, name, method)
 
 
@@ -81,7 +90,7 @@ def _redirect_temporary_names() -> None:
     sequence = vars(tempfile)["_RandomNameSequence"]
 
     def candidates(life: Life) -> Iterator[str]:
-        return itertools.chain(["".join(life.entropy.choices(sequence.characters, k=8))], real_candidates())
+        return itertools.chain(["".join(_entropy(life).choices(sequence.characters, k=8))], real_candidates())
 
     def real_name(_: Life, names: object) -> Any:
         with outside_hosts():

@@ -10,7 +10,6 @@ import _io
 import _socket
 import contextlib
 import errno
-import gc
 import os
 import stat
 import sys
@@ -23,7 +22,8 @@ from ..current import in_finalizer, refuse, running
 from ..descriptors import os_error
 from ..sockets import SimulatedSocket
 from .builtin_classes import set_class_attribute
-from .redirect import redirect_builtin
+from .import_guards import check_socket_call
+from .redirect import builtin_functions, redirect_builtin
 from .standard_input import refuse_input
 
 _TRANSFERS = (
@@ -105,6 +105,8 @@ def _guard_method(real: Callable[..., Any], *, releases: bool) -> Callable[..., 
                 _refuse_socket(real.__name__.lstrip("_"))
             if not is_open and not releases:  # connect and sendto would ask the resolver before they notice
                 raise os_error(errno.EBADF)
+        elif state.importer is not None:
+            check_socket_call(real.__name__, arguments)
         return real(self, *arguments, **options)
 
     return guard
@@ -112,7 +114,7 @@ def _guard_method(real: Callable[..., Any], *, releases: bool) -> Callable[..., 
 
 def _guard_bound_methods(guards: dict[str, Callable[..., Any]]) -> None:
     """Guard the methods that were bound before the class was changed, as in ``send = sock.send``."""
-    for it in gc.get_objects():
+    for it in builtin_functions():
         if type(it) is BuiltinMethodType and issubclass(type(it.__self__), _socket.socket) and it.__name__ in guards:
             bound = guards[it.__name__].__get__(it.__self__)
             redirect_builtin(it, lambda _, *arguments, bound=bound: bound(*arguments))

@@ -17,7 +17,7 @@ import gc
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import partial, wraps
+from functools import cache, partial, wraps
 from types import BuiltinFunctionType, MethodType, ModuleType
 from typing import Any
 
@@ -26,6 +26,7 @@ from ..current import running
 from .builtin_classes import set_class, set_class_attribute, subclass_of_final
 
 __all__ = [
+    "builtin_functions",
     "redirect_attribute",
     "redirect_builtin",
     "redirect_class_method",
@@ -83,17 +84,21 @@ def redirect_attribute(owner: Any, name: str, simulated: Callable[..., Any]) -> 
     return real
 
 
-def redirect_builtin(function: Any, simulated: Callable[..., Any]) -> Callable[..., Any]:
+def redirect_builtin(
+    function: Any, simulated: Callable[..., Any], *, during_imports: bool = False
+) -> Callable[..., Any]:
     """Change a built-in function in place, for every reference to it, and return a copy of the original.
 
     On a host, ``simulated`` is called with the life, followed by the arguments of the call. If ``function`` is a mock
-    or another tool's replacement, the built-in function that it has replaced is changed.
+    or another tool's replacement, the built-in function that it has replaced is changed. With ``during_imports``,
+    ``simulated`` is called not on a host, but while a shared module is imported for one.
     """
     if not issubclass(type(function), BuiltinFunctionType):
         function = _find_replaced(function)
     previous, signature = type(function), function.__text_signature__
     real = _copy_builtin(function) if previous is BuiltinFunctionType else _callable(vars(previous)["__call__"].fget)
-    set_class(function, _builtin_class(function, signature, _selector(real, simulated)))
+    select = (_import_selector if during_imports else _selector)(real, simulated)
+    set_class(function, _builtin_class(function, signature, select))
     _undo_log.append(partial(set_class, function, previous))
     return real
 
@@ -120,8 +125,8 @@ def redirect_class_method(cls: type, name: str, simulated: Callable[..., Any]) -
     set_class(own, redirected)
     set_class_attribute(cls, name, ClassMethod())
     _undo_log.append(partial(set_class_attribute, cls, name, descriptor))
-    for it in gc.get_referrers(*_with_subclasses(cls)):
-        if type(it) is BuiltinFunctionType and _fields(it).definition == _fields(own).definition:
+    for it in builtin_functions():
+        if it.__name__ == name and it is not own and _fields(it).definition == _fields(own).definition:
             set_class(it, redirected)
             _undo_log.append(partial(set_class, it, BuiltinFunctionType))
 
@@ -146,6 +151,22 @@ def undone_on_error() -> Iterator[None]:
         raise
     finally:
         _undo_log.clear()
+        builtin_functions.cache_clear()
+
+
+@cache
+def builtin_functions() -> list[Any]:
+    """Return all built-in functions and bound built-in methods in memory. The result is kept until the patch is in."""
+    found = gc.get_objects()
+    if gc.get_freeze_count() and id(vars(sys)) not in (seen := set(map(id, found))):
+        # The collector does not list what gc.freeze() has hidden, so follow the references to it.
+        frontier = [*found, sys.modules]
+        while frontier:
+            reached = {id(it): it for it in filter(gc.is_tracked, gc.get_referents(*frontier))}
+            frontier = [reached[it] for it in reached.keys() - seen]
+            seen.update(reached)
+            found += frontier
+    return [it for it in found if issubclass(type(it), BuiltinFunctionType)]
 
 
 def _selector(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[[object], Any]:
@@ -156,6 +177,11 @@ def _selector(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callab
         return real if life is None else bind(simulated, life)
 
     return select
+
+
+def _import_selector(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[[object], Any]:
+    state, bind = running, MethodType
+    return lambda _: real if state.importer is None else bind(simulated, state.importer)
 
 
 def _callable(select: Callable[[Any], Any]) -> Callable[..., Any]:
@@ -209,14 +235,9 @@ def _find_replaced(replacement: object) -> Any:
         if value is replacement
         for home in ((sys.modules["os"].name,) if module_name == "os" else (module_name, f"_{module_name}"))
     }
-    for it in gc.get_objects():
-        if issubclass(type(it), BuiltinFunctionType):
-            owner = it.__self__
-            home = owner.__name__ if type(owner) is ModuleType else type(owner).__module__
-            if (home, it.__name__) in places:
-                return it
+    for it in builtin_functions():
+        owner = it.__self__
+        home = owner.__name__ if type(owner) is ModuleType else type(owner).__module__
+        if (home, it.__name__) in places:
+            return it
     raise NotSimulated(f"{replacement!r} in place of a built-in function", advice="Undo the patch that replaced it")
-
-
-def _with_subclasses(cls: type) -> list[type]:
-    return [cls, *(it for child in type.__subclasses__(cls) for it in _with_subclasses(child))]

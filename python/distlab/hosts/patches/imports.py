@@ -1,0 +1,67 @@
+"""Replaces importlib's loading of a module, and its choice of a module's lock.
+
+A private module is the program's code, and runs on the host. A shared module belongs to the process. If a host is the
+first to import it, it runs as code outside of hosts does, so the run is the same as if it had been imported before.
+It still must not reach the network or start a process: see ``import_guards.py``.
+"""
+
+from __future__ import annotations
+
+import contextvars
+import sys
+import traceback
+from asyncio.events import _get_running_loop, _set_running_loop
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from ..current import outside_hosts, running
+from ..threads import HostThread
+from .redirect import switch
+
+if TYPE_CHECKING:
+    from ..life import Life
+
+_bootstrap: Any = sys.modules["_frozen_importlib"]
+
+
+def install() -> None:
+    """Install the patch."""
+    real_load, real_lock, state = _bootstrap._find_and_load, _bootstrap._get_module_lock, running
+
+    def load(life: Life, name: str, import_parent: Any) -> Any:
+        if name in life.modules:
+            return real_load(name, import_parent)
+        return _import_shared(life, real_load, name, import_parent)
+
+    def lock_of(name: str) -> Any:
+        life = state.life
+        if life is not None and name in life.modules:
+            return life.modules.lock(name)
+        lock, life = real_lock(name), life or state.importer
+        if life is not None and _waits_for(lock.owner, life):
+            return _bootstrap._DummyModuleLock(name)  # as in a circular import, the module is used as it is so far
+        return lock
+
+    _bootstrap._find_and_load, _bootstrap._get_module_lock = switch(real_load, load), lock_of
+
+
+def _import_shared(life: Life, load: Callable[..., Any], *arguments: Any) -> Any:
+    life.threading.give_back()
+    importer, loop = running.importer, _get_running_loop()
+    try:
+        running.importer = life
+        _set_running_loop(None)
+        with outside_hosts():
+            return contextvars.Context().run(load, *arguments)
+    finally:
+        running.importer = importer
+        _set_running_loop(loop)
+
+
+def _waits_for(real_thread: int | None, life: Life) -> bool:
+    """Return whether a real thread runs the life's cluster, and so waits for the life's running thread."""
+    frame = None if real_thread is None else sys._current_frames().get(real_thread)
+    return frame is not None and any(
+        it.f_code is HostThread.resume.__code__ and it.f_locals["self"].life is life
+        for it, _ in traceback.walk_stack(frame)
+    )
