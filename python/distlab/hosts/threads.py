@@ -95,6 +95,8 @@ class HostThread:
         self.real_native_id: int | None = None
         self._body: Callable[[], object] | None = body
         self._is_queued, self._is_lost, self._kills, self._forks = False, False, 0, _forks[0]
+        # Python raises an interrupt only at a call or loop, so this flag always agrees with the signal sent next to it.
+        self._is_running = False
         self._resumed, self._parked = _Signal(), _Signal()
         life.threads.append(self)
         self.wake()
@@ -115,8 +117,11 @@ class HostThread:
                 del body
                 life.threading.give_back()
             finally:
-                self._finish()
-                self._parked.send()
+                try:
+                    self._finish()
+                finally:
+                    self.finished, self._is_running = True, False
+                    self._parked.send()
 
     def _finish(self) -> None:
         if not self.finished:
@@ -153,6 +158,7 @@ class HostThread:
         """Let the real thread run. Returns False if there is none."""
         life = self.life
         if self._body is None and self._forks == _forks[0] and not sys.is_finalizing():
+            self._is_running = True
             self._resumed.send()
             return True
         if self._body is None:
@@ -161,9 +167,11 @@ class HostThread:
         elif not life.ended:
             outer, running.life, self._forks = running.life, None, _forks[0]
             try:
+                self._is_running = True
                 _thread.start_new_thread(self._run, ())
                 return True
             except RuntimeError as error:
+                self._is_running = False
                 advice = f"The system says: {error}. Close clusters that are no longer needed, to free their threads"
                 life.fail(NotSimulated("one more thread", life.host.name, advice))
             finally:
@@ -175,17 +183,18 @@ class HostThread:
         """Wait until the thread parks. If the life has ended and it does not, interrupt it, and then give up."""
         polls = 0
         try:
-            while not self._parked.receive(True, POLL_SECONDS):
+            while self._is_running and not self._parked.receive(True, POLL_SECONDS):
                 polls += self.life.ended
                 if polls * POLL_SECONDS > 2 * PATIENCE_SECONDS:
                     self._is_lost = True  # blocked in C code; it unwinds by itself if that ever returns
                     return
                 if polls * POLL_SECONDS >= PATIENCE_SECONDS or self.life.halted is not None:
                     self._kills = MAX_KILLS if polls > 3 else self._kills
-                    raise_in_thread(self.real_ident, Killed)
+                    raise_in_thread(self.real_ident if self._is_running else None, Killed)
+            self._parked.receive(False)
         except BaseException:
             self._is_lost = True
-            raise_in_thread(self.real_ident, Killed)
+            raise_in_thread(self.real_ident if self._is_running else None, Killed)
             raise
 
     def park(self) -> None:
@@ -199,8 +208,11 @@ class HostThread:
                 raise Killed
         if life.threading.borrowed:
             life.threading.give_back()
-        self._parked.send()
-        self._resumed.receive()
+        try:
+            self._is_running = False
+            self._parked.send()
+        finally:
+            self._resumed.receive()
         if life.ended:
             raise Killed
 
