@@ -18,7 +18,7 @@ from itertools import compress
 from typing import Any
 
 from ..errors import DistlabError, NotSimulated
-from .current import Killed, refuse, running
+from .current import refuse, running
 from .life import Life
 from .threads import HostThread, Waiters, wait_until, wake_all
 
@@ -38,7 +38,7 @@ class _Held:
 
     def __init__(self, owner: HostThread | None) -> None:
         self.owner, self.count = owner, 1
-        self.waiters: Waiters = {}
+        self.waiters: dict[HostThread | None, None] = {}
 
 
 def _real(lock: Any) -> dict[str, Any]:
@@ -74,11 +74,7 @@ def _acquire(life: Life, lock: Any, blocking: Any = True, timeout: Any = -1) -> 
 
 def _wait_for(life: Life, lock: Any, held: _Held, seconds: float | None) -> bool:
     """Acquire a lock that is in use. A release hands it to the thread that has waited longest."""
-    thread, states = running.thread, life.threading.held
-    if life.ended and thread is None:
-        raise Killed
-    if thread is None:
-        return wait_until(lambda: lock not in states, [], seconds, "a wait for a lock") and _acquire(life, lock)
+    thread = running.thread
     held.waiters[thread] = None
     try:
         if not wait_until(lambda: thread not in held.waiters, [], seconds, "a wait for a lock"):
@@ -134,7 +130,8 @@ def _release(life: Life, lock: Any) -> None:
     if held.waiters:
         held.owner, held.count = next(iter(held.waiters)), 1
         del held.waiters[held.owner]
-        held.owner.wake()
+        if held.owner is not None:
+            held.owner.wake()
     else:
         del table.held[lock]
 

@@ -8,8 +8,9 @@ import itertools
 import os
 import sys
 from collections.abc import Callable, Iterable
+from contextvars import Context
 from typing import TYPE_CHECKING, Any
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, ref
 
 from ..errors import HandlerError, NotSimulated
 from .clock import NEVER, after
@@ -49,6 +50,7 @@ BUSY_ROUNDS, BUSY_ROUNDS_NS = 100, 1_000_000
 MAX_ROUNDS = 10_000
 """Number of rounds that threads may run at one instant, while the host's own loop is blocked until they are done."""
 
+_local_attribute = vars(_thread._local)["__getattribute__"]
 _forks = [0]  # the number of forks that led to this process; threads from before a fork are gone
 
 
@@ -62,6 +64,7 @@ class ThreadTable:
         self.identity = object()  # marks the objects that this life has created, without keeping it alive
         self.loop_thread: Thread | None = None
         self.thread_numbers, self.executor_numbers = itertools.count(1), itertools.count()  # for default names
+        self.stack_size = 0  # as the program has set it, without any effect
         self.excepthook: Any = None  # the program's threading.excepthook
         self.active: HostThread | None = None  # the thread that is running, unless the host's own loop is
         self.held: dict[Any, Any] = {}  # the state of each lock that is held
@@ -91,6 +94,7 @@ class HostThread:
         self.joiners: Waiters = {}
         self.main: HostThread | None = self  # None stands for the host's own loop
         self.public: Thread | None = None  # the object that the program knows this thread by
+        self.locals: dict[int, ref[Any]] = {}  # the threading.local objects that it has used, by id
         self.real_ident: int | None = None  # the real thread starts when it first runs
         self.real_native_id: int | None = None
         self._body: Callable[[], object] | None = body
@@ -107,14 +111,17 @@ class HostThread:
             self.real_ident, self.real_native_id = _thread.get_ident(), _thread.get_native_id()
             running.life, running.thread = life, self
             if body is not None:
-                body()
+                Context().run(body)
         except (Killed, SystemExit):
             pass
         except BaseException as error:
             life.report(error)
         finally:
             try:
+                # Whatever is freed only with the real thread would be finalized while other code runs.
                 del body
+                self._free_locals()
+                self.public = self.public if self.main is self else None
                 life.threading.give_back()
             finally:
                 try:
@@ -122,6 +129,11 @@ class HostThread:
                 finally:
                     self.finished, self._is_running = True, False
                     self._parked.send()
+
+    def _free_locals(self) -> None:
+        while self.locals:
+            if (local := self.locals.popitem()[1]()) is not None:
+                _local_attribute(local, "__dict__").clear()
 
     def _finish(self) -> None:
         if not self.finished:
@@ -335,6 +347,7 @@ def _run_threads_until(life: Life, condition: Callable[[], object], end_ns: int)
     """Run the threads while the host's own loop is blocked, until the condition holds or the time is ``end_ns``."""
     if life.readings < 0:
         raise HandlerError(f"the status function of host {life.host.name!r} must not wait or sleep")
+    is_sleep = condition is bool  # any other wait goes on while threads can run, even if they spin on the clock
     rounds = 0  # without rest
     while not condition():
         if life.ended or running.collecting:
@@ -350,6 +363,6 @@ def _run_threads_until(life: Life, condition: Callable[[], object], end_ns: int)
         if rounds >= BUSY_ROUNDS and life.now_ns < end_ns:
             rounds = 0
             life.run_ahead(min(life.now_ns + BUSY_ROUNDS_NS, end_ns))
-        elif life.now_ns > end_ns or rounds >= (BUSY_ROUNDS if condition is bool else MAX_ROUNDS):
+        elif (life.now_ns > end_ns or rounds >= BUSY_ROUNDS) if is_sleep else rounds >= MAX_ROUNDS:
             return bool(condition())
     return True

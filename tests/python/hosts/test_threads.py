@@ -4,6 +4,7 @@ import _thread
 import asyncio
 import concurrent.futures as futures
 import contextlib
+import contextvars
 import inspect
 import queue
 import threading
@@ -354,3 +355,47 @@ def test_status_function_passes_a_held_lock_and_does_not_change_the_run():
 
     seen = []
     assert run(True) == run(False) and seen == ["MainThread"] and not run(True)[0]
+
+
+def test_values_of_a_thread_are_finalized_on_its_host_before_a_join_returns():
+    local, variable, freed = threading.local(), contextvars.ContextVar("variable"), []
+
+    class Value:
+        def __del__(self):
+            freed.append(dl.here().name)
+
+    class Worker(Thread):
+        def run(self):
+            self.value, local.value = Value(), Value()
+            variable.set(Value())
+
+    def main():
+        Worker().start()
+        time.sleep(1)
+        return freed.copy()
+
+    assert on_host(main) == ["a"] * 3
+
+
+def test_loop_gets_a_lock_from_a_thread_that_reads_the_clock_while_it_holds_it():
+    lock = threading.Lock()
+
+    def log():
+        for _ in range(3000):
+            with lock:
+                time.time()
+
+    async def main():
+        thread = started(log)
+        await asyncio.sleep(0.002)
+        assert lock.locked()
+        with lock:
+            assert thread.is_alive()
+        thread.join()
+
+    on_host(main)
+
+
+def test_stack_size_of_a_host_does_not_reach_the_process():
+    assert on_host(lambda: (threading.stack_size(2**20), threading.stack_size(2**20))) == (0, 2**20)
+    assert threading.stack_size() == 0

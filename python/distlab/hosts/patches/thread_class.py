@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import _thread
+import operator
 import threading
 from types import ModuleType
 from typing import Any
 
 from .. import thread_objects
-from ..current import running
+from ..current import refuse, running
+from ..life import Life
 from .object_order import hash_by_number
 from .python_functions import redirect_function
 from .redirect import redirect_attribute, redirect_builtin
@@ -31,8 +33,21 @@ def install() -> None:
     redirect_function(threading.active_count, lambda life: len(thread_objects.all_threads(life)))
     redirect_function(_private._newname, lambda life, template: template % next(life.threading.thread_numbers))
     redirect_function(_private._register_atexit, lambda life, *arguments, **options: None)  # a host never exits
+    redirect_builtin(_thread.stack_size, _stack_size)
+    if (start_joinable := getattr(_thread, "start_joinable_thread", None)) is not None:
+        redirect_builtin(start_joinable, lambda *_, **__: refuse("_thread.start_joinable_thread", "Use threading"))
     if type(threading) is ModuleType:
         threading.__class__ = _Module
+
+
+def _stack_size(life: Life, size: int = 0, /) -> int:
+    """Remember a size, and return the previous one. The real setting belongs to the process."""
+    if operator.index(size) < 0:
+        raise ValueError("size must be 0 or a positive value")
+    if 0 < size < 32_768:
+        raise ValueError(f"size not valid: {size} bytes")
+    previous, life.threading.stack_size = life.threading.stack_size, size
+    return previous
 
 
 def _ignore(arguments: object, /) -> None:

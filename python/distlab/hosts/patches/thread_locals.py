@@ -1,7 +1,8 @@
 """Replaces attribute access on ``threading.local``, so that each host's own loop has values of its own.
 
 The loops of all hosts share the real thread that runs the cluster. When a loop touches a local, the life's values take
-the place of that thread's, until other code runs. The threads of hosts are real, and need nothing.
+the place of that thread's, until other code runs. The threads of hosts are real. They only record the locals
+that they use, to free their values before they end.
 """
 
 from __future__ import annotations
@@ -30,18 +31,18 @@ def install() -> None:
     real_set = ctypes.PYFUNCTYPE(ctypes.c_int, *[ctypes.c_void_p] * 3)(get_slot(_thread._local, _SETATTR_SLOT))
 
     def get(local: Any, name: str) -> Any:
-        if state.life is not None and state.thread is None:
-            _swap_in(state.life, local)
+        if state.life is not None:
+            _use(state.life, local)
         return real_get(local, name)
 
     def put(local: Any, name: str, value: Any) -> None:
-        if state.life is not None and state.thread is None:
-            _swap_in(state.life, local)
+        if state.life is not None:
+            _use(state.life, local)
         real_set(id(local), id(name), id(value))
 
     def delete(local: Any, name: str) -> None:
-        if state.life is not None and state.thread is None:
-            _swap_in(state.life, local)
+        if state.life is not None:
+            _use(state.life, local)
         real_set(id(local), id(name), None)
 
     methods = {"__getattribute__": get, "__setattr__": put, "__delattr__": delete}
@@ -49,6 +50,13 @@ def install() -> None:
         setattr(type(running), name, _REAL[name])  # stays as it is, and as fast
     for name, method in methods.items():
         set_class_attribute(_thread._local, name, method)
+
+
+def _use(life: Life, local: Any) -> None:
+    if (thread := running.thread) is None:
+        _swap_in(life, local)
+    elif (known := thread.locals.get(id(local))) is None or known() is None:
+        thread.locals[id(local)] = weakref.ref(local)
 
 
 def _swap_in(life: Life, local: Any) -> None:
