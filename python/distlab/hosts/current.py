@@ -43,6 +43,11 @@ running = _Running()
 _SCHEDULERS = (f"{__package__}.life", f"{__package__}.unwinding")
 """The modules through which the thread that runs the cluster enters a host."""
 
+_IMPORT_ADVICE = (
+    "A shared module did this while it was imported: import it before the cluster runs, or list its package in "
+    "`private`, so that it runs on the host"
+)
+
 
 class Killed(BaseException):
     """Unwinds a thread or task of a life that has ended. Not an ``Exception``, which programs catch."""
@@ -82,7 +87,9 @@ def in_finalizer() -> bool:
 
 def refuse(what: str, advice: str = "") -> NoReturn:
     """Raise :class:`NotSimulated` in the program, and again from the call that runs the cluster."""
-    life = current_life()
+    life = running.life or running.importer or current_life()
+    if running.life is None:
+        advice = _IMPORT_ADVICE
     error = NotSimulated(what, life.host.name, advice)
     if not running.collecting:  # the collector runs at any time, and must not decide how a run ends
         life.fail(error)

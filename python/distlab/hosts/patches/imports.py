@@ -2,7 +2,7 @@
 
 A private module is the program's code, and runs on the host. A shared module belongs to the process. If a host is the
 first to import it, it runs as code outside of hosts does, so the run is the same as if it had been imported before.
-It still must not reach the network or start a process: see ``import_guards.py``.
+It still must not reach the network or start a process: see ``real_sockets.py`` and ``processes.py``.
 """
 
 from __future__ import annotations

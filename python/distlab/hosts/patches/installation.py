@@ -15,7 +15,6 @@ from . import (
     event_loops,
     executors,
     exit_handlers,
-    import_guards,
     imports,
     lock_classes,
     log_records,
@@ -69,7 +68,6 @@ _PATCHES = [
     thread_locals,
     executors,
     imports,
-    import_guards,
     stuck,
 ]
 

@@ -56,7 +56,13 @@ def install() -> None:
 
 
 def _getaddrinfo(
-    life: Life, host: Any, port: Any, family: int = 0, type: int = 0, proto: int = 0, flags: int = 0  # noqa: A002
+    life: Life,
+    host: Any,
+    port: Any,
+    family: int = 0,
+    type: int = 0,
+    proto: int = 0,
+    flags: int = 0,
 ) -> Any:
     family, kind, proto, flags = map(operator.index, (family, type, proto, flags))
     if not isinstance(host, (str, bytes, types.NoneType)):

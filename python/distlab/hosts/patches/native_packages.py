@@ -25,7 +25,7 @@ class _Package(NamedTuple):
 
 
 _GRPC_CALLS = ("UnaryUnary", "UnaryStream", "StreamUnary", "StreamStream")
-_PSYCOPG_METHODS = "connect wait cancel cancel_safe"
+_PSYCOPG_METHODS = "connect _get_connection_params wait cancel cancel_safe"  # psycopg.connect is bound early
 
 _PACKAGES = (
     _Package(
@@ -89,7 +89,7 @@ def _guard_module(package: _Package, classes: dict[str, str], module: ModuleType
     state = running  # a local reference outlives the module's globals when the interpreter exits
 
     def check() -> None:
-        if state.life is not None:
+        if state.life is not None or state.importer is not None:
             refuse(f"{package.name}, whose sockets are in C code,", package.advice)
 
     for class_name, methods in classes.items():

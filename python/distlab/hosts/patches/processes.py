@@ -1,7 +1,8 @@
-"""Refuses a host to start, signal or end a process.
+"""Refuses a host, and a shared module that is imported for it, to start, signal or end a process.
 
 Replaces the functions of ``os`` and ``signal`` that do so. ``subprocess``, ``asyncio``, ``multiprocessing`` and
-``ProcessPoolExecutor`` are refused earlier, before they open pipes or queue work.
+``ProcessPoolExecutor`` are refused earlier, before they open pipes or queue work. During an import, the standard
+library's own subprocesses in ``ctypes.util.find_library`` and ``platform`` stay allowed.
 """
 
 from __future__ import annotations
@@ -10,10 +11,11 @@ import asyncio
 import subprocess
 import sys
 from collections.abc import Callable
+from functools import partial
 from types import BuiltinFunctionType, ModuleType
-from typing import Any, NoReturn
+from typing import Any
 
-from ..current import refuse
+from ..current import callers, refuse, running
 from .after_import import after_import
 from .redirect import redirect_attribute, redirect_builtin
 
@@ -31,6 +33,8 @@ _FUNCTIONS = (
 )
 """A module, its functions (not all exist on every system), and the advice."""
 
+_PROBING_MODULES = ("ctypes.util", "platform")
+
 
 def install() -> None:
     """Install the patch."""
@@ -40,24 +44,30 @@ def install() -> None:
         for name in names.split():
             function = getattr(sys.modules.get(defined_in.get(module, module)), name, None)
             if isinstance(function, BuiltinFunctionType):
-                redirect_builtin(function, _refusal(f"{module}.{name}", advice))
-    redirect_attribute(subprocess.Popen, "_get_handles", _refusal("a subprocess"))
-    redirect_attribute(asyncio.BaseEventLoop, "_make_subprocess_transport", _refusal("a subprocess"))
+                _guard(partial(redirect_builtin, function), f"{module}.{name}", advice)
+    _guard_method(subprocess.Popen, "_get_handles", "a subprocess")
+    _guard_method(asyncio.BaseEventLoop, "_make_subprocess_transport", "a subprocess")
     after_import("multiprocessing.process", _guard_process)
     after_import("concurrent.futures.process", _guard_executor)
 
 
-def _refusal(what: str, advice: str = _START) -> Callable[..., NoReturn]:
-    def refusal(*_: Any, **__: Any) -> NoReturn:
-        refuse(what, advice)
-
-    return refusal
-
-
 def _guard_process(module: ModuleType) -> None:
-    redirect_attribute(module.BaseProcess, "start", _refusal("a subprocess of multiprocessing"))
+    _guard_method(module.BaseProcess, "start", "a subprocess of multiprocessing")
 
 
 def _guard_executor(module: ModuleType) -> None:
-    advice = "Use a ThreadPoolExecutor"
-    redirect_attribute(module.ProcessPoolExecutor, "submit", _refusal("a subprocess of ProcessPoolExecutor", advice))
+    what = "a subprocess of ProcessPoolExecutor"
+    _guard_method(module.ProcessPoolExecutor, "submit", what, "Use a ThreadPoolExecutor")
+
+
+def _guard_method(cls: type, name: str, what: str, advice: str = _START) -> None:
+    _guard(partial(redirect_attribute, cls, name), what, advice)
+
+
+def _guard(redirect: Callable[..., Callable[..., Any]], what: str, advice: str) -> None:
+    def guard(_: object, /, *arguments: Any, **options: Any) -> Any:
+        if running.life is not None or not any(it.f_globals.get("__name__") in _PROBING_MODULES for it in callers()):
+            refuse(what, advice)
+        return real(*arguments, **options)
+
+    real = redirect(guard, during_imports=True)

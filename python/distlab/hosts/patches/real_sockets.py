@@ -2,6 +2,9 @@
 
 Replaces the methods of ``_socket.socket`` and ``ssl.SSLSocket`` that make a system call, and ``open`` and the
 functions of ``os`` that take a descriptor. The check comes first, so audit hooks do not see a call that is refused.
+
+A shared module that is imported for a host runs outside of the simulation (see ``imports.py``). It is refused the
+resolver and the network too, but may bind to any free port on loopback, with which libraries probe for IPv6.
 """
 
 from __future__ import annotations
@@ -11,27 +14,29 @@ import _socket
 import contextlib
 import errno
 import os
+import socket
 import stat
 import sys
 from collections.abc import Callable
-from functools import wraps
-from types import BuiltinMethodType
+from functools import partial, wraps
+from types import BuiltinMethodType, ModuleType
 from typing import Any, NoReturn
 
 from ..current import in_finalizer, refuse, running
 from ..descriptors import os_error
 from ..sockets import SimulatedSocket
 from .builtin_classes import set_class_attribute
-from .import_guards import check_socket_call
-from .redirect import builtin_functions, redirect_builtin
+from .redirect import builtin_functions, redirect_attribute, redirect_builtin
 from .standard_input import refuse_input
 
 _TRANSFERS = (
-    *("_accept", "bind", "connect", "connect_ex", "listen", "setblocking", "setsockopt", "settimeout"),
+    *("_accept", "bind", "connect", "connect_ex", "listen"),
     *("recv", "recv_into", "recvfrom", "recvfrom_into", "recvmsg", "recvmsg_into"),
     *("send", "sendall", "sendmsg", "sendmsg_afalg", "sendto"),
 )
 _RELEASES = ("close", "detach", "shutdown")
+_SETTINGS = ("setblocking", "setsockopt", "settimeout")
+_LOOKUPS = ("getaddrinfo", "gethostbyaddr", "gethostbyname", "gethostbyname_ex", "getnameinfo")
 _TLS_TRANSFERS = ("do_handshake", "read", "send", "unwrap", "verify_client_post_handshake", "write")
 
 _DESCRIPTOR_FUNCTIONS = {
@@ -57,13 +62,15 @@ def install() -> None:
     """Install the patch."""
     guards = {
         name: _guard_method(getattr(_socket.socket, name), releases=name in _RELEASES)
-        for name in (*_TRANSFERS, *_RELEASES)
+        for name in (*_TRANSFERS, *_SETTINGS, *_RELEASES)
         if hasattr(_socket.socket, name)
     }
     for name, guard in guards.items():
         set_class_attribute(_socket.socket, name, guard)
     set_class_attribute(_socket.socket, "__init__", _guard_creation(_socket.socket.__init__))
     _guard_bound_methods(guards)
+    for name in ("close", "detach"):
+        _guard_release(name)
     with contextlib.suppress(ImportError):  # Python may be built without OpenSSL
         import ssl
 
@@ -71,12 +78,27 @@ def install() -> None:
             setattr(ssl.SSLSocket, name, _guard_method(getattr(ssl.SSLSocket, name), releases=False))
     for name, parameters in _DESCRIPTOR_FUNCTIONS.items():
         if hasattr(_SYSTEM, name):
-            _guard_function(name, parameters)
+            _guard_function(_SYSTEM, name, parameters)
+    for name in ("close", "dup"):
+        _guard_function(_socket, name, ("integer",))
     _guard_open()
+    for name in _LOOKUPS:  # on a host, name_lookup.py takes these calls first
+        redirect_builtin(getattr(_socket, name), partial(_refuse_lookup, name), during_imports=True)
 
 
 def _refuse_socket(call: str) -> NoReturn:
     refuse(f"{call} on a real socket", "Create sockets, clients and connection pools inside the program")
+
+
+def _refuse_lookup(name: str, /, *_: Any, **__: Any) -> NoReturn:
+    refuse(f"socket.{name} with the real resolver")
+
+
+def _stays_local(method: str, arguments: tuple[Any, ...]) -> bool:
+    """Return whether a call of a socket's method has no effect on the network."""
+    address = arguments[0] if method == "bind" and arguments else None
+    is_probe = isinstance(address, tuple) and address[:2] in (("127.0.0.1", 0), ("::1", 0))
+    return is_probe or method in _SETTINGS or method in _RELEASES
 
 
 def _guard_creation(real: Callable[..., None]) -> Callable[..., None]:
@@ -105,11 +127,22 @@ def _guard_method(real: Callable[..., Any], *, releases: bool) -> Callable[..., 
                 _refuse_socket(real.__name__.lstrip("_"))
             if not is_open and not releases:  # connect and sendto would ask the resolver before they notice
                 raise os_error(errno.EBADF)
-        elif state.importer is not None:
-            check_socket_call(real.__name__, arguments)
+        elif state.importer is not None and not state.collecting and not _stays_local(real.__name__, arguments):
+            _refuse_socket(real.__name__.lstrip("_"))
         return real(self, *arguments, **options)
 
     return guard
+
+
+def _guard_release(name: str) -> None:
+    """Guard a method of ``socket.socket`` that would mark the socket as closed before its base class refuses."""
+
+    def guard(_: object, sock: socket.socket, /) -> Any:
+        if _real_fileno(sock) >= 0 and not in_finalizer():
+            _refuse_socket(name)
+        return real(sock)
+
+    real = redirect_attribute(socket.socket, name, guard)
 
 
 def _guard_bound_methods(guards: dict[str, Callable[..., Any]]) -> None:
@@ -117,19 +150,21 @@ def _guard_bound_methods(guards: dict[str, Callable[..., Any]]) -> None:
     for it in builtin_functions():
         if type(it) is BuiltinMethodType and issubclass(type(it.__self__), _socket.socket) and it.__name__ in guards:
             bound = guards[it.__name__].__get__(it.__self__)
-            redirect_builtin(it, lambda _, *arguments, bound=bound: bound(*arguments))
+            redirect_builtin(it, lambda _, *arguments, bound=bound: bound(*arguments), during_imports=True)
 
 
-def _guard_function(name: str, parameters: tuple[str, ...]) -> None:
+def _guard_function(module: ModuleType, name: str, parameters: tuple[str, ...]) -> None:
     def guard(_: object, /, *arguments: Any, **options: Any) -> Any:
         descriptors = (*arguments[: len(parameters)], *map(options.get, parameters))
         if name.startswith("read") and descriptors[0] == 0:
             refuse_input()
-        if any(map(_is_real_socket, descriptors)) and not (name == "close" and in_finalizer()):
-            _refuse_socket(f"os.{name}")
+        if any(map(_is_real_socket, descriptors)) and not (
+            name == "close" and (running.life is None or in_finalizer())
+        ):
+            _refuse_socket(f"os.{name}" if module is _SYSTEM else name)
         return real(*arguments, **options)
 
-    real = redirect_builtin(getattr(_SYSTEM, name), guard)
+    real = redirect_builtin(getattr(module, name), guard, during_imports=True)
 
 
 def _guard_open() -> None:
@@ -138,7 +173,7 @@ def _guard_open() -> None:
             _refuse_socket("open")
         return real(*arguments, **options)
 
-    real = redirect_builtin(_io.open, guard)
+    real = redirect_builtin(_io.open, guard, during_imports=True)
 
 
 def _is_real_socket(descriptor: object) -> bool:

@@ -66,17 +66,20 @@ _keep_forever = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_IncRef", ctypes.p
 _undo_log: list[Callable[[], object]] = []
 
 
-def redirect_attribute(owner: Any, name: str, simulated: Callable[..., Any]) -> Callable[..., Any]:
+def redirect_attribute(
+    owner: Any, name: str, simulated: Callable[..., Any], *, during_imports: bool = False
+) -> Callable[..., Any]:
     """Replace a function or method written in Python, and return the original.
 
-    On a host, ``simulated`` is called with the life, followed by the arguments of the call.
+    On a host, ``simulated`` is called with the life, followed by the arguments of the call. ``during_imports`` is as
+    for :func:`redirect_builtin`.
     """
     real: Callable[..., Any] = getattr(owner, name)
     state = running  # a local reference outlives the module's globals when the interpreter exits
 
     @wraps(real)
     def redirected(*arguments: Any, **options: Any) -> Any:
-        life = state.life
+        life = (state.life or state.importer) if during_imports else state.life
         return real(*arguments, **options) if life is None else simulated(life, *arguments, **options)
 
     setattr(owner, name, redirected)
@@ -91,7 +94,7 @@ def redirect_builtin(
 
     On a host, ``simulated`` is called with the life, followed by the arguments of the call. If ``function`` is a mock
     or another tool's replacement, the built-in function that it has replaced is changed. With ``during_imports``,
-    ``simulated`` is called not on a host, but while a shared module is imported for one.
+    ``simulated`` is also called while a shared module is imported for a host.
     """
     if not issubclass(type(function), BuiltinFunctionType):
         function = _find_replaced(function)
@@ -181,7 +184,12 @@ def _selector(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callab
 
 def _import_selector(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[[object], Any]:
     state, bind = running, MethodType
-    return lambda _: real if state.importer is None else bind(simulated, state.importer)
+
+    def select(_: object) -> Any:
+        life = state.life or state.importer
+        return real if life is None else bind(simulated, life)
+
+    return select
 
 
 def _callable(select: Callable[[Any], Any]) -> Callable[..., Any]:

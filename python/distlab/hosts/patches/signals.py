@@ -29,8 +29,8 @@ _UNCATCHABLE = {getattr(signal, name) for name in ("SIGKILL", "SIGSTOP") if hasa
 def install() -> None:
     """Install the patch."""
     _wrap_outside_handlers()
-    redirect_attribute(_signal, "signal", _set_handler)  # signal.signal looks it up for each call
-    redirect_attribute(_signal, "getsignal", _get_handler)
+    redirect_attribute(_signal, "signal", _set_handler, during_imports=True)  # signal.signal looks it up for each call
+    redirect_attribute(_signal, "getsignal", _get_handler, during_imports=True)
     simulated: dict[str, Callable[..., Any]] = {
         "alarm": _alarm,
         "getitimer": _get_timer,
@@ -45,7 +45,7 @@ def install() -> None:
     }
     for name, function in simulated.items():
         if hasattr(_signal, name):
-            redirect_builtin(getattr(_signal, name), function)
+            redirect_builtin(getattr(_signal, name), function, during_imports=True)
 
 
 # -- outside of hosts ---------------------------------------------------------------------------------
@@ -59,11 +59,12 @@ class _OutsideHandler:
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
         state = self._state
-        life, state.life = state.life, None
+        life, importer = state.life, state.importer
         try:
+            state.life = state.importer = None
             self.handler(number, frame)
         finally:
-            state.life = life
+            state.life, state.importer = life, importer
 
 
 def _wrap_outside_handlers() -> None:

@@ -8,18 +8,19 @@ from __future__ import annotations
 import builtins
 import io
 import sys
-from types import BuiltinFunctionType, ModuleType
+from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any
 
 from ..current import callers, refuse
 from .after_import import after_import
+from .python_functions import redirect_function
 from .redirect import redirect_attribute, redirect_builtin
 
 
 def install() -> None:
     """Install the patch."""
     if isinstance(builtins.input, BuiltinFunctionType):  # Jupyter has its own, which uses pyzmq and is refused as that
-        real = redirect_builtin(builtins.input, lambda _, *arguments: _read(real, *arguments))
+        real = redirect_builtin(builtins.input, lambda _, *arguments: _read(real, *arguments), during_imports=True)
     file = getattr(getattr(sys.__stdin__, "buffer", None), "raw", None)
     if isinstance(file, io.FileIO):
         for name in ("read", "readall", "readinto"):
@@ -28,11 +29,14 @@ def install() -> None:
 
 
 def _guard_getpass(module: ModuleType) -> None:
-    _guard(module, "getpass")
+    function = module.getpass
+    if isinstance(function, FunctionType):
+        redirect_function(function, lambda _, *arguments, **options: _read(real, *arguments, **options))
+        real = vars(function)["__wrapped__"]
 
 
 def _guard(owner: Any, name: str) -> None:
-    real = redirect_attribute(owner, name, lambda _, *arguments, **options: _read(real, *arguments, **options))
+    real = redirect_attribute(owner, name, lambda _, *arguments: _read(real, *arguments), during_imports=True)
 
 
 def _read(real: Any, /, *arguments: Any, **options: Any) -> Any:
