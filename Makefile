@@ -32,7 +32,7 @@ test: $(CORE) .venv/extra-dev ## test every area, in Rust and Python, with few s
 	$(BIN)/python -m pytest
 
 test-all: export DISTLAB_TESTS := all
-test-all: test docs ## add thousands of seeds, all notebooks, editors, and the lowest and newest versions
+test-all: .venv/extra-test-all .venv/native-packages test docs ## add thousands of seeds, all notebooks, editors, and the lowest and newest versions
 	$(BIN)/python .ci/versions
 
 lint: $(CORE) .venv/extra-dev ## run every linter and type checker
@@ -95,3 +95,8 @@ $(CORE): $(BIN)/maturin pyproject.toml Cargo.toml Cargo.lock build.rs $(shell fi
 	@echo '==> Installing the Python packages of distlab[$*]'
 	$(BIN)/python -m pip install --quiet --no-compile 'distlab[$*]'
 	@touch $@
+
+# These would change how uvicorn and aiohttp run, so only the tests that need them put this folder on the path.
+.venv/native-packages: tests/python/hosts/native-packages.txt | $(BIN)/maturin
+	rm -rf $@
+	$(BIN)/python -m pip install --quiet --no-compile --target $@ --requirement $<
