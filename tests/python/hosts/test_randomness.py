@@ -7,6 +7,7 @@ import secrets
 import tempfile
 import uuid
 from random import gauss, getrandbits, shuffle
+from unittest import mock
 
 import pytest
 from numpy.random import default_rng
@@ -66,6 +67,11 @@ def test_a_host_can_seed_save_and_restore_its_own_generator():
     with two_hosts() as hosts, two_hosts() as untouched:
         assert hosts.execute("a", use, random) == use(random.Random()) == hosts.execute("a", use, random.Random())
         assert hosts.execute("b", random.random) == untouched.execute("b", random.random)
+
+
+def test_a_mock_in_the_class_reaches_the_functions_of_the_module():
+    with two_hosts() as hosts, mock.patch("random.Random.random", return_value=0.25):
+        assert random.uniform(0, 8) == hosts.execute("a", random.uniform, 0, 8) == 2
 
 
 def test_finalizers_and_status_functions_do_not_draw_from_the_streams():

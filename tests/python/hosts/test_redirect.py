@@ -80,18 +80,19 @@ def test_the_redirections_of_a_patch_that_fails_are_undone():
 @pytest.mark.slow
 def test_the_first_cluster_can_be_created_while_functions_are_mocked(tmp_path):
     script = """
-        import contextlib, datetime, os, random, time
+        import contextlib, datetime, gc, os, random, time, uuid
         from unittest import mock
         import distlab as dl
 
         with contextlib.ExitStack() as stack:
             for name in "time.time", "time.sleep", "os.urandom", "random.random", "datetime.datetime", "uuid.uuid1":
                 stack.enter_context(mock.patch(name))
+            gc.freeze()  # hides the originals from the collector
             dl.Hosts({"a": None}, seed=1)
 
         def read():
             time.sleep(3600)
-            return time.time(), datetime.datetime.now(datetime.UTC).hour, os.urandom(8), random.random()
+            return time.time(), datetime.datetime.now(datetime.UTC).hour, os.urandom(8), random.random(), uuid.uuid1()
 
         first, second = (dl.Hosts({"a": None}, seed=1).execute("a", read, timeout="2h") for _ in range(2))
         print(first == second, *first[:2])

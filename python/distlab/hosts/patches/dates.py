@@ -48,5 +48,7 @@ def _timestamp(life: Life) -> float:
 
 def _builtin_subclass(base: type, name: str) -> Any:
     """Return a class of the module ``datetime``, even while a tool that freezes time has replaced it there."""
-    classes = (it for it in type.__subclasses__(base) if it.__flags__ & _IMMUTABLE)
-    return next(it for it in classes if it.__name__ == name and it.__module__ == "datetime")
+    classes: list[type] = type.__subclasses__(base)
+    return next(
+        it for it in classes if (it.__module__, it.__name__) == ("datetime", name) and it.__flags__ & _IMMUTABLE
+    )

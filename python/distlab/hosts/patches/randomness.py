@@ -13,7 +13,7 @@ import operator
 import os
 import random
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from ..current import outside_hosts, running
@@ -76,9 +76,21 @@ def _redirect_generator() -> None:
     redirect_builtin(random.random, lambda life: _generator(life).random())
     redirect_builtin(random.getrandbits, lambda life, bits, /: _generator(life).getrandbits(bits))
     for name in ("random", "getrandbits"):  # each access to these methods would bind a new, real one
-        method = getattr(_random.Random, name).__get__(shared)
-        redirect_builtin(method, lambda life, *arguments, name=name: getattr(_generator(life), name)(*arguments))
-        setattr(shared, name, method)
+        setattr(shared, name, _shared_method(name))
+
+
+def _shared_method(name: str) -> Callable[..., Any]:
+    """Return a stand-in for a built-in method of the shared generator. A mock in the class still takes effect."""
+    shared, cls, builtin, state = _shared, type(_shared), getattr(_random.Random, name), running
+
+    def call(*arguments: Any) -> Any:
+        method = getattr(cls, name)
+        if method is builtin:
+            life = state.life
+            return method(shared if life is None else _generator(life), *arguments)
+        return (method.__get__(shared, cls) if hasattr(type(method), "__get__") else method)(*arguments)
+
+    return call
 
 
 def _redirect_temporary_names() -> None:

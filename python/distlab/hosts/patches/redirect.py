@@ -26,6 +26,7 @@ from ..current import running
 from .builtin_classes import set_class, set_class_attribute, subclass_of_final
 
 __all__ = [
+    "all_objects",
     "builtin_functions",
     "redirect_attribute",
     "redirect_builtin",
@@ -34,7 +35,7 @@ __all__ = [
     "undone_on_error",
 ]
 
-_CALLED_DIRECTLY = 0x4 | 0x8  # METH_NOARGS and METH_O: Cython calls the C function of these without asking the class
+_CALLED_DIRECTLY = 0x4 | 0x8 | 0x80  # METH_NOARGS, METH_O, METH_FASTCALL: Cython calls these without asking the class
 
 
 class _MethodDef(ctypes.Structure):
@@ -159,7 +160,12 @@ def undone_on_error() -> Iterator[None]:
 
 @cache
 def builtin_functions() -> list[Any]:
-    """Return all built-in functions and bound built-in methods in memory. The result is kept until the patch is in."""
+    """Return all built-in functions and bound built-in methods in memory. Cached while one patch is installed."""
+    return [it for it in all_objects() if issubclass(type(it), BuiltinFunctionType)]
+
+
+def all_objects() -> list[Any]:
+    """Return all objects that the collector tracks."""
     found = gc.get_objects()
     if gc.get_freeze_count() and id(vars(sys)) not in (seen := set(map(id, found))):
         # The collector does not list what gc.freeze() has hidden, so follow the references to it.
@@ -169,7 +175,7 @@ def builtin_functions() -> list[Any]:
             frontier = [reached[it] for it in reached.keys() - seen]
             seen.update(reached)
             found += frontier
-    return [it for it in found if issubclass(type(it), BuiltinFunctionType)]
+    return found
 
 
 def _selector(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[[object], Any]:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
 from .python_functions import redirect_function
+from .redirect import all_objects
 
 if TYPE_CHECKING:
     from ..life import Life
@@ -22,15 +23,20 @@ _globals: WeakKeyDictionary[Life, dict[str, Any]] = WeakKeyDictionary()
 
 def install() -> None:
     """Install the patch."""
-    if _is_original(uuid.getnode):
-        redirect_function(uuid.getnode, lambda life: _LOCAL_ADDRESS | life.host.ip)
+    redirect_function(_original("getnode"), lambda life: _LOCAL_ADDRESS | life.host.ip)
     for name in ("uuid1", "uuid6", "uuid7"):
-        if _is_original(function := getattr(uuid, name, None)):
-            _redirect(function)
+        if hasattr(uuid, name):
+            _redirect(_original(name))
 
 
-def _is_original(function: object) -> bool:
-    return isinstance(function, FunctionType) and function.__globals__ is vars(uuid)
+def _original(name: str) -> FunctionType:
+    """Return a function of the module, even while a mock has taken its place."""
+
+    def is_original(it: Any) -> bool:
+        return type(it) is FunctionType and it.__globals__ is vars(uuid) and it.__name__ == name
+
+    function: FunctionType = getattr(uuid, name)
+    return function if is_original(function) else next(filter(is_original, all_objects()))
 
 
 def _redirect(function: Any) -> None:
