@@ -13,13 +13,12 @@ import _thread
 import operator
 from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
-from itertools import compress
+from types import MethodType
 from typing import Any
 
 from ..errors import DistlabError, NotSimulated
 from .current import refuse, running
-from .life import Life
+from .life import Alarm, Life
 from .threads import HostThread, Waiters, wait_until, wake_all
 
 __all__ = ["METHODS", "poll_failed", "wait_for_change", "wait_for_notification"]
@@ -92,14 +91,16 @@ def poll_failed(life: Life) -> bool:
 
 def _borrow(life: Life, lock: Any, seconds: float | None) -> bool:
     """Take the real lock. Returns False if the outside holds it and the caller does not want to wait."""
-    real, borrowed = _real(lock), life.threading.borrowed
+    acquire, borrowed = _real(lock)["acquire"], life.threading.borrowed
     if lock in borrowed:
         return True
-    for limit in (0, OUTSIDE_SECONDS) if seconds != 0 else (0,):
-        # One call of C code acquires the lock and records that, so that Ctrl+C cannot come in between.
-        borrowed.update(compress([(lock, partial(_give_back, lock))], map(real["acquire"], [lock], [True], [limit])))
-        if lock in borrowed:
-            return True
+    give_back = borrowed[lock] = MethodType(_give_back, lock)  # first, in case Ctrl+C comes right after the call
+    if acquire(lock, False):
+        return True
+    del borrowed[lock]
+    if seconds != 0 and acquire(lock, True, OUTSIDE_SECONDS):
+        borrowed[lock] = give_back
+        return True
     if seconds != 0:
         refuse("a wait for a lock that code outside of hosts holds", "Release it before the cluster runs")
     return False
@@ -236,6 +237,8 @@ def wait_for_change(
     what, thread, since_ns = "a wait for an event, queue or future", running.thread, life.now_ns
     if thread is None or not is_shared:
         return wait_until(condition, [waiters], seconds, what)
+
+    alarm: Alarm
 
     def poll() -> None:
         nonlocal alarm

@@ -15,6 +15,7 @@ from asyncio.events import _get_running_loop, _set_running_loop
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import FrameType
+from typing import Any
 
 from .._usercode import watchdog
 from ..errors import LivelockError
@@ -29,6 +30,7 @@ IMPORT_FACTOR = 20
 
 _SHOWN_FRAMES = 12
 _OWN_FOLDER = str(Path(__file__).parent)
+_outer_traces: dict[Life, Any] = {}  # the trace functions that _KilledAgain has replaced
 
 
 @dataclass
@@ -94,6 +96,8 @@ def explain(life: Life, error: BaseException) -> BaseException:
         running.life = None
     if _get_running_loop() is life.loop:
         _set_running_loop(None)
+    if life in _outer_traces:
+        sys.settrace(_outer_traces.pop(life))
     life.threading.give_back()
     if isinstance(error, KeyboardInterrupt):
         life.halt(error)
@@ -115,10 +119,31 @@ class _Interruption:
 _INTERRUPTION = _Interruption()
 
 
+class _KilledAgain(Killed):
+    """For a program that catches ``Killed`` and goes on: a trace function raises it again in the ``except`` clause."""
+
+    def __init__(self) -> None:
+        if (life := running.life) is None or life.halted is None:
+            return
+        _outer_traces.setdefault(life, sys.gettrace())
+        for frame, _ in traceback.walk_stack(sys._getframe(1)):
+            if frame.f_code is Life.turn.__code__:
+                break
+            if not frame.f_code.co_filename.startswith(_OWN_FOLDER):
+                frame.f_trace = _raise_in_next_line
+        sys.settrace(lambda *_: None)
+
+
+def _raise_in_next_line(frame: FrameType, event: str, argument: object) -> Any:
+    if event == "line":
+        raise Killed
+    return _raise_in_next_line
+
+
 def _interrupt(life: Life, thread: int, turn: _Turn) -> None:
     turn.attempts += 1
     if turn.attempts % 4 != 0:
-        raise_in_thread(thread, Killed)
+        raise_in_thread(thread, Killed if turn.attempts < 5 else _KilledAgain)
     elif thread == threading.main_thread().ident and hasattr(signal, "SIGURG"):
         _interrupt_lock(thread)
     if turn.attempts == 30:

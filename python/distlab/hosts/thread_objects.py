@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable
 from contextvars import Context, copy_context
 from threading import Thread
-from typing import Any
+from typing import Any, cast
 
 from ..errors import NotSimulated
 from .current import Killed, refuse, running
@@ -93,14 +93,14 @@ def _attach(public: Any, life: Life, thread: HostThread | None) -> None:
 
 def _public(life: Life, thread: HostThread | None) -> Thread:
     """Return the ``Thread`` of a thread. One that ``Thread.start`` has not started gets it on demand."""
-    public = life.threading.loop_thread if thread is None else thread.public
+    public: Any = life.threading.loop_thread if thread is None else thread.public
     if public is None:
         is_main = thread is None or thread.main is thread
         public = object.__new__(_MainThread if is_main else _DummyThread)
         vars(public)["_hash"] = life.threading.loop_ident if thread is None else thread.ident
         Thread.__init__(public, name="MainThread" if is_main else _private._newname("Dummy-%d"), daemon=not is_main)
         _attach(public, life, thread)
-    return public
+    return cast(Thread, public)
 
 
 def current_thread(life: Life) -> Thread:

@@ -192,22 +192,29 @@ class HostThread:
         return False
 
     def _await_parking(self) -> None:
-        """Wait until the thread parks. If the life has ended and it does not, interrupt it, and then give up."""
-        polls = 0
+        """Wait until the thread parks. If the life has ended and it does not, interrupt it, and then abandon it."""
+        seconds = 0.0  # since the life has ended
         try:
-            while self._is_running and not self._parked.receive(True, POLL_SECONDS):
-                polls += self.life.ended
-                if polls * POLL_SECONDS > 2 * PATIENCE_SECONDS:
-                    self._is_lost = True  # blocked in C code; it unwinds by itself if that ever returns
+            while self._is_running and not self._parked.receive(True, POLL_SECONDS) and self._is_running:
+                seconds += POLL_SECONDS * self.life.ended
+                if seconds > PATIENCE_SECONDS * (2 if self.life.halted is None else 1):
+                    self._abandon()
                     return
-                if polls * POLL_SECONDS >= PATIENCE_SECONDS or self.life.halted is not None:
-                    self._kills = MAX_KILLS if polls > 3 else self._kills
-                    raise_in_thread(self.real_ident if self._is_running else None, Killed)
-            self._parked.receive(False)
+                if seconds > PATIENCE_SECONDS or self.life.halted is not None:
+                    raise_in_thread(self.real_ident, Killed)
         except BaseException:
-            self._is_lost = True
-            raise_in_thread(self.real_ident if self._is_running else None, Killed)
+            self._abandon()
             raise
+        self._parked.receive(False)
+
+    def _abandon(self) -> None:
+        """Give up on a thread that is blocked in C code or catches ``Killed``. It runs no more Python code."""
+        self._is_lost = True
+        if self._is_running:
+            raise_in_thread(self.real_ident, _Freeze)
+        for lock in self.life.threading.borrowed:
+            if isinstance(lock, _thread.RLock):
+                lock._at_fork_reinit()  # type: ignore[attr-defined]  # no other thread may release it
 
     def park(self) -> None:
         """Return control to the scheduler until the thread is woken. Only the thread itself calls this."""
@@ -248,6 +255,13 @@ class _Signal:
         finally:
             running.life = outer
         self.receive()
+
+
+class _Freeze(BaseException):
+    """Blocks the thread that it is raised in forever, before any ``except`` or ``finally`` clause runs."""
+
+    def __init__(self) -> None:
+        _Signal().receive()
 
 
 def raise_in_thread(real_ident: int | None, error: type[BaseException]) -> None:

@@ -31,6 +31,13 @@ def stubborn():
         except Exception:
             pass
 
+def immortal():
+    while True:
+        try:
+            endless()
+        except BaseException:
+            pass
+
 def blocked():
     real_acquire()
 
@@ -56,7 +63,7 @@ def check_outside():
     time.sleep(0.05)
     assert time.monotonic() - before >= 0.04 and counter[0] == count, "no code of the host is still running"
     assert asyncio.run(asyncio.sleep(0, "ran")) == "ran" and threading.current_thread().ident == MAIN
-    assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
+    assert signal.getsignal(signal.SIGINT) is signal.default_int_handler and sys.gettrace() is None
     with pytest.raises(dl.HandlerError):
         dl.here()
 
@@ -90,6 +97,8 @@ def run(script, cwd=None):
         ("thread", "stubborn", "thread 'asyncio_0' ran for more than 0.1 s"),
         slow("task", "stubborn", "its event loop ran for more than 0.1 s"),
         slow("callback", "endless", "its event loop ran for more than 0.1 s"),
+        slow("thread", "immortal", "thread 'asyncio_0' ran for more than 0.1 s"),
+        slow("task", "immortal", "its event loop ran for more than 0.1 s"),
         slow("task", "sleepy", "its event loop ran for more than 0.1 s"),
         slow("thread", "blocked", "thread 'asyncio_0' was blocked"),
         slow("task", "blocked", "its event loop was blocked"),
@@ -193,6 +202,7 @@ def test_two_ctrl_c_at_any_point_leave_the_outside_unchanged():
     """)
 
 
+@pytest.mark.slow
 def test_threads_of_hosts_survive_a_fork_and_do_not_delay_the_exit():
     run("""
         def immortal():

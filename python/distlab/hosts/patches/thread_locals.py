@@ -25,7 +25,7 @@ _SETATTR_SLOT = 69  # Py_tp_setattro
 
 def install() -> None:
     """Install the patch."""
-    state, real_get = running, _REAL["__getattribute__"]
+    state, real_get, plain = running, _REAL["__getattribute__"], _thread._local
     # Python refuses to call the built-in __setattr__ once the class has another one, so the slot is called directly.
     get_slot = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_int)(("PyType_GetSlot", ctypes.pythonapi))
     real_set = ctypes.PYFUNCTYPE(ctypes.c_int, *[ctypes.c_void_p] * 3)(get_slot(_thread._local, _SETATTR_SLOT))
@@ -38,7 +38,10 @@ def install() -> None:
     def put(local: Any, name: str, value: Any) -> None:
         if state.life is not None:
             _use(state.life, local)
-        real_set(id(local), id(name), id(value))
+        if type(local) is plain and not name.startswith("__"):
+            real_get(local, "__dict__")[name] = value  # the same, in a third of the time
+        else:
+            real_set(id(local), id(name), id(value))
 
     def delete(local: Any, name: str) -> None:
         if state.life is not None:
