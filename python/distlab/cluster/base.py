@@ -284,8 +284,16 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             "until": until_ns,
         }
         with units.called("", "nemesis"):
-            plan = self._world.plan(data, seed, list(nodes))
+            plan = self._planner().plan(data, seed, list(nodes))
         return Plan((units.seconds(at_ns), from_core(fault)) for at_ns, fault in plan)
+
+    def _planner(self) -> World:
+        """Return a world that knows all nodes that a random fault may name."""
+        return self._world
+
+    def _link_ends(self) -> list[str]:
+        """Return the nodes between which the random faults of a fault run cut or disturb links."""
+        return self.nodes
 
     def _plan_fault(self, time_ns: int, fault: str | Mapping[str, Any]) -> None:
         self._plan_faults(Plan([(units.seconds(time_ns), fault)]))

@@ -151,10 +151,10 @@ def on_own_workers(search: Search, seeds: range, control: tuple[int, int]) -> Ge
         return 0
     with Workers(cores()) as workers:
         try:
-            repeated = list(on_executor(search, seeds[:1], workers))[0].fingerprints
+            repeated = [it.fingerprints for it in on_executor(search, seeds[:1], workers)]
         except Exception:  # the workers cannot load the user's code
             return 0
-        if repeated != [control]:
+        if repeated != [[control]]:
             return 0
         try:
             yield from on_executor(search, seeds[1:], workers)

@@ -269,8 +269,8 @@ def _begin(cluster: Cluster, healed: int) -> dict[str, Any]:
 def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, beyond: Sequence[str] = ()) -> Plan:
     """Return a random fault plan. The cluster's seed determines the kinds of faults, their rates and durations."""
     tolerated = cluster.tolerance.hazards
-    size = len(cluster.nodes)
-    applicable = [name for name in tolerated if size >= MIN_NODES.get(name, 2 if name in MULTI_NODE else 1)]
+    size, ends = len(cluster.nodes), len(cluster._link_ends())
+    applicable = [name for name in tolerated if name not in MULTI_NODE or ends >= MIN_NODES.get(name, 2)]
     allows_byzantine = cluster.tolerance.liars
     names = (
         applicable
@@ -306,15 +306,26 @@ def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, b
             lies = cluster._random_plan([hazard], cluster._world.now, until_ns, chosen, None, (), cluster.seed)
     if not hazards:
         return lies
-    start, most_down = cluster._world.now, cluster.tolerance.most_down
-    plan = lies + cluster._random_plan(hazards, start, until_ns, cluster.nodes, most_down, (), cluster.seed)
-    quarter = Exponential(units.seconds(max((until_ns - start) // 4, 1)))
+    plan = lies + _draw(cluster, hazards, until_ns, cluster.seed)
+    quarter = Exponential(units.seconds(max((until_ns - cluster._world.now) // 4, 1)))
     length = quarter if own_length is None else own_length
     for _ in range(0 if plan else REDRAWS):
         name = one_of([*names, *beyond])
         hazards, seed = [Hazard(MILD.get(name, name), quarter, length)], int(rng.random() * 2**32)
-        if plan := cluster._random_plan(hazards, start, until_ns, cluster.nodes, most_down, (), seed):
+        if plan := _draw(cluster, hazards, until_ns, seed):
             break
+    return plan
+
+
+def _draw(cluster: Cluster, hazards: list[Hazard], until_ns: int, seed: int) -> Plan:
+    """Return random faults from now until ``until_ns``."""
+    start, most_down, ends = cluster._world.now, cluster.tolerance.most_down, cluster._link_ends()
+    if ends == cluster.nodes:
+        return cluster._random_plan(hazards, start, until_ns, ends, most_down, (), seed)
+    plan = Plan()
+    for of_links, nodes in (False, cluster.nodes), (True, ends):
+        if some := [it for it in hazards if (it.strike in MULTI_NODE) == of_links]:
+            plan += cluster._random_plan(some, start, until_ns, nodes, most_down, (), seed ^ of_links << 63)
     return plan
 
 

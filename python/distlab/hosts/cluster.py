@@ -222,9 +222,12 @@ class Hosts(Cluster):
         --------
         >>> import asyncio
         >>> import distlab as dl
+        >>> async def echo(value):
+        ...     await asyncio.sleep(0.1)
+        ...     return value
         >>> hosts = dl.Hosts({"a": None})
-        >>> hosts.execute("a", asyncio.sleep, 30, "done"), hosts.now
-        ('done', 30.0)
+        >>> hosts.execute("a", echo, "done"), hosts.now
+        ('done', 0.1)
         """
         with units.called("host", "node"):
             is_up = self.up(host)
@@ -402,9 +405,21 @@ class Hosts(Cluster):
     def _check_service(self, takes: Any, node: str | None, kind: str | None) -> None:
         if node is not None:
             self._known(node)
-        trial = LoggedWorld({}, self._new_site)  # the base class would try the setting on a fork
-        trial.spawn({"any": None})
-        trial.set_service({"node": None, "kind": kind, "takes": distribution(takes, "takes")})
+        self._planner().set_service({"node": None, "kind": kind, "takes": distribution(takes, "takes")})
+
+    def _planner(self) -> World:
+        """Return a simulator that never runs, with the present hosts and the clients of the fault model."""
+        world = LoggedWorld({}, self._new_site)
+        world.spawn(dict.fromkeys([*self._site.hosts, *self._link_ends()]))
+        return cast(World, world)
+
+    def _link_ends(self) -> list[str]:
+        """Return the hosts and, if there is only one, its clients, since those are the only links that it has."""
+        if len(self._servers) > 1:
+            return self.nodes
+        load = self.tolerance.load
+        clients = [] if load is None else self._client_names(load.get("clients") or 1)
+        return list(dict.fromkeys([*self._site.hosts, *clients]))
 
     @classmethod
     def _replay_remarks(cls) -> list[str]:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from .. import units
-from ..errors import HandlerError, ParameterTypeError
+from ..errors import HandlerError, ParameterTypeError, SerializationError
+from .arguments import check_function
 from .current import running
 
 if TYPE_CHECKING:
@@ -16,7 +18,19 @@ __all__ = ["Here", "here"]
 
 
 class Here:
-    """The host on which a program is running. :func:`distlab.here` returns it."""
+    """The host on which a program is running. :func:`distlab.here` returns it.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> def program():
+    ...     me = dl.here()
+    ...     me.status = lambda: {"role": "leader", "life": me.life}
+    ...     me.note("started")
+    >>> hosts = dl.Hosts({"a": program}).crash("a").recover("a").run_for("1s")
+    >>> hosts.status("a"), hosts.metrics["notes"]
+    ({'role': 'leader', 'life': 2}, {'started': 2})
+    """
 
     __slots__ = ("_life",)
 
@@ -40,20 +54,36 @@ class Here:
 
     @property
     def status(self) -> Callable[[], Mapping[str, Any]] | None:
-        """A function that returns the dict for ``hosts.status``, roles and ``Tolerance.alike``. Programs set it."""
+        """A function that returns the dict for ``hosts.status``, roles and ``Tolerance.alike``. Programs set it.
+
+        It is called after each event of the host, so it should be cheap. It must not wait or change anything.
+        """
         return self._life.status
 
     @status.setter
     def status(self, function: Callable[[], Mapping[str, Any]] | None) -> None:
-        if function is not None and not callable(function):
-            raise ParameterTypeError("status", function, "a function without arguments that returns a dict, or None")
+        allowed = "a plain function without arguments that returns a dict, or None"
+        if function is not None:
+            check_function(function, (), "status", allowed)
+        if inspect.iscoroutinefunction(function):
+            raise ParameterTypeError("status", function, allowed)
         self._life.status = function
         self._life.kernel.set_has_status(function is not None)
 
     def note(self, label: str, number: int = 0) -> None:
-        """Record a notable event, which appears in traces and plots and is counted in the metrics."""
-        label, number = units.instance(label, "label", str), units.count(number, "number", least=0)
+        """Record a notable event, which appears in traces and plots and is counted in the metrics.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Hosts({"a": lambda: dl.here().note("ready")}).metrics["notes"]
+        {'ready': 1}
+        """
+        label, number = units.text(label, "label", "a text"), units.count(number, "number", least=0)
         self._life.emit(lambda cx: cx.note(label, number))
+
+    def __reduce_ex__(self, protocol: Any) -> NoReturn:
+        raise SerializationError("here", repr(self), "data", "a running host cannot be pickled or copied: use its name")
 
     def __repr__(self) -> str:
         return f"<Host {self.name!r}, life {self.life}>"

@@ -122,6 +122,8 @@ class Request:
         """Respond with the outcome of the method, and report an exception that is not an expected failure."""
         if error is None:
             self._respond(result, "ok")
+        elif isinstance(error, CallFailed) and error.status not in ("fail", "info"):
+            self._life.fail(ParameterError("CallFailed.status", error.status, "'fail' or 'info'"))
         elif isinstance(error, CallFailed):
             self._respond(None, error.status)
         elif isinstance(error, KeyboardInterrupt):

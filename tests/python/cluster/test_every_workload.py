@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.greeters import greeters
 from support.tiers import slow
 
 CLUSTERS = [it for name in dl.__all__ if isinstance(it := getattr(dl, name), type) and issubclass(it, dl.Cluster)]
@@ -25,10 +26,12 @@ class Sink(dl.Node):
 def make(system, **options):
     if system is dl.Cluster:
         return dl.Cluster.of([Sink(), Sink()], **options)
+    if system is dl.Hosts:
+        return greeters(**options)
     return system(**NEEDS.get(system.__name__, {}), **options)
 
 
-each_system = pytest.mark.parametrize("system", [*WITH_WORKLOAD, dl.Cluster], ids=lambda it: it.__name__)
+each_system = pytest.mark.parametrize("system", [*WITH_WORKLOAD, dl.Cluster, dl.Hosts], ids=lambda it: it.__name__)
 
 
 def test_the_systems_are_discovered():
@@ -43,7 +46,8 @@ def test_requests_come_on_time_also_after_a_fork_or_a_save(system, options):
     cluster = make(system, seed=1)
     load = cluster.workload(clients=2, start="1s", **options)
     cluster.run(until="1.6s")
-    copies = [cluster.fork(), dl.load(cluster.save(), nodes=[Sink]), cluster.again()]
+    copies = [cluster.fork(), cluster.again()]
+    copies += [] if system is dl.Hosts else [dl.load(cluster.save(), nodes=[Sink])]  # hosts cannot be saved
     cluster.run(until="4s")
     assert load.columns["invoked"] - 1 == pytest.approx(STEP_TIMES)
     assert load.counts()["ok"] > 0

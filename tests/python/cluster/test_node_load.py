@@ -8,11 +8,12 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.greeters import greeters
 from support.paths import ROOT
 from support.tiers import scaled
 
 CLASSES = [it for name in dl.__all__ if isinstance(it := getattr(dl, name), type) and issubclass(it, dl.Cluster)]
-CLUSTERS = [dl.Cluster, *(it for it in CLASSES if it._protocol)]
+CLUSTERS = [dl.Cluster, dl.Hosts, *(it for it in CLASSES if it._protocol)]
 NEEDS = {
     dl.Dsm: {"variables": {"x": ("P", 0)}, "protocol": "ivy"},
     dl.Tcp: {"a": [("connect",), ("send", 67), ("close",)], "b": [("listen",), ("recv", 67), ("close",)]},
@@ -68,7 +69,7 @@ def started(system, **options):
         cluster = dl.Cluster({"server": Server(), "ann": Client(), "bob": Client()}, **options)
         cluster.workload(clients=["ann", "bob"], rate=200)
         return cluster
-    cluster = system(**NEEDS.get(system, {}), **options)
+    cluster = (greeters if system is dl.Hosts else system)(**NEEDS.get(system, {}), **options)
     if system not in WITHOUT_CLIENTS:
         cluster.workload(clients=2, rate=100)
     return cluster

@@ -62,6 +62,8 @@ async def yields_asynchronously():
         (lambda: one().explore(), dl.UnexplorableError, "swarm"),
         (lambda: dl.explore(one()), dl.UnexplorableError, "swarm"),
         (lambda: one().replay([]), dl.UnexplorableError, "swarm"),
+        (lambda: one(lambda: setattr(dl.here(), "status", {})), dl.ParameterTypeError, "status"),
+        (lambda: one(lambda: setattr(dl.here(), "status", asyncio.Event().wait)), dl.ParameterTypeError, "status"),
         (dl.here, dl.HandlerError, "host"),
     ],
 )

@@ -22,6 +22,7 @@ class Client:
         raise {
             "fail": dl.CallFailed("fail", "fail"),
             "info": dl.CallFailed("fail", "info"),
+            "typo": dl.CallFailed("fail", "failed"),
             "os": ConnectionResetError(),
             "bug": KeyError(),
             "cancelled": asyncio.CancelledError(),
@@ -79,7 +80,9 @@ def test_a_request_ends_at_the_timeout_whatever_its_method_does(hosts, method):
     assert hosts.metrics["notes"].get("cancelled", 0) == (method == "resist")
 
 
-def test_a_result_that_is_not_data_is_an_error(hosts):
+def test_an_unknown_status_or_a_result_that_is_not_data_is_an_error(hosts):
+    with pytest.raises(dl.ParameterError, match="CallFailed.status"):
+        served(hosts.fork(), "fail", "typo")
     with pytest.raises(dl.SerializationError, match="leak"):
         served(hosts, "leak")
 

@@ -73,6 +73,13 @@ def test_a_swarm_passes_faults_that_the_program_tolerates():
     assert found.ok and not found.vacuous and not found.errors and found.evidence.successes > 10
 
 
+@pytest.mark.parametrize("hazard", ["lossy", "oneway_cut", "partition"])
+def test_faults_of_links_hit_a_single_server_and_its_clients(hazard):
+    hosts = dl.endure(make(1, (hazard,)), until="2s")
+    assert hosts.metrics["lost"] + hosts.metrics["cut"] > 0
+    assert set(random_plan(make(1, ("crash",)), 20 * NS, None).nodes) == {"store"}
+
+
 def test_a_workload_that_has_ended_is_probed_on_a_fork():
     hosts = make(1, load=None)
     load = hosts.workload(keys=1, limit=4)

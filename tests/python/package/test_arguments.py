@@ -120,6 +120,7 @@ ALSO: dict[str, dict[str, Any]] = {
 #: Calls that are not tested: methods that users implement, and calls that are internal to the package.
 LEFT_OUT = {
     *(f"Plan.{it}" for it in ("append", "extend", "insert", "sort")),  # inherited from list
+    *("Hosts.load_from", "Hosts.save", "Hosts.snapshot"),  # always refused, whatever their arguments
     *("Compaction.of", "Relation", "WalkCache.to_data"),
     *("Content.generated", "Content.load", "Content.zeros", "Latency", "LogPortrait", "LogSnapshot.of"),
     *("LogSnapshot.to_data", "EqualPartitions.reweight", "Service.apply", "Service.call", "Geometry.of"),
@@ -154,6 +155,7 @@ SUPPLIED: dict[str, Callable[[], Any]] = {
     "Placement": lambda: dl.hashing.Jump(["a", "b"]),
     "Schedule": lambda: dl.Raft(2).at("1s"),
     "PoolSchedule": lambda: dl.LoadBalancer(2).at("1s"),
+    "Here": lambda: dl.Hosts({"a": None}).execute("a", dl.here),
     "Hazard": lambda: dl.Hazard("crash"),
     "Retry": lambda: dl.Retry("10ms"),
     "Comparison": lambda: dl.hashing.compare(2, 10, ["jump"]),

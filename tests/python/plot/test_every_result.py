@@ -25,7 +25,7 @@ WITHOUT_PLOT = {
     """,
     "a handle that acts on a cluster, which has the plot": """
         Client CommitClient DsmMachine DynamoClient FaultVerbs GfsClient ReplicaClient RpcClient Session SpannerClient
-        SpannerSteps TransactionClient LoadBalancerClient
+        SpannerSteps TransactionClient LoadBalancerClient Here
     """,
     "one operation; the history and the load have the plot": "Op Operation StaleRead",
     "a mechanism whose results have the plot: load(), moved(), diff(), replay(), translate()": """

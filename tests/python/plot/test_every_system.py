@@ -12,6 +12,7 @@ import pytest
 import distlab as dl
 from distlab.plot._run import DOWN, NO_ROLE, PAUSED, Run
 from distlab.systems._discovery import import_all
+from support.greeters import greeters
 from support.tiers import scaled
 
 
@@ -44,6 +45,7 @@ def subclasses(base):
 import_all()
 SYSTEMS = {it.__name__: it for it in subclasses(dl.Cluster) if it.__module__.startswith("distlab") and it._protocol}
 SYSTEMS["Python nodes"] = lambda **options: dl.Cluster.of([Voter(), Voter(), Voter()], service="1ms", **options)
+SYSTEMS["Hosts"] = greeters
 
 ARGUMENTS = {"LoadBalancer": {"servers": 3, "work": "1ms"}}
 """The arguments without which a system cannot be created."""
@@ -78,6 +80,8 @@ def faulty(name, **options):
 
 
 def loaded(cluster):
+    if isinstance(cluster, dl.Hosts):  # they cannot be saved
+        return cluster.again(trace=cluster.trace.level)
     return dl.load(cluster.save(), nodes=[Voter])
 
 

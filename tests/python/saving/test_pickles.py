@@ -35,7 +35,7 @@ def is_of_a_run(kind):
     """Return whether a class belongs to a running cluster, or can only be created by the simulator."""
     if issubclass(kind, BaseException):
         return False
-    if issubclass(kind, dl.Cluster) or "cluster" in inspect.signature(kind).parameters:
+    if issubclass(kind, dl.Cluster | dl.Here) or "cluster" in inspect.signature(kind).parameters:
         return True
     try:
         return kind.__module__ in ("distlab", "distlab._core") and kind() is None
