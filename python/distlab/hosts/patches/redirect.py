@@ -65,6 +65,7 @@ _new_builtin = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_voi
 )
 _keep_forever = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_IncRef", ctypes.pythonapi))
 _undo_log: list[Callable[[], object]] = []
+_originals: dict[type, Callable[..., Any]] = {}  # by the class of a redirected function
 
 
 def redirect_attribute(
@@ -101,8 +102,14 @@ def redirect_builtin(
         function = _find_replaced(function)
     previous, signature = type(function), function.__text_signature__
     real = _copy_builtin(function) if previous is BuiltinFunctionType else _callable(vars(previous)["__call__"].fget)
-    select = (_import_selector if during_imports else _selector)(real, simulated)
-    set_class(function, _builtin_class(function, signature, select))
+    original = _originals.get(previous, real)
+    if during_imports or original is not real:
+        select = _stacked_selector(original, real, simulated, during_imports)
+    else:
+        select = _selector(real, simulated)
+    redirected = _builtin_class(function, signature, select)
+    _originals[redirected] = original
+    set_class(function, redirected)
     _undo_log.append(partial(set_class, function, previous))
     return real
 
@@ -188,12 +195,20 @@ def _selector(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callab
     return select
 
 
-def _import_selector(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[[object], Any]:
+def _stacked_selector(
+    original: Callable[..., Any], real: Callable[..., Any], simulated: Callable[..., Any], during_imports: bool
+) -> Callable[[object], Any]:
+    """Return a selector with which code outside of hosts skips the earlier redirections, which ``real`` includes."""
     state, bind = running, MethodType
 
     def select(_: object) -> Any:
-        life = state.life or state.importer
-        return real if life is None else bind(simulated, life)
+        life = state.life
+        if life is None:
+            if (life := state.importer) is None:
+                return original
+            if not during_imports:
+                return real
+        return bind(simulated, life)
 
     return select
 
