@@ -8,6 +8,7 @@ import os
 import select
 import socket
 import ssl
+import syslog
 import weakref
 from concurrent.futures import ThreadPoolExecutor
 from multiprocessing.pool import ThreadPool
@@ -82,6 +83,7 @@ ROUTES = {
     "os.sendfile": send_file,
     "open": lambda it: open(it.near.fileno(), "wb", 0, closefd=False).write(b"x"),  # noqa: SIM115
     "os.fdopen": lambda it: os.fdopen(it.near.fileno(), "wb", 0, closefd=False).write(b"x"),
+    "syslog": lambda it: syslog.syslog(),  # without a message, the real one would send nothing
     "select": lambda it: select.select([it.near], [], [], 0),
 }
 

@@ -1,7 +1,7 @@
 """Refuses a host the use of real sockets: those created outside of hosts, and those of the class ``_socket.socket``.
 
-Replaces the methods of ``_socket.socket`` and ``ssl.SSLSocket`` that make a system call, and ``open`` and the
-functions of ``os`` that take a descriptor. The check comes first, so audit hooks do not see a call that is refused.
+Replaces the methods of ``_socket.socket`` and ``ssl.SSLSocket`` that make a system call, ``syslog``, ``open`` and
+the functions of ``os`` that take a descriptor. The check comes first, so audit hooks do not see a call that is refused.
 
 A shared module that is imported for a host runs outside of the simulation (see ``imports.py``). It is refused the
 resolver and the network too, but may bind to any free port on loopback, with which libraries probe for IPv6.
@@ -13,6 +13,7 @@ import _io
 import _socket
 import contextlib
 import errno
+import importlib
 import os
 import socket
 import stat
@@ -84,6 +85,12 @@ def install() -> None:
     _guard_open()
     for name in _LOOKUPS:  # on a host, name_lookup.py takes these calls first
         redirect_builtin(getattr(_socket, name), partial(_refuse_lookup, name), during_imports=True)
+    with contextlib.suppress(ImportError):  # Windows has none
+        redirect_builtin(importlib.import_module("syslog").syslog, _refuse_system_log, during_imports=True)
+
+
+def _refuse_system_log(*_: Any) -> NoReturn:
+    refuse("syslog, which uses a real socket,", "Log to a stream or a file")
 
 
 def _refuse_socket(call: str) -> NoReturn:
