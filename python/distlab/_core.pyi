@@ -685,6 +685,12 @@ class Kernel:
         """Return the remote address."""
     def set_keep_alive(self, handle: int, settings: tuple[int, int, int] | None) -> None:
         """Set the idle time and the interval in nanoseconds and the number of probes, or disable keep-alive."""
+    def set_reuse(self, handle: int, address: bool, port: bool) -> None:
+        """Set ``SO_REUSEADDR`` and ``SO_REUSEPORT``."""
+    def set_user_timeout(self, handle: int, timeout_ns: int | None) -> None:
+        """Set the time without an acknowledgment after which the connection breaks."""
+    def unread(self, handle: int) -> int:
+        """Return the number of unread bytes of a stream, or the size of the next datagram."""
 
 @final
 class Context:

@@ -2,10 +2,9 @@
 use std::collections::VecDeque;
 
 use super::packet::{ANY, Address, LOCALHOST, Packet, Route, is_loopback, node_at};
-use super::socket::{Errno, Handle, Socket, State, Transport};
+use super::socket::{Datagrams, Errno, Handle, Settings, Socket, State, Transport};
 use super::stack::{DATAGRAM_OVERHEAD, Stack};
 use super::stream::Stream;
-use crate::tcp::KeepAlive;
 
 /// The first ephemeral port and the number of such ports, as on Linux.
 const EPHEMERAL_PORTS: (u16, u32) = (32_768, 28_232);
@@ -22,7 +21,7 @@ impl Stack {
     pub fn bind(&mut self, handle: Handle, mut address: Address) -> Result<(), Errno> {
         let socket = self.socket(handle)?;
         let transport = socket.transport();
-        if socket.local.port != 0 {
+        if socket.bound.is_some() || matches!(socket.state, State::Stream(_)) {
             return Err(Errno::InvalidArgument);
         }
         if address.ip != ANY && !self.is_local(address.ip) {
@@ -30,22 +29,28 @@ impl Stack {
         }
         if address.port == 0 {
             address.port = self.ephemeral_port(transport, |_, _| true).ok_or(Errno::AddressInUse)?;
-        } else if self.is_bound(transport, address) {
+        } else if self.is_taken(handle, address) {
             return Err(Errno::AddressInUse);
         }
-        self.ports.insert((transport, address.port, address.ip), handle);
-        self.socket(handle)?.local = address;
+        self.ports.insert((transport, address.port, address.ip, handle));
+        let socket = self.socket(handle)?;
+        (socket.local, socket.bound) = (address, Some(address));
         Ok(())
     }
 
     /// Makes a socket accept connections. Up to `backlog + 1` of them wait for [`accept`](Self::accept).
     pub fn listen(&mut self, handle: Handle, backlog: usize) -> Result<(), Errno> {
+        if let Socket { state: State::Idle, bound: Some(address), .. } = *self.socket(handle)?
+            && self.is_taken(handle, address)
+        {
+            return Err(Errno::AddressInUse);
+        }
         let socket = self.socket(handle)?;
         match &mut socket.state {
             State::Idle => socket.state = State::Listening { backlog, queue: VecDeque::new() },
             State::Listening { backlog: own, .. } => *own = backlog,
             State::Stream(_) => return Err(Errno::InvalidArgument),
-            State::Datagrams { .. } => return Err(Errno::NotSupported),
+            State::Datagrams(_) => return Err(Errno::NotSupported),
         }
         self.bind_if_unbound(handle)
     }
@@ -54,7 +59,7 @@ impl Stack {
     pub fn accept(&mut self, handle: Handle) -> Result<(Handle, Address), Errno> {
         let accepted = match &mut self.socket(handle)?.state {
             State::Listening { queue, .. } => queue.pop_front().ok_or(Errno::WouldBlock)?,
-            State::Datagrams { .. } => return Err(Errno::NotSupported),
+            State::Datagrams(_) => return Err(Errno::NotSupported),
             _ => return Err(Errno::InvalidArgument),
         };
         Ok((accepted, self.socket(accepted)?.peer.unwrap_or_default()))
@@ -69,15 +74,16 @@ impl Stack {
             State::Listening { .. } => Err(Errno::AlreadyConnected),
             State::Stream(stream) if stream.is_connecting() => Err(Errno::AlreadyInProgress),
             State::Stream(stream) if stream.connect_reported => Err(Errno::AlreadyConnected),
-            State::Stream(stream) if stream.is_closed() && !stream.was_established() => {
+            State::Stream(stream) if stream.is_closed() => {
                 (socket.state, socket.peer) = (State::Idle, None);
+                socket.local = socket.bound.unwrap_or_default();
                 Err(socket.error.take().unwrap_or(Errno::ConnectionAborted))
             }
             State::Stream(stream) => {
                 stream.connect_reported = true;
                 Ok(())
             }
-            State::Datagrams { .. } => {
+            State::Datagrams(_) => {
                 self.bind_if_unbound(handle)?;
                 let route = self.route(handle, address)?;
                 let socket = self.socket(handle)?;
@@ -99,9 +105,10 @@ impl Stack {
         }
         .ok_or(Errno::AddressNotAvailable)?;
         let (time, isn) = (self.program_time(), self.next_isn());
+        let is_local = self.is_local(route.destination.ip);
         self.connections.insert(route, handle);
         let socket = self.socket(handle)?;
-        socket.state = State::Stream(Box::new(Stream::open(time, isn, socket.keep_alive, None)));
+        socket.state = State::Stream(Box::new(Stream::open(time, isn, socket.settings, is_local, None)));
         (socket.local, socket.peer) = (route.source, Some(route.destination));
         self.call_stream(handle, |_| ());
         Err(Errno::InProgress)
@@ -110,19 +117,24 @@ impl Stack {
     /// Writes to a stream, or sends a datagram to `to` or else to the peer. Returns the number of bytes taken.
     pub fn send(&mut self, handle: Handle, bytes: &[u8], to: Option<Address>) -> Result<usize, Errno> {
         let socket = self.socket(handle)?;
-        socket.check()?;
-        if socket.transport() == Transport::Tcp {
+        let State::Datagrams(Datagrams { write_shut, .. }) = socket.state else {
+            socket.check()?;
             return self.call_stream(handle, |stream| stream.write(bytes)).unwrap_or(Err(Errno::BrokenPipe));
+        };
+        let peer = socket.peer;
+        self.bind_if_unbound(handle)?;
+        if to.is_some_and(|it| it.port == 0) {
+            return Err(Errno::InvalidArgument);
         }
-        let (to, peer) = (to.or(socket.peer).ok_or(Errno::DestinationRequired)?, socket.peer);
+        let to = to.or(peer).ok_or(Errno::DestinationRequired)?;
+        let route = self.route(handle, to)?;
         if bytes.len() > MAX_DATAGRAM {
             return Err(Errno::MessageTooLong);
         }
-        if to.port == 0 {
-            return Err(Errno::InvalidArgument);
+        self.socket(handle)?.check()?;
+        if write_shut {
+            return Err(Errno::BrokenPipe);
         }
-        self.bind_if_unbound(handle)?;
-        let route = self.route(handle, to)?;
         let packet = Packet::Datagram { route, bytes: bytes.into(), connected: peer.is_some() };
         self.transmit(self.program_time(), packet);
         self.deliver_loopback();
@@ -139,7 +151,7 @@ impl Stack {
     ) -> Result<(Vec<u8>, Option<Address>), Errno> {
         let socket = self.socket(handle)?;
         match &mut socket.state {
-            State::Stream(stream) if stream.unread() > 0 || max == 0 => {
+            State::Stream(stream) if stream.unread() > 0 => {
                 Ok((self.call_stream(handle, |stream| stream.read(max, peek)).unwrap_or_default(), None))
             }
             State::Stream(stream) if stream.has_fin() => Ok((Vec::new(), None)),
@@ -147,7 +159,7 @@ impl Stack {
                 socket.check().map(|()| (Vec::new(), None))
             }
             State::Stream(_) => Err(Errno::WouldBlock),
-            State::Datagrams { queue, used } => {
+            State::Datagrams(Datagrams { queue, used, .. }) => {
                 socket.error.take().map_or(Ok(()), Err)?;
                 let (sender, bytes) = queue.front().cloned().ok_or(Errno::WouldBlock)?;
                 if !peek {
@@ -160,16 +172,35 @@ impl Stack {
         }
     }
 
-    /// Ends one or both directions of a connection.
+    /// Returns the number of unread bytes of a stream, or the size of the next datagram (`FIONREAD`).
+    pub fn unread(&mut self, handle: Handle) -> Result<usize, Errno> {
+        let socket = self.socket(handle)?;
+        if socket.is_listening() { Err(Errno::InvalidArgument) } else { Ok(socket.unread()) }
+    }
+
+    /// Ends one or both directions. This also stops a listening socket, and aborts a handshake.
     pub fn shutdown(&mut self, handle: Handle, read: bool, write: bool) -> Result<(), Errno> {
-        self.peer(handle)?;
-        self.call_stream(handle, |stream| {
-            stream.read_shut |= read;
-            if write {
-                stream.shutdown();
+        let socket = self.socket(handle)?;
+        let mut result = Ok(());
+        match &mut socket.state {
+            State::Idle => return Err(Errno::NotConnected),
+            State::Listening { .. } if !read => {}
+            State::Listening { queue, .. } => {
+                let queue = std::mem::take(queue);
+                socket.state = State::Idle;
+                queue.into_iter().for_each(|it| self.close(it, true));
             }
-        });
-        Ok(())
+            State::Stream(stream) => {
+                result = if stream.has_ended() { Err(Errno::NotConnected) } else { Ok(()) };
+                self.call_stream(handle, |stream| stream.shutdown(read, write));
+            }
+            State::Datagrams(it) => {
+                (it.read_shut, it.write_shut) = (it.read_shut || read, it.write_shut || write);
+                result = socket.peer.map(|_| ()).ok_or(Errno::NotConnected); // Linux applies it all the same
+            }
+        }
+        self.changed.push(handle);
+        result
     }
 
     /// Closes a socket. With `abort`, its connection is reset (`SO_LINGER` with a time of 0).
@@ -182,11 +213,8 @@ impl Stack {
     pub(super) fn release(&mut self, handle: Handle, abort: bool) {
         let Ok(socket) = self.socket(handle) else { return };
         socket.closed = true;
-        let (transport, local) = (socket.transport(), socket.local);
-        for key in [local.ip, ANY].map(|ip| (transport, local.port, ip)) {
-            if self.ports.get(&key) == Some(&handle) {
-                self.ports.remove(&key);
-            }
+        if let (transport, Some(Address { ip, port })) = (socket.transport(), socket.bound) {
+            self.ports.remove(&(transport, port, ip, handle));
         }
         if self.with_stream(handle, self.program_time(), |stream| stream.close(abort)).is_none()
             && let Some(Socket { state: State::Listening { queue, .. }, .. }) = self.sockets.remove(&handle)
@@ -217,10 +245,12 @@ impl Stack {
         socket.peer.filter(|_| !is_down).ok_or(Errno::NotConnected)
     }
 
-    /// Enables or disables keep-alive probes.
-    pub fn set_keep_alive(&mut self, handle: Handle, keep_alive: Option<KeepAlive>) -> Result<(), Errno> {
-        self.socket(handle)?.keep_alive = keep_alive;
-        self.call_stream(handle, |stream| stream.set_keep_alive(keep_alive));
+    /// Changes the options of a socket.
+    pub fn configure(&mut self, handle: Handle, change: impl FnOnce(&mut Settings)) -> Result<(), Errno> {
+        let socket = self.socket(handle)?;
+        change(&mut socket.settings);
+        let settings = socket.settings;
+        self.call_stream(handle, |stream| stream.configure(settings));
         Ok(())
     }
 
@@ -253,13 +283,16 @@ impl Stack {
     }
 
     fn bind_if_unbound(&mut self, handle: Handle) -> Result<(), Errno> {
-        if self.socket(handle)?.local.port == 0 { self.bind(handle, Address::default()) } else { Ok(()) }
+        if self.socket(handle)?.bound.is_none() { self.bind(handle, Address::default()) } else { Ok(()) }
     }
 
-    /// Returns `true` if a bound socket would compete with one that is bound to `address`.
-    fn is_bound(&self, transport: Transport, Address { ip, port }: Address) -> bool {
-        let mut on_port = self.ports.range((transport, port, 0)..=(transport, port, u32::MAX));
-        on_port.any(|((.., other), _)| ip == ANY || [ip, ANY].contains(other))
+    /// Returns `true` if another socket keeps this one from using `address`.
+    fn is_taken(&self, handle: Handle, Address { ip, port }: Address) -> bool {
+        let socket = &self.sockets[&handle];
+        self.bound_on(socket.transport(), port).any(|(other_ip, other)| {
+            let overlaps = ip == ANY || [ip, ANY].contains(&other_ip);
+            other != handle && overlaps && !socket.may_share_address(&self.sockets[&other])
+        })
     }
 
     /// Returns the next ephemeral port that is not bound and that `accepts`.
@@ -268,7 +301,7 @@ impl Stack {
         (0..count).find_map(|_| {
             self.port_counter = (self.port_counter % count + 1) % count;
             let port = first + self.port_counter as u16;
-            (!self.is_bound(transport, Address { ip: ANY, port }) && accepts(self, port)).then_some(port)
+            (self.bound_on(transport, port).next().is_none() && accepts(self, port)).then_some(port)
         })
     }
 }

@@ -11,7 +11,8 @@
 //! # Deviations
 //! - Packets from a host to itself are delivered within the system call, and never reach the simulator.
 //! - There is no send buffer: a write is limited by the peer's receive window.
-//! - A port can be bound again at once, as if every socket had `SO_REUSEADDR`.
+//! - A port can be bound again at once, even if connections that used it still exist.
+//! - A listening socket tests its backlog only when a SYN arrives.
 mod calls;
 mod packet;
 mod socket;
@@ -19,5 +20,5 @@ mod stack;
 mod stream;
 
 pub use packet::{Address, MAX_HOSTS, Packet, Route, address_of};
-pub use socket::{Errno, Handle, Transport, events};
+pub use socket::{Errno, Handle, Settings, Transport, events};
 pub use stack::Stack;

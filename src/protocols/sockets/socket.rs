@@ -1,7 +1,7 @@
 //! The state of one socket, its readiness, and the errors of system calls.
 use std::collections::VecDeque;
 
-use distlab_sim::Bytes;
+use distlab_sim::{Bytes, Time};
 
 use super::packet::Address;
 use super::stream::Stream;
@@ -73,6 +73,19 @@ errors! {
     WouldBlock = "EAGAIN",
 }
 
+/// The options of a socket that the stack implements. An accepted socket inherits those of its listener.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Settings {
+    /// `SO_REUSEADDR`: sockets that all have it may be bound to one address, but only one of them may listen.
+    pub reuse_address: bool,
+    /// `SO_REUSEPORT`: sockets that all have it may be bound to one address, and share its traffic.
+    pub reuse_port: bool,
+    /// `SO_KEEPALIVE`, with its times.
+    pub keep_alive: Option<KeepAlive>,
+    /// `TCP_USER_TIMEOUT`: the time without an acknowledgment after which the connection breaks.
+    pub user_timeout: Option<Time>,
+}
+
 /// The part of a socket's state that depends on its use.
 pub(super) enum State {
     /// A TCP socket that neither listens nor connects.
@@ -81,8 +94,21 @@ pub(super) enum State {
     Listening { backlog: usize, queue: VecDeque<Handle> },
     /// One end of a TCP connection.
     Stream(Box<Stream>),
-    /// A UDP socket, with its unread datagrams and the buffer space that they take.
-    Datagrams { queue: VecDeque<(Address, Bytes)>, used: usize },
+    /// A UDP socket.
+    Datagrams(Datagrams),
+}
+
+/// The state of a UDP socket.
+#[derive(Default)]
+pub(super) struct Datagrams {
+    /// The unread datagrams with their senders.
+    pub queue: VecDeque<(Address, Bytes)>,
+    /// The buffer space that they take, in bytes.
+    pub used: usize,
+    /// Whether the program has shut down the receiving direction. As on Linux, datagrams still arrive.
+    pub read_shut: bool,
+    /// Whether the program has shut down the sending direction.
+    pub write_shut: bool,
 }
 
 pub(super) struct Socket {
@@ -93,8 +119,9 @@ pub(super) struct Socket {
     pub peer: Option<Address>,
     /// The pending error (`SO_ERROR`).
     pub error: Option<Errno>,
-    /// The keep-alive settings, which a connection inherits from the socket that creates it.
-    pub keep_alive: Option<KeepAlive>,
+    /// The address in the table of ports. It stays the wildcard when `connect` selects the local address.
+    pub bound: Option<Address>,
+    pub settings: Settings,
     /// The socket that will accept this one, until the handshake completes.
     pub listener: Option<Handle>,
     /// Whether the program has closed the socket. Its connection may still have work to do.
@@ -105,14 +132,34 @@ impl Socket {
     pub fn new(transport: Transport) -> Self {
         let state = match transport {
             Transport::Tcp => State::Idle,
-            Transport::Udp => State::Datagrams { queue: VecDeque::new(), used: 0 },
+            Transport::Udp => State::Datagrams(Datagrams::default()),
         };
-        let local = Address::default();
-        Self { state, local, peer: None, error: None, keep_alive: None, listener: None, closed: false }
+        let (local, settings) = Default::default();
+        Self { state, local, peer: None, error: None, bound: None, settings, listener: None, closed: false }
     }
 
     pub fn transport(&self) -> Transport {
-        if matches!(self.state, State::Datagrams { .. }) { Transport::Udp } else { Transport::Tcp }
+        if matches!(self.state, State::Datagrams(_)) { Transport::Udp } else { Transport::Tcp }
+    }
+
+    pub fn is_listening(&self) -> bool {
+        matches!(self.state, State::Listening { .. })
+    }
+
+    /// Returns `true` if this socket may be bound to the same address as `other`.
+    pub fn may_share_address(&self, other: &Self) -> bool {
+        let (own, theirs) = (self.settings, other.settings);
+        (own.reuse_port && theirs.reuse_port)
+            || (own.reuse_address && theirs.reuse_address && !other.is_listening())
+    }
+
+    /// Returns the number of unread bytes of a stream, or the size of the next datagram.
+    pub fn unread(&self) -> usize {
+        match &self.state {
+            State::Stream(stream) => stream.unread(),
+            State::Datagrams(it) => it.queue.front().map_or(0, |(_, bytes)| bytes.len()),
+            State::Idle | State::Listening { .. } => 0,
+        }
     }
 
     /// Returns the pending error and clears it, as most system calls do.
@@ -122,13 +169,18 @@ impl Socket {
 
     /// Returns the readiness, as bits of [`events`].
     pub fn readiness(&self) -> u16 {
-        let readable = |is_empty: bool| if is_empty { 0 } else { events::READABLE };
+        let bit = |bit: u16, is_set: bool| if is_set { bit } else { 0 };
         let ready = match &self.state {
             State::Idle => events::WRITABLE | events::HANG_UP,
-            State::Listening { queue, .. } => readable(queue.is_empty()),
+            State::Listening { queue, .. } => bit(events::READABLE, !queue.is_empty()),
             State::Stream(stream) => stream.readiness(),
-            State::Datagrams { queue, .. } => events::WRITABLE | readable(queue.is_empty()),
+            State::Datagrams(it) => {
+                events::WRITABLE
+                    | bit(events::READABLE, it.read_shut || !it.queue.is_empty())
+                    | bit(events::READ_HANG_UP, it.read_shut)
+                    | bit(events::HANG_UP, it.read_shut && it.write_shut)
+            }
         };
-        ready | if self.error.is_some() { events::ERROR } else { 0 }
+        ready | bit(events::ERROR, self.error.is_some())
     }
 }

@@ -1,11 +1,11 @@
 //! A host's table of sockets, and its handling of packets and timers.
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 
 use distlab_sim::{Bytes, NodeId, Time};
 
-use super::packet::{ANY, Address, Packet, Route, address_of, is_loopback, node_at};
-use super::socket::{Errno, Handle, Socket, State, Transport};
+use super::packet::{ANY, Packet, Route, address_of, is_loopback, node_at};
+use super::socket::{Datagrams, Errno, Handle, Socket, State, Transport};
 use super::stream::{RECEIVE_BUFFER, Stream};
 use crate::tcp::{Kind, Segment};
 
@@ -28,7 +28,7 @@ pub struct Stack {
     pub(super) sockets: BTreeMap<Handle, Socket>,
     next_handle: Handle,
     /// The bound sockets, by protocol, port and address.
-    pub(super) ports: BTreeMap<(Transport, u16, u32), Handle>,
+    pub(super) ports: BTreeSet<(Transport, u16, u32, Handle)>,
     /// The sockets with a connection, by the route of the segments that they send.
     pub(super) connections: BTreeMap<Route, Handle>,
     /// A counter from which ephemeral ports are derived.
@@ -40,7 +40,7 @@ pub struct Stack {
     outbox: VecDeque<(Time, Packet)>,
     /// The packets for this host, with the times at which they were sent.
     loopback: VecDeque<(Time, Packet)>,
-    changed: Vec<Handle>,
+    pub(super) changed: Vec<Handle>,
 }
 
 impl Stack {
@@ -54,7 +54,7 @@ impl Stack {
             horizon: Time::MAX,
             sockets: BTreeMap::new(),
             next_handle: 0,
-            ports: BTreeMap::new(),
+            ports: BTreeSet::new(),
             connections: BTreeMap::new(),
             port_counter: seed,
             next_isn: seed,
@@ -110,7 +110,7 @@ impl Stack {
         !self.changed.is_empty()
     }
 
-    /// Returns the sockets whose readiness has gained a bit since the last call.
+    /// Returns the sockets that have received data or gained a bit of readiness since the last call.
     pub fn take_changed(&mut self) -> impl ExactSizeIterator<Item = Handle> {
         self.changed.drain(..)
     }
@@ -168,10 +168,9 @@ impl Stack {
         let socket = self.sockets.get_mut(&handle)?;
         let (before, route) = (socket.readiness(), Route { source: socket.local, destination: socket.peer? });
         let State::Stream(stream) = &mut socket.state else { return None };
-        let time = stream.advance(time);
+        let (time, unread) = (stream.advance(time), stream.unread());
         let result = change(stream);
-        let is_local = route.destination.ip == self.ip || is_loopback(route.destination.ip);
-        let queue = if is_local { &mut self.loopback } else { &mut self.outbox };
+        let queue = if stream.is_local { &mut self.loopback } else { &mut self.outbox };
         for (kind, segment) in stream.take_segments() {
             enqueue(queue, time, Packet::Tcp((kind, route, segment)));
         }
@@ -182,7 +181,10 @@ impl Stack {
         let (is_connecting, is_closed) = (stream.is_connecting(), stream.is_closed());
         socket.error = stream.take_failure().or(socket.error);
         let listener = socket.listener.take_if(|_| !is_connecting);
-        if listener.is_none() && !socket.closed && socket.readiness() & !before != 0 {
+        if listener.is_none()
+            && !socket.closed
+            && (socket.unread() > unread || socket.readiness() & !before != 0)
+        {
             self.changed.push(handle);
         }
         if is_closed {
@@ -209,9 +211,33 @@ impl Stack {
         }
     }
 
-    /// Returns the socket that is bound to an address, directly or through the wildcard.
-    fn bound_to(&self, transport: Transport, address: Address) -> Option<Handle> {
-        [address.ip, ANY].into_iter().find_map(|ip| self.ports.get(&(transport, address.port, ip)).copied())
+    /// Returns the address and the handle of each socket that is bound to a port.
+    pub(super) fn bound_on(
+        &self,
+        transport: Transport,
+        port: u16,
+    ) -> impl Iterator<Item = (u32, Handle)> + Clone {
+        let all = (transport, port, 0, 0)..=(transport, port, u32::MAX, Handle::MAX);
+        self.ports.range(all).map(|&(_, _, ip, handle)| (ip, handle))
+    }
+
+    /// Returns the listening or UDP socket that takes packets on `route`. As on Linux, the most specific one
+    /// wins. Among equals it is the newest, or with `SO_REUSEPORT` one that the sender's address selects.
+    fn receiver(&self, transport: Transport, Route { source, destination }: Route) -> Option<Handle> {
+        let scored = self.bound_on(transport, destination.port).filter_map(|(_, handle)| {
+            let socket = &self.sockets[&handle];
+            let matches = (transport == Transport::Udp || socket.is_listening())
+                && [destination.ip, ANY].contains(&socket.local.ip)
+                && socket.peer.is_none_or(|it| it == source);
+            matches.then_some(((socket.peer.is_some(), socket.local.ip != ANY), handle))
+        });
+        let (best, newest) = scored.clone().max()?;
+        if !self.sockets[&newest].settings.reuse_port {
+            return Some(newest);
+        }
+        let mut equals = scored.filter(|it| it.0 == best).map(|it| it.1);
+        let index = (source.ip as usize ^ usize::from(source.port)) % equals.clone().count();
+        equals.nth(index)
     }
 
     fn receive_packet(&mut self, time: Time, packet: Packet) {
@@ -242,21 +268,21 @@ impl Stack {
                 return true;
             }
         }
-        let Some(listener) = self.bound_to(Transport::Tcp, route.destination) else { return false };
-        let Socket { state: State::Listening { backlog, queue }, keep_alive, .. } = &self.sockets[&listener]
+        let Some(listener) = self.receiver(Transport::Tcp, route) else { return false };
+        let Socket { state: State::Listening { backlog, queue }, settings, .. } = &self.sockets[&listener]
         else {
             return false;
         };
         if kind != Kind::Syn || queue.len() > *backlog {
             return kind == Kind::Syn; // a full queue drops the SYN, and the peer retransmits it
         }
-        let keep_alive = *keep_alive;
-        let stream = Stream::open(time, self.next_isn(), keep_alive, Some(segment));
+        let (settings, is_local) = (*settings, self.is_local(route.source.ip));
+        let stream = Stream::open(time, self.next_isn(), settings, is_local, Some(segment));
         let handle = self.insert(Socket {
             state: State::Stream(Box::new(stream)),
             local: route.destination,
             peer: Some(route.source),
-            keep_alive,
+            settings,
             listener: Some(listener),
             ..Socket::new(Transport::Tcp)
         });
@@ -267,15 +293,13 @@ impl Stack {
 
     /// Returns the UDP socket that takes packets on `route`.
     fn datagram_socket(&mut self, route: Route) -> Option<(Handle, &mut Socket)> {
-        let handle = self.bound_to(Transport::Udp, route.destination)?;
-        let socket =
-            self.sockets.get_mut(&handle).filter(|it| it.peer.is_none_or(|it| it == route.source))?;
-        Some((handle, socket))
+        let handle = self.receiver(Transport::Udp, route)?;
+        Some((handle, self.sockets.get_mut(&handle)?))
     }
 
     /// Queues a datagram, or drops it if the buffer is full. Returns `false` if no socket takes it.
     fn on_datagram(&mut self, route: Route, bytes: &Bytes) -> bool {
-        let Some((handle, Socket { state: State::Datagrams { queue, used }, .. })) =
+        let Some((handle, Socket { state: State::Datagrams(Datagrams { queue, used, .. }), .. })) =
             self.datagram_socket(route)
         else {
             return false;

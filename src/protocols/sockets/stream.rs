@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use distlab_sim::{Backend, Choice, Cx, Effect, NodeId, Reading, Time};
 
-use super::socket::{Errno, events};
+use super::socket::{Errno, Settings, events};
 use crate::tcp::{
     self, Config, Congestion, Connection, Endpoint, Failure, KeepAlive, Kind, Options, Payload, Segment,
     State, Timer, Written,
@@ -27,6 +27,7 @@ struct Deadlines {
     time_wait: Option<Time>,
     keep_alive: Option<Time>,
     ack: Option<Time>,
+    user_timeout: Option<Time>,
 }
 
 /// Collects the effects of the connection.
@@ -81,7 +82,12 @@ pub(super) struct Stream {
     /// The number of received bytes that no sent segment has acknowledged.
     unacknowledged: u64,
     /// Whether the program has shut down the receiving direction.
-    pub read_shut: bool,
+    read_shut: bool,
+    /// Whether the program has closed the socket.
+    is_orphan: bool,
+    /// Whether the peer is on this host.
+    pub is_local: bool,
+    user_timeout: Option<Time>,
     /// Whether `connect` has reported the result of the handshake.
     pub connect_reported: bool,
     /// The time of this stream's earliest entry in the stack's queue of timers.
@@ -90,12 +96,12 @@ pub(super) struct Stream {
 
 impl Stream {
     /// Creates a stream. It answers `syn` if there is one, and otherwise sends its own SYN.
-    pub fn open(now: Time, isn: u32, keep_alive: Option<KeepAlive>, syn: Option<&Segment>) -> Self {
+    pub fn open(now: Time, isn: u32, settings: Settings, is_local: bool, syn: Option<&Segment>) -> Self {
         let config = Config {
             mss: SEGMENT_SIZE,
             congestion: Congestion::NewReno,
             least: 200 * MILLISECOND,
-            keep_alive,
+            keep_alive: keep_alive(settings),
             ..Config::default()
         };
         let options = Options { receive_window: Some(RECEIVE_BUFFER), ..Options::default() };
@@ -106,6 +112,9 @@ impl Stream {
             delayed_ack: None,
             unacknowledged: 0,
             read_shut: false,
+            is_orphan: false,
+            is_local,
+            user_timeout: settings.user_timeout,
             connect_reported: syn.is_some(),
             scheduled: None,
         };
@@ -119,7 +128,17 @@ impl Stream {
     fn run<R>(&mut self, body: impl FnOnce(&mut Connection, &mut Cx<'_, tcp::Node>, Endpoint<'_>) -> R) -> R {
         let (now, mut disk) = (Reading::try_from(self.effects.now).unwrap_or(Reading::MAX), ());
         let cx = &mut Cx::new(KEY.peer, now, &mut disk, &mut self.effects);
-        body(&mut self.connection, cx, Endpoint { config: &self.config, own: KEY })
+        let oldest = self.connection.out.oldest;
+        let result = body(&mut self.connection, cx, Endpoint { config: &self.config, own: KEY });
+        let (Effects { now, deadlines, .. }, out) = (&mut self.effects, &self.connection.out);
+        let running = deadlines.user_timeout.filter(|_| out.oldest == oldest);
+        let timeout = self.user_timeout.filter(|_| out.has_work());
+        deadlines.user_timeout = timeout.map(|it| running.unwrap_or(now.saturating_add(it)));
+        if self.is_orphan && self.connection.state == State::FinWait2 {
+            // The peer may never close its end (Linux's tcp_fin_timeout).
+            deadlines.time_wait.get_or_insert(now.saturating_add(self.config.linger));
+        }
+        result
     }
 
     /// Moves the stream's clock forward to `now`, and returns its time.
@@ -148,21 +167,25 @@ impl Stream {
 
     /// Returns the earliest deadline of a timer.
     pub fn deadline(&self) -> Option<Time> {
-        let Deadlines { retransmission, time_wait, keep_alive, ack } = self.effects.deadlines;
-        let all = [retransmission, time_wait, keep_alive, ack];
+        let Deadlines { retransmission, time_wait, keep_alive, ack, user_timeout } = self.effects.deadlines;
+        let all = [retransmission, time_wait, keep_alive, ack, user_timeout];
         all.into_iter().flatten().min().filter(|_| !self.is_closed())
     }
 
     /// Fires the timers that are due at `now`.
     pub fn on_time(&mut self, now: Time) {
         let is_due = |deadline: &mut Option<Time>| deadline.take_if(|it| *it <= now).is_some();
+        if is_due(&mut self.effects.deadlines.user_timeout) {
+            (self.connection.state, self.connection.broken) = (State::Closed, Some(Failure::TimedOut));
+            return;
+        }
         if is_due(&mut self.effects.deadlines.ack) {
             self.effects.segments.extend(self.delayed_ack.take().map(|it| (Kind::Ack, it)));
         }
         if is_due(&mut self.effects.deadlines.retransmission) {
             self.run(Connection::on_rto);
         }
-        if is_due(&mut self.effects.deadlines.keep_alive) {
+        if is_due(&mut self.effects.deadlines.keep_alive) && !self.is_closed() {
             self.run(Connection::on_idle);
         }
         if is_due(&mut self.effects.deadlines.time_wait) {
@@ -173,6 +196,14 @@ impl Stream {
     /// Processes a segment. The acknowledgment of data that arrives in order is delayed (RFC 9293, 3.8.6.3).
     pub fn on_segment(&mut self, kind: Kind, segment: Segment) {
         let (expected, length) = (self.connection.inc.next, segment.payload.len());
+        let is_next = self.connection.inc.numbers.offset_of(segment.seq, expected) == expected as i64;
+        let has_sent_fin = matches!(self.connection.state, State::FinWait1 | State::FinWait2);
+        if self.read_shut && has_sent_fin && length > 0 && is_next {
+            // Linux treats data after a shutdown of both directions like data after a close.
+            self.run(Connection::reset);
+            self.connection.broken = Some(Failure::Reset);
+            return;
+        }
         self.run(|connection, cx, at| {
             connection.on_segment(cx, at, kind, segment);
             connection.flush_ack(cx, at);
@@ -180,6 +211,7 @@ impl Stream {
         self.unacknowledged += length;
         let is_in_order = length > 0 && self.connection.inc.next == expected + length;
         if is_in_order
+            && !self.is_local
             && self.unacknowledged < SEGMENT_SIZE.into()
             && matches!(self.effects.segments[..], [(Kind::Ack, _)])
         {
@@ -190,11 +222,6 @@ impl Stream {
 
     pub fn is_connecting(&self) -> bool {
         matches!(self.connection.state, State::SynSent | State::SynReceived)
-    }
-
-    /// Returns `true` if the peer has answered the SYN.
-    pub fn was_established(&self) -> bool {
-        self.connection.inc.next > 0
     }
 
     /// Returns `true` if the connection no longer exists. Received bytes may still be unread.
@@ -281,13 +308,20 @@ impl Stream {
         bytes
     }
 
-    /// Ends the sending direction.
-    pub fn shutdown(&mut self) {
-        self.run(Connection::shutdown);
+    /// Ends one or both directions. A handshake is aborted.
+    pub fn shutdown(&mut self, read: bool, write: bool) {
+        self.read_shut |= read;
+        if self.connection.state == State::SynSent {
+            self.run(Connection::close);
+            self.connection.broken = Some(Failure::Reset);
+        } else if write && !self.has_ended() {
+            self.run(Connection::shutdown);
+        }
     }
 
     /// Closes the connection, with a reset if `abort` is set or bytes are unread.
     pub fn close(&mut self, abort: bool) {
+        self.is_orphan = true;
         match self.connection.state {
             _ if self.has_ended() => {}
             State::SynSent => self.run(Connection::close),
@@ -296,11 +330,22 @@ impl Stream {
         }
     }
 
-    pub fn set_keep_alive(&mut self, keep_alive: Option<KeepAlive>) {
-        self.config.keep_alive = keep_alive;
+    /// Applies changed options.
+    pub fn configure(&mut self, settings: Settings) {
+        (self.config.keep_alive, self.user_timeout) = (keep_alive(settings), settings.user_timeout);
         self.run(|connection, cx, at| {
             connection.set_keep_alive(cx, at, false);
             connection.set_keep_alive(cx, at, true); // restarts the timer with the new settings
         });
     }
+}
+
+/// Returns the keep-alive settings of a connection. As on Linux, a user timeout replaces the number of probes.
+fn keep_alive(settings: Settings) -> Option<KeepAlive> {
+    let mut keep_alive = settings.keep_alive?;
+    if let Some(timeout) = settings.user_timeout {
+        let probes = timeout.saturating_sub(keep_alive.idle.min).div_ceil(keep_alive.every.min.max(1));
+        keep_alive.probes = u32::try_from(probes.max(1)).unwrap_or(u32::MAX);
+    }
+    Some(keep_alive)
 }

@@ -7,6 +7,7 @@ use distlab_sim::{NodeId, Span, Time};
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::exceptions::PyOSError;
 use pyo3::prelude::*;
+use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyBytes, PyList};
 
 use super::syncs::Syncs;
@@ -159,7 +160,19 @@ impl Kernel {
             every: Span::exactly(every),
             probes,
         });
-        self.call(|it| it.set_keep_alive(handle, keep_alive))
+        self.call(|it| it.configure(handle, |it| it.keep_alive = keep_alive))
+    }
+
+    fn set_reuse(&self, handle: Handle, address: bool, port: bool) -> PyResult<()> {
+        self.call(|it| it.configure(handle, |it| (it.reuse_address, it.reuse_port) = (address, port)))
+    }
+
+    fn set_user_timeout(&self, handle: Handle, timeout_ns: Option<Time>) -> PyResult<()> {
+        self.call(|it| it.configure(handle, |it| it.user_timeout = timeout_ns))
+    }
+
+    fn unread(&self, handle: Handle) -> PyResult<usize> {
+        self.call(|it| it.unread(handle))
     }
 }
 
@@ -172,14 +185,20 @@ fn to_pair(address: Address) -> Pair {
 }
 
 fn error_number(py: Python<'_>, errno: Errno) -> PyResult<i32> {
-    py.import("errno")?.getattr(errno.name())?.extract()
+    static MODULE: PyOnceLock<Py<PyModule>> = PyOnceLock::new();
+    MODULE
+        .get_or_try_init(py, || py.import("errno").map(Bound::unbind))?
+        .bind(py)
+        .getattr(errno.name())?
+        .extract()
 }
 
 /// Returns the exception for an error, of the subclass of `OSError` that Python chooses for its number.
 fn os_error(errno: Errno) -> PyErr {
+    static STRERROR: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
     let error = Python::attach(|py| -> PyResult<_> {
         let number = error_number(py, errno)?;
-        let text = py.import("os")?.call_method1("strerror", (number,))?;
+        let text = STRERROR.import(py, "os", "strerror")?.call1((number,))?;
         Ok(PyErr::from_value(py.get_type::<PyOSError>().call1((number, text))?))
     });
     error.unwrap_or_else(|error| error)
