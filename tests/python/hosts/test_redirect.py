@@ -121,3 +121,18 @@ def test_redirected_functions_work_in_running_threads_and_at_exit(tmp_path):
         thread.join()
     """
     assert run_script(tmp_path, script, seconds=60) == "3"
+
+
+@pytest.mark.slow
+def test_a_process_with_green_threads_is_refused_before_anything_is_patched(tmp_path):
+    script = """
+        import threading, time, types
+        import distlab as dl
+
+        threading.local = type("local", (threading.local,), {"__module__": "green.local"})
+        try:
+            dl.Hosts({"a": None})
+        except dl.NotSimulated as error:
+            print(error.what, type(time.time) is types.BuiltinFunctionType)
+    """
+    assert run_script(tmp_path, script, seconds=60) == "green's replacement of threads and queues True\n"

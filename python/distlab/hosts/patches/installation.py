@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import queue
+import sys
 import threading
 
+from ...errors import NotSimulated
 from .. import stuck
 from ..current import refuse, running
 from . import (
@@ -79,8 +82,18 @@ def install() -> None:
     if running.life is not None:
         refuse("a cluster of hosts inside a host", "Add the programs to the outer cluster")
     with _lock:
+        if _PATCHES:
+            _refuse_green_threads()
         while _PATCHES:
             with undone_on_error():
                 _PATCHES[0].install()
             del _PATCHES[0]
         standard_streams.install()
+
+
+def _refuse_green_threads() -> None:
+    """Refuse a process whose threads have been monkey-patched, as by gevent or eventlet. Hosts need real threads."""
+    for cls in type(running).__mro__[1], threading.local, queue.Queue, queue.SimpleQueue:
+        if isinstance(cls, type) and (package := cls.__module__.partition(".")[0]) not in sys.stdlib_module_names:
+            advice = "Run hosts in a process without its monkey patches"
+            raise NotSimulated(f"{package}'s replacement of threads and queues", advice=advice)
