@@ -36,6 +36,7 @@ from . import arguments as checks
 from .differences import complete_trace, explain
 from .host import Site
 from .launching import Job, describe
+from .ownership import Owner
 from .patches import install
 from .replaying import LoggedWorld, WorldLog, refuse_lies
 from .resolver import dotted
@@ -127,7 +128,7 @@ class Hosts(Cluster):
     def _own(self, world: LoggedWorld) -> World:
         """Make a simulator this cluster's, which then frees its hosts when it is closed or dropped."""
         self._logged, self._site = world, world.site
-        self._close = weakref.finalize(self, world.site.close)
+        self._close = Owner(world.site, world)
         return cast(World, world)
 
     # -- reading --------------------------------------------------------------------------------------
@@ -462,7 +463,6 @@ class Hosts(Cluster):
 
         The history, the trace and ``errors`` can still be read, but the cluster cannot run any further.
         """
-        self._logged.close()
         self._close()
 
     def _release(self) -> None:

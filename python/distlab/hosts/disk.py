@@ -1,27 +1,325 @@
-"""The folder of a host."""
+"""The folder of a host: its syncs, and what a crash does to it.
+
+The patches in ``patches/files.py`` report each change before it is made. A program whose clock has run ahead (see
+``life.py``) changes real files before the simulator has reached that time. A crash first undoes those changes, names
+included. Otherwise a crash during the sync in "write, fsync, rename" would keep the rename and lose the sync.
+"""
 
 from __future__ import annotations
 
+import itertools
+import os
+import random
 import shutil
+import stat
 import tempfile
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
 
-__all__ = ["HostDisk"]
+from .current import outside_hosts, running
+from .file_handles import FileHandles, Inode, inode_of, stat_or_none
+from .file_versions import HEAD_BYTES, PAST, FileVersions
+from .threads import Waiters, sleep, wait_until, wake_all
+
+if TYPE_CHECKING:
+    from .life import Life
+
+__all__ = ["Crash", "HostDisk", "in_any_folder", "is_any_hosts_file"]
+
+_disks: dict[str, HostDisk] = {}  # all that have a folder, by its path
+
+
+class Crash(NamedTuple):
+    """A crash, as the native module reports it."""
+
+    kind: str  # "kill", "power loss" or "wipe"
+    torn: bool
+    corrupt: bool
+    reached_ns: int | None  # the time that the life had reached, or None if the host was down
+
+
+class _NameChange(NamedTuple):
+    time_ns: int
+    undo: Callable[[], object]
+    removed: tuple[str, str] | None  # the name of a file that lost it, and a spare link to that file
+
+
+def in_any_folder(path: str) -> bool:
+    """Return whether a resolved path is in the folder of any host."""
+    return any(_is_within(path, it) for it in tuple(_disks))
+
+
+def is_any_hosts_file(inode: Inode) -> bool:
+    """Return whether any host has opened a file for writing in its folder."""
+    return any(inode in it.files for it in tuple(_disks.values()))
+
+
+def _is_within(path: str, folder: str) -> bool:
+    return path == folder or path.startswith(folder + os.sep)
 
 
 class HostDisk:
-    """A real temporary folder, which is created on first use."""
+    """A real temporary folder, which is created on first use. Only :meth:`sync` may be called inside a host."""
 
     def __init__(self) -> None:
-        self._path: str | None = None
+        self.files: dict[Inode, FileVersions] = {}
+        self.handles = FileHandles()
+        self._root: str | None = None  # holds the folder, and spare links beside it
+        self._process = os.getpid()
+        self._is_closed = False
+        self._numbers = itertools.count(1)  # of syncs, changes and spare links
+        self._name_changes: deque[_NameChange] = deque()  # those made ahead of the simulator
+        self._waiters: Waiters = {}
 
     @property
     def path(self) -> str:
         """The path of the folder."""
-        if self._path is None:
-            self._path = tempfile.mkdtemp(prefix="distlab-host-")
-        return self._path
+        if self._root is None:
+            with outside_hosts():
+                self._root, self._process = os.path.realpath(tempfile.mkdtemp(prefix="distlab-host-")), os.getpid()
+                os.mkdir(self.path)
+                _disks[self.path] = self
+                if self._is_closed:
+                    self.close()
+        return os.path.join(self._root, "files")
+
+    @property
+    def exists(self) -> bool:
+        """Whether the folder has been created."""
+        return self._root is not None
+
+    def contains(self, path: str) -> bool:
+        """Return whether a resolved path is in the folder."""
+        return self.exists and _is_within(path, self.path)
+
+    # -- changes of contents --------------------------------------------------------------------------
+
+    def track(self, path: str, status: os.stat_result, is_new: bool) -> None:
+        """Start the undo log of a file that Python has opened for writing, unless it has one."""
+        inode = inode_of(status)
+        if is_new or inode not in self.files:
+            file = self.files[inode] = FileVersions(path, status.st_size)
+            file.head = self.read(inode, 0, HEAD_BYTES) if status.st_size else b""
+
+    def before_change(self, life: Life, status: os.stat_result, start: int, end: int | None) -> None:
+        """Prepare for a write to a range of a tracked file. Without an end, the file is being cut at ``start``."""
+        inode = inode_of(status)
+        file = self.files[inode]
+        _, durable, reached_ns = life.kernel.sync_progress()
+        file.forget_before(durable)
+        file.last_change = next(self._numbers)
+        if life.now_ns > reached_ns and not file.is_mapped:
+            file.begin_change(life.now_ns, status.st_size)
+        file.save(start, end, partial(self.read, inode))
+        if end is None and start < status.st_size:
+            file.mark_cut()
+
+    def after_change(self, status: os.stat_result, start: int) -> None:
+        """Note the result of a change that :meth:`before_change` has announced."""
+        if min(start, status.st_size) < HEAD_BYTES:
+            self.files[inode_of(status)].head = self.read(inode_of(status), 0, HEAD_BYTES)
+
+    def map(self, inode: Inode) -> None:
+        """Prepare for writes to a tracked file through memory. They cannot be seen, so all of it is saved."""
+        file = self.files[inode]
+        file.is_mapped, file.last_change = True, next(self._numbers)
+        file.save(0, None, partial(self.read, inode))
+
+    def read(self, inode: Inode, offset: int, size: int) -> bytes:
+        """Read from a tracked file. The program's descriptor may not allow that."""
+        if (path := self._find(inode)) is None:
+            return b""
+        with suppress(PermissionError), open(path, "rb") as file:
+            file.seek(offset)
+            return file.read(size)
+        return b""
+
+    def _find(self, inode: Inode) -> str | None:
+        """Return a name of a tracked file, or None if it has none."""
+        file = self.files[inode]
+        if file.path is not None and ((status := stat_or_none(file.path)) is None or inode_of(status) != inode):
+            file.path = next((path for path, it in _walk(os.path.dirname(self.path)) if inode_of(it) == inode), None)
+        return file.path
+
+    # -- syncs ----------------------------------------------------------------------------------------
+
+    def sync(self, life: Life, inodes: Iterable[Inode]) -> None:
+        """Make a sync of the engine that covers some files, and wait for it."""
+        number, kernel, is_loop = next(self._numbers), life.kernel, running.thread is None
+        duration_ns = kernel.sync(number, life.now_ns, is_loop)
+        acknowledged, durable, _ = kernel.sync_progress()
+        with outside_hosts():
+            for inode in inodes:
+                if (file := self.files.get(inode)) is not None and (path := self._find(inode)) is not None:
+                    file.forget_before(durable)
+                    joins_after = acknowledged if duration_ns is None else None
+                    file.add_sync(number, life.now_ns, os.stat(path).st_size, joins_after)
+                    if file.is_mapped:
+                        self.map(inode)
+        if duration_ns is None:
+            return
+        if is_loop:
+            end_ns = life.now_ns + duration_ns
+            sleep(duration_ns / 1e9)
+            life.run_ahead(max(end_ns, life.now_ns))
+        else:
+            wait_until(lambda: kernel.sync_progress()[0] >= number, [self._waiters], None, "os.fsync")
+
+    def on_synced(self) -> None:
+        """Wake the threads that wait for a sync."""
+        wake_all(self._waiters)
+
+    # -- changes of names -----------------------------------------------------------------------------
+
+    def change_name(
+        self, life: Life, change: Callable[[], object], undo: Callable[[], object], removes: str | None = None
+    ) -> None:
+        """Call ``change``, which creates, moves or removes a name. What has the name ``removes`` loses it."""
+        reached_ns, changes = life.kernel.sync_progress()[2], self._name_changes
+        while changes and changes[0].time_ns <= reached_ns:
+            self._confirm(changes.popleft())
+        status = None if removes is None else stat_or_none(removes)
+        if life.now_ns <= reached_ns:
+            change()
+            self._forget_if_last(status)
+            return
+        removed = None
+        if removes is not None and status is not None and not stat.S_ISDIR(status.st_mode):
+            removed = removes, self._spare_name()
+            os.link(*removed, follow_symlinks=False)
+        try:
+            change()
+        except BaseException:
+            if removed is not None:
+                os.unlink(removed[1])
+            raise
+        if removes is not None and status is not None and removed is None:
+            changes.append(_NameChange(life.now_ns, partial(os.mkdir, removes, stat.S_IMODE(status.st_mode)), None))
+        changes.append(_NameChange(life.now_ns, undo, removed))
+
+    def _confirm(self, change: _NameChange) -> None:
+        if change.removed is not None:
+            self._forget_if_last(stat_or_none(change.removed[1]))
+            os.unlink(change.removed[1])
+
+    def _forget_if_last(self, status: os.stat_result | None) -> None:
+        """Forget a file that loses a name, if that was its only one."""
+        if status is not None and status.st_nlink == 1:
+            self.files.pop(inode_of(status), None)
+
+    def _spare_name(self) -> str:
+        return os.path.join(os.path.dirname(self.path), str(next(self._numbers)))
+
+    def _undo_names_after(self, reached_ns: int) -> None:
+        while self._name_changes:
+            change = self._name_changes.pop()
+            if change.time_ns <= reached_ns:
+                self._confirm(change)
+                continue
+            with suppress(OSError):  # C code may have changed the same names
+                change.undo()
+                if change.removed is not None:
+                    os.replace(change.removed[1], change.removed[0])
+
+    # -- crashes --------------------------------------------------------------------------------------
+
+    def crash(self, crash: Crash, surviving: int, draw: Callable[[], int]) -> None:
+        """Apply a crash. ``surviving`` is the number of the last sync on the engine's disk; ``draw`` returns a seed."""
+        self._waiters = {}
+        self.handles.release_locks()
+        self.handles.cut_off()
+        if not self.exists:
+            return
+        reached_ns = PAST if crash.reached_ns is None else crash.reached_ns
+        self._undo_names_after(reached_ns)
+        if crash.kind == "wipe":
+            self.files = {}
+            _make_writable(self.path)
+            for path in [os.path.join(self.path, it) for it in os.listdir(self.path)]:
+                (shutil.rmtree if stat.S_ISDIR(os.lstat(path).st_mode) else os.unlink)(path)
+            return
+        tearing = random.Random(draw()) if crash.torn else None
+        old_files, self.files = self.files, {}
+        renewed: dict[Inode, str] = {}
+        for path, status in list(_walk(self.path)):
+            # New inodes free the files from the crashed life's mappings, and from the locks of C code.
+            inode, copy = inode_of(status), self._spare_name()
+            if inode in renewed:
+                os.link(renewed[inode], copy)
+            else:
+                os.chmod(path, status.st_mode | stat.S_IRUSR)
+                shutil.copyfile(path, copy)
+                if (file := old_files.get(inode)) is not None:
+                    _roll_back(file, copy, reached_ns, None if crash.kind == "kill" else surviving, tearing)
+                    file.path, self.files[inode_of(os.stat(copy))] = path, file
+                os.utime(copy, ns=(status.st_atime_ns, status.st_mtime_ns))
+                os.chmod(copy, stat.S_IMODE(status.st_mode))
+            os.replace(copy, path)
+            renewed[inode] = path
+        if crash.corrupt and crash.reached_ns is not None:
+            self._corrupt()
+
+    def _corrupt(self) -> None:
+        """Invert the last byte of the file that Python changed last, among those that are not empty."""
+        files = [(it.last_change, inode) for inode, it in self.files.items() if it.last_change and it.head]
+        if not files:
+            return
+        inode = max(files)[1]
+        with open(str(self.files[inode].path), "r+b") as stream:
+            stream.seek(-1, os.SEEK_END)
+            damaged = stream.read(1)[0] ^ 0xFF
+            stream.seek(-1, os.SEEK_END)
+            stream.write(bytes([damaged]))
+        self.files[inode].head = self.read(inode, 0, HEAD_BYTES)
+
+    def cut_off(self) -> None:
+        """Cut the running life off from its files, before it is unwound."""
+        if self._process == os.getpid():  # a forked child shares its locks with the parent
+            self.handles.release_locks()
+        self.handles.cut_off()
 
     def close(self) -> None:
-        """Delete the folder."""
-        if self._path is not None:
-            shutil.rmtree(self._path, ignore_errors=True)
+        """Close the descriptors and delete the folder, unless it belongs to the parent of this process."""
+        self._is_closed, self.files, self._waiters = True, {}, {}
+        self._name_changes.clear()
+        self.handles.close()
+        if self._root is not None and self._process == os.getpid():
+            _disks.pop(self.path, None)
+            _make_writable(self._root)
+            shutil.rmtree(self._root, ignore_errors=True)
+
+
+def _roll_back(
+    file: FileVersions, path: str, reached_ns: int, surviving: int | None, tearing: random.Random | None
+) -> None:
+    """Apply a crash to a copy of a tracked file. If ``surviving`` is None, the machine has kept its power."""
+    with open(path, "r+b") as stream:
+        if not file.is_mapped and stream.read(HEAD_BYTES) != file.head:
+            file.reset(stream.seek(0, os.SEEK_END))  # Python has only created it, and C code writes it
+        file.undo_after(reached_ns, stream)
+        if surviving is not None:
+            file.forget_before(surviving)
+            file.lose_unsynced(stream, tearing)
+        stream.seek(0)
+        file.head, file.is_mapped = stream.read(HEAD_BYTES), False
+
+
+def _walk(folder: str) -> Iterator[tuple[str, os.stat_result]]:
+    """Yield the regular files below a folder with their status, in the order of their names."""
+    for parent, folders, names in os.walk(folder):
+        folders.sort()
+        for path in sorted(os.path.join(parent, it) for it in names):
+            if (status := stat_or_none(path)) is not None and stat.S_ISREG(status.st_mode):
+                yield path, status
+
+
+def _make_writable(folder: str) -> None:
+    """Allow the deletion of all that is below a folder."""
+    for parent, folders, _ in os.walk(folder):
+        for path in (os.path.join(parent, it) for it in folders):
+            if not os.path.islink(path):
+                with suppress(OSError):
+                    os.chmod(path, stat.S_IRWXU)

@@ -6,17 +6,20 @@ import itertools
 import random
 from asyncio.events import _get_running_loop, _set_running_loop
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 from .._core import Context, Kernel
 from ..errors import ParameterTypeError
-from .current import running
-from .disk import HostDisk
+from .current import outside_hosts, running
+from .disk import Crash, HostDisk
+from .finalizers import finalizers
 from .launching import start_program
 from .life import Life
 from .patches import separate_modules_for
 from .serving import Server
-from .unwinding import unwind
+from .silence import muted
+from .unwinding import has_remains, unwind
 
 __all__ = ["Host", "Site"]
 
@@ -35,6 +38,7 @@ class Site:
         self.spare_random = random.Random(0)  # for status functions, whose calls must not affect the run
         if private:
             separate_modules_for(self)
+        self._promotions = finalizers.promotions
 
     def add(self, name: str, program: Callable[[], Any] | None) -> Host:
         """Create a host. Hosts must join the cluster in this order, which determines their addresses."""
@@ -46,13 +50,25 @@ class Site:
         loops = [(host.name, it) for host in self.hosts.values() for life in host.lives for it in life.loops]
         return self.errors + [(name, it) for name, loop in loops for it in loop.tasks.unretrieved()]
 
-    def close(self) -> None:
-        """End all lives, and free their tasks, threads and files."""
-        self.errors = self.unhandled()
-        for host in self.hosts.values():
-            while host.lives:
-                unwind(host.lives.pop())
-            host.disk.close()
+    def close(self, *, collects: bool = True) -> None:
+        """End all lives, and free their tasks, threads and files. ``collects`` also frees their reference cycles."""
+        with outside_hosts():
+            self.errors, hosts = self.unhandled(), list(self.hosts.values())
+            collects &= any(it.disk.handles or any(map(has_remains, it.lives)) for it in hosts)
+            try:
+                for host in hosts:
+                    host.end_life()
+                    host.disk.cut_off()
+                with muted():
+                    for host in hosts:
+                        while host.lives:
+                            unwind(host.lives.pop())
+                self.jobs.clear()
+                if collects:
+                    finalizers.collect_remains(self._promotions)
+            finally:
+                for host in hosts:
+                    host.disk.close()
 
 
 class Host:
@@ -67,8 +83,6 @@ class Host:
 
     def boot(self, cx: Context, kernel: Kernel, number: int) -> Life:
         """Start a new life, whose first turn starts the program."""
-        if self.lives:
-            self.lives[-1].ended = True
         life = Life(self, cx, kernel, number)
         self.lives.append(life)
         if (program := self.program) is not None:
@@ -77,6 +91,13 @@ class Host:
 
     def crash(self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None) -> None:
         """End the running life, which had reached the time ``reached_ns``, or None if the host was down."""
+        self.end_life()
+        _, surviving = cx.disk or ("fsync", 0)
+        with outside_hosts():
+            self.disk.crash(Crash(kind, torn, corrupt, reached_ns), surviving, partial(cx.choose, 2**32 - 1))
+
+    def end_life(self) -> None:
+        """Mark the latest life as ended, without running any of its code."""
         if self.lives:
             self.lives[-1].ended = True
 
@@ -87,8 +108,10 @@ class Host:
         life.client.serve(op, request)
 
     def on_message(self, life: Life, message: Any) -> None:
-        """Start the job that the message ``("execute", number)`` names."""
-        if (start := self.site.jobs.pop(message[1], None)) is not None:  # the message may have been duplicated
+        """Start the job that the message ``("execute", number)`` names, or wake the threads that wait for a sync."""
+        if message[0] == "synced":
+            self.disk.on_synced()
+        elif (start := self.site.jobs.pop(message[1], None)) is not None:  # the message may have been duplicated
             start(life)
 
     def report(self, error: BaseException) -> None:

@@ -122,6 +122,7 @@ class LoggedWorld:
         """Refuse all further changes."""
         with suppress(ClusterHalted):
             self._prepare()
+        self._world.close()
         self._is_closed = True
 
     # -- the log --------------------------------------------------------------------------------------

@@ -152,7 +152,7 @@ class Request:
 
     def _reply(self, result: Any, outcome: Any, cx: Context) -> None:
         try:
-            cx.reply(self._op, result, outcome=outcome)
+            cx.reply(self._op, result, outcome=outcome, at_once=True)  # it waits only for its own syncs
         except SerializationError as error:
             error.add_note(f"the history needs plain data, and this is the client's result for {self._call!r}")
             raise

@@ -1,35 +1,163 @@
-"""Frees what is left of a life, by unwinding its threads and tasks."""
+"""Frees what is left of a life, by unwinding its threads, tasks and asynchronous generators."""
 
 from __future__ import annotations
 
+import itertools
+import sys
 from asyncio.events import _get_running_loop, _set_running_loop
+from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
+from types import FrameType
+from typing import Any
 
-from .current import running
+from .current import Killed, running
 from .life import Life
 from .threads import MAX_KILLS
 
-__all__ = ["unwind"]
+__all__ = ["has_remains", "unwind"]
+
+MAX_PASSES = 3
+"""How often the threads and tasks are unwound that the unwinding of others has started."""
+
+MAX_CALLS = 100_000
+"""Number of function calls after which a task that is being unwound counts as stuck in a loop of retries."""
+
+
+def has_remains(life: Life) -> bool:
+    """Return whether a life holds objects of its program, which may have finalizers."""
+    if life.threads or life.sockets or life.client is not None or life.status is not None:
+        return True
+    return any(it._ready or it._timers or it._asyncgens or not all(t.done() for t in it.tasks) for it in life.loops)
 
 
 def unwind(life: Life) -> None:
-    """End a life, and run the ``finally`` blocks of its threads and tasks. Nothing that they do has an effect."""
+    """End a life, run the ``finally`` blocks of its code, and release its objects. Nothing that they do has an effect."""
     life.ended = True
-    outer_life, outer_loop = running.life, _get_running_loop()
+    outer_life, outer_thread = running.life, running.thread
+    outer_loop, outer_hooks = _get_running_loop(), sys.get_asyncgen_hooks()
     try:
-        running.life = life
+        running.life, running.thread = life, None
         _set_running_loop(life.loop)
-        for thread in list(life.threads):
-            thread.resume()
-        for loop in life.loops:
-            for task in loop.tasks:
-                task._log_destroy_pending = task._log_traceback = False
-                for _ in range(0 if task.done() else MAX_KILLS):
-                    with suppress(BaseException):
-                        task.get_coro().close()
-                        break
-            for transport in list(loop._transports.values()):
-                transport._sock, transport._closing = None, True
+        sys.set_asyncgen_hooks(*life.loop.generator_hooks)
+        _unwind_code(life)
+        _release_objects(life)
     finally:
-        running.life = outer_life
+        life.threading.give_back()
+        running.life, running.thread = outer_life, outer_thread
         _set_running_loop(outer_loop)
+        sys.set_asyncgen_hooks(*outer_hooks)
+
+
+def _unwind_code(life: Life) -> None:
+    seen: dict[int, object] = {}  # holds the generators, which the unwinding of their tasks would drop
+
+    def is_new(it: object) -> bool:
+        return id(it) not in seen and seen.setdefault(id(it), it) is it
+
+    for _ in range(MAX_PASSES):
+        count = len(seen)
+        generators = [it for loop in life.loops for it in list(loop._asyncgens) if is_new(it)]
+        for thread in filter(is_new, list(life.threads)):
+            thread.resume()
+        for task in [it for loop in life.loops for it in loop.tasks if is_new(it)]:
+            task._log_destroy_pending = task._log_traceback = False  # type: ignore[attr-defined]
+            if not task.done() and (coroutine := task.get_coro()) is not None:
+                _repeat_until_quiet(partial(_in_context, task, coroutine.close))
+        for generator in generators:
+            _repeat_until_quiet(partial(_close_generator, generator))
+        if len(seen) == count:
+            return
+
+
+def _in_context(task: Any, function: Callable[[], object]) -> None:
+    """Call a function with the task's context variables, so that the caller's stay as they are."""
+    context = task.get_context() if hasattr(task, "get_context") else task.get_loop().life.context
+    context.copy().run(function)
+
+
+def _close_generator(generator: Any) -> None:
+    closing = generator.aclose()
+    with suppress(StopIteration):
+        closing.send(None)
+        for _ in range(MAX_KILLS):
+            closing.throw(Killed())
+
+
+def _repeat_until_quiet(close: Callable[[], object]) -> None:
+    """Call ``close`` until it raises nothing, for code that catches the exception and waits again."""
+    outer_trace, outer_profile, breaker = sys.gettrace(), sys.getprofile(), _LoopBreaker(sys._getframe())
+    try:
+        sys.settrace(breaker.on_call)
+        for _ in range(MAX_KILLS):
+            try:
+                close()
+                return
+            except KeyboardInterrupt:
+                raise
+            except BaseException:
+                continue
+    finally:
+        breaker.stop()
+        sys.settrace(outer_trace)
+        if sys.getprofile() is not outer_profile:
+            sys.setprofile(outer_profile if callable(outer_profile) else None)
+
+
+class _LoopBreaker:
+    """Ends a loop that catches every exception and never suspends, by raising ``Killed`` inside its handler.
+
+    Python removes a trace function that raises, so a profile function puts it back.
+    """
+
+    def __init__(self, base: FrameType) -> None:
+        self._base: FrameType | None = base
+        self._calls = 0
+        self._gaps = itertools.cycle(range(8))  # so that each of several nested handlers is hit at some time
+        self._gap = 0
+
+    def stop(self) -> None:
+        self._base = None
+
+    def on_call(self, frame: FrameType, event: str, argument: object) -> None:
+        self._calls += 1
+        if self._calls == MAX_CALLS and self._base is not None:
+            sys.setprofile(self._arm)
+
+    def _arm(self, frame: FrameType, event: str, argument: object) -> None:
+        caller: FrameType | None = frame
+        while caller is not None and caller.f_globals is not globals():
+            caller.f_trace, caller = self._on_line, caller.f_back
+        if self._base is not None and sys.gettrace() is None:
+            sys.settrace(self.on_call)
+
+    def _on_line(self, frame: FrameType, event: str, argument: object) -> Any:
+        if self._base is None:
+            return None
+        if event == "line":
+            self._gap -= 1
+            if self._gap < 0:
+                self._gap = next(self._gaps)
+                raise Killed
+        return self._on_line
+
+
+def _release_objects(life: Life) -> None:
+    """Drop the life's references to its program. A recorded exception may keep the life itself for much longer."""
+    for loop in life.loops:
+        for transport in list(loop._transports.values()):
+            transport._sock, transport._closing = None, True  # one that a global holds warns of nothing later
+        _clear_containers(loop.tasks)
+        _clear_containers(loop)
+    life.client = life.status = None
+    loops, threads = list(life.loops), list(life.threads)
+    _clear_containers(life)
+    life.loops += loops
+    life.threads += threads
+
+
+def _clear_containers(owner: object) -> None:
+    for value in list(vars(owner).values()):
+        if isinstance(value, list | dict | deque | set):
+            value.clear()

@@ -1,0 +1,121 @@
+"""The real descriptors that a host has opened in its folder, and its file locks. A crash cuts them off."""
+
+from __future__ import annotations
+
+import os
+import sys
+import weakref
+from collections import deque
+from contextlib import suppress
+from io import FileIO
+from typing import NamedTuple
+
+if sys.platform != "win32":
+    import fcntl
+
+__all__ = ["FileHandles", "Inode", "inode_of", "revoked", "stat_or_none"]
+
+MAX_RESERVED = 16
+"""Number of descriptors of a host's crashed lives that stay open on the null device. Older ones are closed."""
+
+Inode = tuple[int, int]
+"""The device and the number of an inode."""
+
+revoked: set[int] = set()
+"""The descriptors that were closed for an ended life. Their numbers may be in use again, so it must not touch them."""
+
+
+def inode_of(status: os.stat_result) -> Inode:
+    """Return the identity of a file."""
+    return status.st_dev, status.st_ino
+
+
+def stat_or_none(file: int | str) -> os.stat_result | None:
+    """Return the status of a descriptor, or of a path without following a link. Returns None if there is none."""
+    try:
+        return os.fstat(file) if isinstance(file, int) else os.lstat(file)
+    except (OSError, OverflowError, ValueError):
+        return None
+
+
+class _Handle(NamedTuple):
+    descriptor: int
+    inode: Inode
+    owner: weakref.ref[FileIO] | None = None  # the object that closes the descriptor
+
+    def is_open(self) -> bool:
+        """Return whether the descriptor is still the one that was recorded. C code closes descriptors unseen."""
+        if self.owner is not None and ((file := self.owner()) is None or file.closed):
+            return False
+        return (status := stat_or_none(self.descriptor)) is not None and inode_of(status) == self.inode
+
+
+class FileHandles:
+    """The open descriptors of a host.
+
+    A crash points them at the null device, which releases their locks and swallows the buffers of their file objects.
+    They are not closed at once, because shared modules may still use them, as a logger does with its handlers.
+    """
+
+    def __init__(self) -> None:
+        self._open: dict[int, _Handle] = {}
+        self._locked: dict[int, _Handle] = {}  # also outside of the folder
+        self._reserved: deque[_Handle] = deque()
+
+    def __bool__(self) -> bool:
+        return bool(self._reserved) or any(it.is_open() for it in self._open.values())
+
+    def add(self, descriptor: int, inode: Inode) -> None:
+        """Record a new descriptor."""
+        self._open[descriptor] = _Handle(descriptor, inode)
+
+    def set_owner(self, file: FileIO) -> None:
+        """Record that a file object closes its descriptor."""
+        if (handle := self._open.get(file.fileno())) is not None:
+            self._open[handle.descriptor] = handle._replace(owner=weakref.ref(file))
+
+    def add_lock(self, descriptor: int) -> None:
+        """Record that ``flock`` was called on a descriptor."""
+        self._locked[descriptor] = _Handle(descriptor, inode_of(os.fstat(descriptor)))
+
+    def discard(self, descriptor: int) -> None:
+        """Forget a descriptor that is being closed."""
+        self._open.pop(descriptor, None)
+        self._locked.pop(descriptor, None)
+        if any(it.descriptor == descriptor for it in self._reserved):
+            self._reserved = deque(it for it in self._reserved if it.descriptor != descriptor)
+
+    def release_locks(self) -> None:
+        """Release the locks, as the end of a process does."""
+        while self._locked:
+            if (handle := self._locked.popitem()[1]).is_open() and sys.platform != "win32":
+                fcntl.flock(handle.descriptor, fcntl.LOCK_UN)
+
+    def cut_off(self) -> None:
+        """Point all open descriptors at the null device."""
+        handles, self._open = [it for it in self._open.values() if it.is_open()], {}
+        if not handles:
+            return
+        with FileIO(os.devnull, "r+") as null:
+            inode = inode_of(os.fstat(null.fileno()))
+            for handle in handles:
+                os.dup2(null.fileno(), handle.descriptor, inheritable=False)
+        while len(self._reserved) > MAX_RESERVED:
+            _close(self._reserved.popleft())
+        self._reserved.extend(it._replace(inode=inode) for it in handles)
+
+    def close(self) -> None:
+        """Close the descriptors that were cut off, except those that a file object will close."""
+        while self._reserved:
+            if (handle := self._reserved.pop()).owner is None:
+                _close(handle)
+
+
+def _close(handle: _Handle) -> None:
+    if handle.is_open():
+        revoked.add(handle.descriptor)
+        with suppress(OSError):
+            if handle.owner is None:
+                os.close(handle.descriptor)
+            elif (file := handle.owner()) is not None:
+                file.close()

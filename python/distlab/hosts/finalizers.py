@@ -1,0 +1,90 @@
+"""Keeps the finalizers that the cyclic collector calls from affecting a run, or the world outside.
+
+The collector runs at any time, and finds the garbage of any host. If it interrupts a host, a stand-in life that has
+already ended takes the host's place meanwhile. Finalizers then read its clock, draw its random numbers and open its
+dead sockets. The stand-in also serves the collections that free the remains of a closed cluster, which are muted.
+"""
+
+from __future__ import annotations
+
+import gc
+from asyncio.events import _get_running_loop, _set_running_loop
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from .current import running
+from .silence import mute, unmute
+
+if TYPE_CHECKING:
+    from .life import Life
+
+__all__ = ["Finalizers", "finalizers"]
+
+_OLDEST = 2  # the generation of a full collection
+
+_YOUNG = 1 if gc.get_threshold()[2] else 0
+"""The oldest generation that is cheap to collect. The incremental collector has no middle generation."""
+
+
+class Finalizers:
+    """The state of the current collection. A process runs only one at a time."""
+
+    def __init__(self) -> None:
+        self.promotions = 0  # the number of collections that have moved objects to the oldest generation
+        self._new_stand_in: Callable[[], Life] | None = None
+        self._stand_in: Life | None = None
+        self._outer: tuple[Life | None] | None = None  # the interrupted life, while the stand-in has its place
+        self._outer_loop: tuple[Any] | None = None  # the interrupted loop, while the collection is muted
+        self._remains: int | None = None  # the generation whose next collection frees the remains of a cluster
+        self._running = running  # outlives the module's globals when the interpreter exits
+
+    def install(self, new_stand_in: Callable[[], Life]) -> None:
+        """Start observing the collector. ``new_stand_in`` creates a life that has ended."""
+        self._new_stand_in, self._stand_in = new_stand_in, new_stand_in()
+        gc.callbacks.append(self._on_collection)
+
+    def _on_collection(self, phase: str, details: dict[str, int]) -> None:
+        state = self._running
+        if phase == "start":
+            state.collecting = True
+            self.promotions += details["generation"] >= _YOUNG
+            if self._remains is not None and details["generation"] >= self._remains:
+                self._remains = None
+                self.mute_this_collection()
+            elif state.life is not None:
+                self._replace_life()
+            return
+        if self._outer_loop is not None:
+            _set_running_loop(self._outer_loop[0])
+            unmute()
+        if self._outer is not None:
+            state.life = self._outer[0]
+        state.collecting, self._outer, self._outer_loop = False, None, None
+
+    def _replace_life(self) -> Life | None:
+        if self._outer is None:
+            self._outer, self._running.life = (self._running.life,), None
+            used = self._stand_in
+            if used is not None and self._new_stand_in is not None and (used.threads or used.sockets or used.loops[1:]):
+                self._stand_in = self._new_stand_in()
+            self._running.life = self._stand_in
+        return self._stand_in
+
+    def mute_this_collection(self) -> None:
+        """Treat the garbage of the collection that is running as the remains of a cluster."""
+        if self._outer_loop is None and (life := self._replace_life()) is not None:
+            self._outer_loop = (_get_running_loop(),)
+            _set_running_loop(life.loop)  # without one, code that retries after any error would never wait
+            mute()
+
+    def collect_remains(self, promotions: int) -> None:
+        """Free the remains of a cluster that was created when :attr:`promotions` had that value.
+
+        If a collection is already running, the next one that can find them is muted.
+        """
+        generation = _YOUNG if promotions == self.promotions and not self._running.collecting else _OLDEST
+        self._remains = generation = max(generation, self._remains or 0)
+        gc.collect(generation)
+
+
+finalizers = Finalizers()

@@ -1,0 +1,56 @@
+"""Closes the hosts of a cluster when it is closed or dropped, or when the interpreter exits."""
+
+from __future__ import annotations
+
+import weakref
+from contextlib import suppress
+from typing import Any
+
+from ..errors import ClusterBusy
+from .current import running
+from .finalizers import finalizers
+from .host import Site
+
+__all__ = ["Owner", "close_all"]
+
+_open: dict[weakref.ref[Owner], None] = {}
+
+
+class Owner:
+    """Closes a site and its simulator when it is called or freed. Only the cluster refers to it.
+
+    ``weakref.finalize`` would keep the site alive, and with it a cluster that one of its programs refers to.
+    """
+
+    def __init__(self, site: Site, world: Any) -> None:
+        self._site, self._world = site, world
+        self._site_reference = weakref.ref(site)
+        self._reference = weakref.ref(self, _on_unreachable)
+        _open[self._reference] = None
+
+    def __call__(self) -> None:
+        if self._world is not None:
+            self._world.close()
+            self._world = None
+            _open.pop(self._reference, None)
+            # If the collector has found the site too, it is about to finalize the remains itself.
+            self._site.close(collects=self._site_reference() is not None)
+
+    def __del__(self) -> None:
+        with suppress(ClusterBusy):  # a daemon thread is still running the cluster at exit
+            self()
+
+
+def _on_unreachable(reference: weakref.ref[Owner]) -> None:
+    """Prepare for the finalizers of a dropped cluster. The collector calls them later, in an unknown order."""
+    _open.pop(reference, None)
+    if running.collecting:
+        finalizers.mute_this_collection()
+
+
+def close_all() -> None:
+    """Close all clusters. Otherwise the exiting interpreter would run their ``finally`` blocks outside of hosts."""
+    for reference in list(_open):
+        if (owner := reference()) is not None:
+            with suppress(ClusterBusy):
+                owner()

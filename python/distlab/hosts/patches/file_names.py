@@ -1,0 +1,114 @@
+"""Wraps the functions of ``os`` that create, move and remove names, so that a crash can undo them in a host's folder.
+
+It undoes only those that the program made ahead of the simulator's time. An ended life changes no host's folder.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from ..current import outside_hosts
+from ..disk import in_any_folder
+from ..file_handles import inode_of, stat_or_none
+from ..life import Life
+from .redirect import redirect_builtin
+
+if sys.platform == "darwin":
+    import fcntl
+
+__all__ = ["install", "resolve", "wrap"]
+
+
+def install() -> None:
+    """Install the patch."""
+    for function in (os.rename, os.replace):
+        wrap(function, _rename)
+    for function in (os.remove, os.unlink, os.rmdir):
+        wrap(function, _remove)
+    wrap(os.mkdir, partial(_create, 0, "path", "dir_fd", os.rmdir))
+    wrap(os.link, partial(_create, 1, "dst", "dst_dir_fd", os.unlink))
+    wrap(os.symlink, partial(_create, 1, "dst", "dir_fd", os.unlink))
+
+
+def wrap(function: Any, wrapper: Callable[..., Any]) -> None:
+    """On a host, call ``wrapper`` in place of a built-in function, with the original, the life and the arguments."""
+    real = redirect_builtin(function, lambda *arguments, **options: wrapper(real, *arguments, **options))
+
+
+def resolve(path: Any, folder: Any = None, *, follow: bool = False) -> str:
+    """Return a path without links, except for its last part unless ``follow`` is set. Returns "" if it is invalid.
+
+    ``folder`` is the descriptor at which a relative path starts, or None for the working directory.
+    """
+    try:
+        name = os.fsdecode(path)
+        if folder is not None and not os.path.isabs(name):
+            name = os.path.join(_path_of(folder), name)
+        parent, last = os.path.split(name.rstrip(os.sep))
+        if follow or last in ("", os.curdir, os.pardir):
+            return os.path.realpath(name)
+        return os.path.join(os.path.realpath(parent), last)
+    except (OSError, TypeError, ValueError):
+        return ""  # the real function reports the error
+
+
+def _path_of(descriptor: int) -> str:
+    if sys.platform == "darwin":
+        return os.fsdecode(fcntl.fcntl(descriptor, fcntl.F_GETPATH, bytes(1024)).rstrip(b"\0"))
+    return os.readlink(f"/proc/self/fd/{descriptor}")
+
+
+def _argument(arguments: tuple[Any, ...], options: dict[str, Any], position: int, name: str) -> Any:
+    return arguments[position] if len(arguments) > position else options.get(name)
+
+
+def _change(
+    life: Life, call: Callable[[], object], paths: list[str], undo: Callable[[], object], removes: str | None = None
+) -> None:
+    disk = life.host.disk
+    if life.ended:
+        if not any(map(in_any_folder, paths)):
+            call()
+    elif any(map(disk.contains, paths)) and all(paths):
+        disk.change_name(life, call, undo, removes if removes and disk.contains(removes) else None)
+    else:
+        call()
+
+
+def _rename(real: Callable[..., None], life: Life, /, *arguments: Any, **options: Any) -> None:
+    with outside_hosts():
+        source = resolve(_argument(arguments, options, 0, "src"), options.get("src_dir_fd"))
+        target = resolve(_argument(arguments, options, 1, "dst"), options.get("dst_dir_fd"))
+        moved, replaced = stat_or_none(source), stat_or_none(target)
+        if moved is not None and replaced is not None and inode_of(moved) == inode_of(replaced):
+            return real(*arguments, **options)  # does nothing
+        undo = partial(os.rename, target, source)
+        _change(life, partial(real, *arguments, **options), [source, target], undo, target)
+        if moved is not None and not life.ended and (file := life.host.disk.files.get(inode_of(moved))) is not None:
+            file.path = target
+
+
+def _remove(real: Callable[..., None], life: Life, /, *arguments: Any, **options: Any) -> None:
+    with outside_hosts():
+        path = resolve(_argument(arguments, options, 0, "path"), options.get("dir_fd"))
+        _change(life, partial(real, *arguments, **options), [path], lambda: None, path)
+
+
+def _create(
+    position: int,
+    name: str,
+    folder_name: str,
+    remove: Callable[[str], None],
+    real: Callable[..., None],
+    life: Life,
+    /,
+    *arguments: Any,
+    **options: Any,
+) -> None:
+    with outside_hosts():
+        path = resolve(_argument(arguments, options, position, name), options.get(folder_name))
+        _change(life, partial(real, *arguments, **options), [path], partial(remove, path))

@@ -1,0 +1,267 @@
+"""Wraps ``io.FileIO``, and so ``open``, and the functions of ``os`` that open, write, cut and sync files.
+
+They tell the host's disk of each change to its folder before it is made. Other paths are real and shared. ``os.fsync``
+becomes a sync of the engine for any file; no real one is made.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+import sys
+import weakref
+from collections.abc import Callable
+from functools import partial, wraps
+from io import FileIO
+from operator import index
+from typing import Any, TypeVar
+
+from ..current import outside_hosts, running
+from ..disk import in_any_folder, is_any_hosts_file
+from ..file_handles import inode_of, revoked, stat_or_none
+from ..life import Life
+from .builtin_classes import set_class_attribute
+from .file_names import resolve, wrap
+
+if sys.platform != "win32":
+    import fcntl
+
+__all__ = ["descriptor_of", "install"]
+
+_R = TypeVar("_R")
+
+_WRITING = os.O_WRONLY | os.O_RDWR
+_SYNCHRONOUS = getattr(os, "O_SYNC", 0) | getattr(os, "O_DSYNC", 0)
+
+
+def _length(data: Any) -> int:
+    with memoryview(data) as view:
+        return view.nbytes
+
+
+# For each function that writes: its descriptor, its offset or None for the file position, and its greatest length.
+_WRITES: dict[str, Callable[..., tuple[int, int | None, int]]] = {
+    "write": lambda fd, data, /: (fd, None, _length(data)),
+    "pwrite": lambda fd, data, offset, /: (fd, offset, _length(data)),
+    "writev": lambda fd, buffers, /: (fd, None, sum(map(_length, buffers))),
+    "pwritev": lambda fd, buffers, offset, flags=0, /: (fd, offset, sum(map(_length, buffers))),
+    "posix_fallocate": lambda fd, offset, length, /: (fd, offset, 0),
+    "sendfile": lambda out_fd, in_fd, offset, count: (out_fd, None, count),
+    "copy_file_range": lambda src, dst, count, offset_src=None, offset_dst=None: (dst, offset_dst, count),
+    "splice": lambda src, dst, count, offset_src=None, offset_dst=None, flags=0: (dst, offset_dst, count),
+}
+
+
+def install() -> None:
+    """Install the patch."""
+    wrappers: dict[str, Callable[..., Any]] = {
+        "open": _open,
+        "close": _close,
+        "truncate": _truncate,
+        "ftruncate": _truncate,
+        "fsync": _fsync,
+        "fdatasync": _fsync,
+        "sync": lambda real, life: None if life.ended else life.host.disk.sync(life, list(life.host.disk.files)),
+        **{name: partial(_write_descriptor, describe) for name, describe in _WRITES.items()},
+    }
+    for name, wrapper in wrappers.items():
+        if hasattr(os, name):
+            wrap(getattr(os, name), wrapper)
+    real, state = FileIO.__init__, running  # local references outlive the module's globals at exit
+
+    @wraps(real)
+    def initialize(self: FileIO, /, *arguments: Any, **options: Any) -> None:
+        life = state.life
+        if life is None or not (life.ended or life.host.disk.exists):
+            return real(self, *arguments, **options)
+        if len(arguments) < 4 and options.get("opener") is None:
+            options["opener"] = _opener
+        elif len(arguments) == 4 and arguments[3] is None:
+            arguments = (*arguments[:3], _opener)
+        real(self, *arguments, **options)
+        _watch(life, self)
+
+    set_class_attribute(FileIO, "__init__", initialize)
+
+
+def descriptor_of(file: Any) -> int:
+    """Return a descriptor, given as an integer or as an object with ``fileno()``."""
+    if not isinstance(file, int) and not hasattr(file, "fileno"):
+        raise TypeError("argument must be an int, or have a fileno() method.")
+    descriptor = index(file if isinstance(file, int) else file.fileno())
+    if descriptor < 0:
+        raise ValueError(f"file descriptor cannot be a negative integer ({descriptor})")
+    return descriptor
+
+
+# -- opening and closing ----------------------------------------------------------------------------------
+
+
+def _opener(path: Any, flags: int) -> int:
+    return os.open(path, flags, 0o666)
+
+
+def _open(
+    real: Callable[..., int], life: Life, /, path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None
+) -> int:
+    disk, flags = life.host.disk, index(flags)
+    if not (life.ended or disk.exists):
+        return real(path, flags, mode, dir_fd=dir_fd)
+    with outside_hosts():
+        name = resolve(path, dir_fd, follow=True)
+    if life.ended and flags & (_WRITING | os.O_CREAT | os.O_TRUNC) and in_any_folder(name):
+        path, flags, dir_fd = os.devnull, os.O_RDWR, None
+    if life.ended or not disk.contains(name):
+        descriptor = real(path, flags, mode, dir_fd=dir_fd)
+        revoked.discard(descriptor)
+        return descriptor
+    opened: list[int] = []
+
+    def call() -> None:  # the contents must be saved before they are cut
+        opened.append(real(path, flags & ~os.O_TRUNC if flags & _WRITING else flags, mode, dir_fd=dir_fd))
+
+    with outside_hosts():
+        if is_new := bool(flags & os.O_CREAT) and stat_or_none(name) is None:
+            disk.change_name(life, call, partial(os.unlink, name))
+        else:
+            call()
+        descriptor, status = opened[0], os.fstat(opened[0])
+        disk.handles.add(descriptor, inode_of(status))
+        if flags & _WRITING and stat.S_ISREG(status.st_mode) and status.st_nlink:
+            disk.track(name, status, is_new)
+            if flags & os.O_TRUNC and status.st_size:
+                _change(life, status, 0, None, partial(os.ftruncate, descriptor, 0))
+        elif is_new or not status.st_nlink:
+            disk.files.pop(inode_of(status), None)  # of a deleted file whose inode is used again
+    return descriptor
+
+
+def _close(real: Callable[[int], None], life: Life, /, fd: int) -> None:
+    if not (life.ended and fd in revoked):
+        life.host.disk.handles.discard(fd)
+        real(fd)
+
+
+def _watch(life: Life, file: FileIO) -> None:
+    """Make a file object report its changes. Buffered files look up its methods by name, so they find these."""
+    disk, descriptor = life.host.disk, file.fileno()
+    if file.closefd:
+        disk.handles.set_owner(file)
+    if not file.writable() or _tracked(life, descriptor) is None:
+        return
+    file_reference, life_reference = weakref.ref(file), weakref.ref(life)
+
+    def write(data: Any, /) -> int:
+        file, life = file_reference(), life_reference()
+        if file is None or life is None or life.ended or running.collecting:
+            return _length(data)
+        call = partial(FileIO.write, file, data)
+        return _write(life, file.fileno(), None, _length(data), call)
+
+    def truncate(size: int | None = None, /) -> int:
+        file, life = file_reference(), life_reference()
+        if file is None or life is None or life.ended or running.collecting:
+            return size or 0
+        size = FileIO.tell(file) if size is None else index(size)
+        status, call = _tracked(life, file.fileno()), partial(FileIO.truncate, file, size)
+        return call() if status is None or size < 0 else _change(life, status, size, None, call)
+
+    for method in (write, truncate):
+        if getattr(type(file), method.__name__) is getattr(FileIO, method.__name__):
+            setattr(file, method.__name__, method)
+        else:
+            with outside_hosts():  # a subclass writes unseen
+                disk.map(inode_of(os.fstat(descriptor)))
+
+
+# -- writing ----------------------------------------------------------------------------------------------
+
+
+def _tracked(life: Life, descriptor: int) -> os.stat_result | None:
+    """Return the status of an open file if it has an undo log."""
+    files = life.host.disk.files
+    status = stat_or_none(descriptor) if files else None
+    return status if status is not None and inode_of(status) in files else None
+
+
+def _change(life: Life, status: os.stat_result, start: int, end: int | None, call: Callable[[], _R]) -> _R:
+    with outside_hosts():
+        life.host.disk.before_change(life, status, start, end)
+        try:
+            return call()
+        finally:
+            life.host.disk.after_change(status, start)
+
+
+def _write(life: Life, descriptor: int, offset: int | None, length: int, call: Callable[[], _R]) -> _R:
+    if (status := _tracked(life, descriptor)) is None or sys.platform == "win32":
+        return call()
+    with outside_hosts():
+        flags = fcntl.fcntl(descriptor, fcntl.F_GETFL)
+        if flags & os.O_APPEND:
+            offset = status.st_size
+        elif offset is None or offset < 0:
+            offset = os.lseek(descriptor, 0, os.SEEK_CUR)
+    result = _change(life, status, offset, offset + length, call)
+    if flags & _SYNCHRONOUS and running.life is life:
+        life.host.disk.sync(life, [inode_of(status)])
+    return result
+
+
+def _is_cut_off(life: Life, descriptor: int) -> bool:
+    """Return whether an ended life, or a finalizer, is using a descriptor that it must not change."""
+    if not life.ended:
+        return False
+    status = stat_or_none(descriptor)
+    return descriptor in revoked or (status is not None and is_any_hosts_file(inode_of(status)))
+
+
+def _write_descriptor(
+    describe: Callable[..., tuple[int, int | None, int]],
+    real: Callable[..., Any],
+    life: Life,
+    /,
+    *arguments: Any,
+    **options: Any,
+) -> Any:
+    try:
+        descriptor, offset, length = describe(*arguments, **options)
+        descriptor, offset, length = index(descriptor), offset if offset is None else index(offset), index(length)
+    except TypeError:
+        return real(*arguments, **options)  # which reports the error
+    if _is_cut_off(life, descriptor):
+        return length
+    return _write(life, descriptor, offset, length, partial(real, *arguments, **options))
+
+
+def _truncate(real: Callable[..., None], life: Life, /, path: Any, length: int) -> None:
+    disk, length = life.host.disk, index(length)
+    if isinstance(path, int):
+        if _is_cut_off(life, path):
+            return None
+        status = _tracked(life, path)
+    else:
+        with outside_hosts():
+            name = resolve(path, follow=True)
+            if life.ended and in_any_folder(name):
+                return None
+            status = stat_or_none(name) if disk.contains(name) else None
+            if status is not None and stat.S_ISREG(status.st_mode):
+                disk.track(name, status, is_new=False)
+    if status is None or inode_of(status) not in disk.files or length < 0:
+        return real(path, length)
+    return _change(life, status, length, None, partial(real, path, length))
+
+
+def _fsync(real: Callable[..., None], life: Life, /, fd: Any) -> None:
+    descriptor = descriptor_of(fd)
+    if life.ended:
+        return
+    if descriptor in life.descriptors:
+        raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
+    status = os.fstat(descriptor)
+    if stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode):
+        life.host.disk.sync(life, [inode_of(status)])
+    else:
+        real(descriptor)

@@ -1,0 +1,53 @@
+"""Wraps the creation of ``mmap.mmap`` objects and their ``flush``, which becomes a sync of the whole file."""
+
+from __future__ import annotations
+
+import mmap
+import sys
+from functools import wraps
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from ..current import outside_hosts, running
+from ..file_handles import Inode, inode_of, stat_or_none
+from .builtin_classes import set_class_attribute
+
+__all__ = ["install"]
+
+_files: WeakKeyDictionary[mmap.mmap, Inode] = WeakKeyDictionary()  # of the mappings that write to a host's file
+
+
+def install() -> None:
+    """Install the patch."""
+    if sys.platform == "win32":
+        return
+    real_flush, state = mmap.mmap.flush, running  # local references outlive the module's globals at exit
+
+    def initialize(self: mmap.mmap, /, *arguments: Any, **options: Any) -> None:
+        if (life := state.life) is None or life.ended or not arguments + tuple(options):
+            return
+        given = dict(zip(("fileno", "length", "flags", "prot", "access"), arguments, strict=False)) | options
+        status, disk = stat_or_none(given.get("fileno", -1)), life.host.disk
+        if status is not None and inode_of(status) in disk.files and _writes_through(given):
+            with outside_hosts():
+                _files[self] = inode_of(status)
+                disk.map(inode_of(status))
+
+    @wraps(real_flush)
+    def flush(self: mmap.mmap, /, *arguments: Any, **options: Any) -> None:
+        if (life := state.life) is None or self not in _files:
+            return real_flush(self, *arguments, **options)
+        if arguments or options or self.closed:
+            real_flush(self, *arguments, **options)  # checks the arguments
+        if not life.ended:
+            life.host.disk.sync(life, [_files[self]])
+
+    set_class_attribute(mmap.mmap, "__init__", initialize)
+    set_class_attribute(mmap.mmap, "flush", flush)
+
+
+def _writes_through(given: dict[str, Any]) -> bool:
+    """Return whether a mapping with these arguments can change its file."""
+    if (access := given.get("access", mmap.ACCESS_DEFAULT)) != mmap.ACCESS_DEFAULT:
+        return bool(access == mmap.ACCESS_WRITE)
+    return bool(given.get("flags", mmap.MAP_SHARED) & mmap.MAP_SHARED and given.get("prot", -1) & mmap.PROT_WRITE)
