@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from numbers import Integral
@@ -398,6 +397,11 @@ class Hosts(Cluster):
         copy = self._copy()
         copy._world = copy._own(world)
         copy._connect()
+        return copy
+
+    def _copy(self) -> Self:
+        copy = super()._copy()
+        vars(copy).pop("_close", None)  # it would keep this cluster's hosts open
         return copy
 
     def _checkpoint(self) -> Checkpoint:

@@ -33,7 +33,7 @@ def has_remains(life: Life) -> bool:
 
 
 def unwind(life: Life) -> None:
-    """End a life, run the ``finally`` blocks of its code, and release its objects. Nothing that they do has an effect."""
+    """End a life, run the ``finally`` blocks of its code, and release its objects. None of that has an effect."""
     life.ended = True
     outer_life, outer_thread = running.life, running.thread
     outer_loop, outer_hooks = _get_running_loop(), sys.get_asyncgen_hooks()

@@ -85,7 +85,8 @@ def _rename(real: Callable[..., None], life: Life, /, *arguments: Any, **options
         target = resolve(_argument(arguments, options, 1, "dst"), options.get("dst_dir_fd"))
         moved, replaced = stat_or_none(source), stat_or_none(target)
         if moved is not None and replaced is not None and inode_of(moved) == inode_of(replaced):
-            return real(*arguments, **options)  # does nothing
+            real(*arguments, **options)  # does nothing
+            return
         undo = partial(os.rename, target, source)
         _change(life, partial(real, *arguments, **options), [source, target], undo, target)
         if moved is not None and not life.ended and (file := life.host.disk.files.get(inode_of(moved))) is not None:

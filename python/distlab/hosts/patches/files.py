@@ -74,7 +74,8 @@ def install() -> None:
     def initialize(self: FileIO, /, *arguments: Any, **options: Any) -> None:
         life = state.life
         if life is None or not (life.ended or life.host.disk.exists):
-            return real(self, *arguments, **options)
+            real(self, *arguments, **options)
+            return
         if len(arguments) < 4 and options.get("opener") is None:
             options["opener"] = _opener
         elif len(arguments) == 4 and arguments[3] is None:

@@ -36,7 +36,8 @@ def install() -> None:
     @wraps(real_flush)
     def flush(self: mmap.mmap, /, *arguments: Any, **options: Any) -> None:
         if (life := state.life) is None or self not in _files:
-            return real_flush(self, *arguments, **options)
+            real_flush(self, *arguments, **options)
+            return
         if arguments or options or self.closed:
             real_flush(self, *arguments, **options)  # checks the arguments
         if not life.ended:

@@ -1,0 +1,435 @@
+"""What a crash does to the files in a host's folder, and the time and faults of ``fsync``."""
+
+import asyncio
+import io
+import logging
+import mmap
+import os
+import random
+import shutil
+import socket
+import sqlite3
+import threading
+import time
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from support.tiers import scaled
+
+import distlab as dl
+
+fcntl = pytest.importorskip("fcntl")
+
+
+def home():
+    return Path(dl.here().directory)
+
+
+def contents():
+    return {str(it.relative_to(home())): it.read_bytes() for it in home().rglob("*") if it.is_file()}
+
+
+def put(name, data, mode="wb", sync=True):
+    with open(home() / name, mode) as file:
+        file.write(data)
+        file.flush()
+        if sync:
+            os.fsync(file)
+
+
+def on_loop(function):
+    async def program():
+        return function()
+
+    return program
+
+
+def restarted(hosts, **crash):
+    return hosts.crash("a", **crash).recover("a").execute("a", contents)
+
+
+def once(program):
+    return lambda: program() if dl.here().life == 1 else None
+
+
+def after_crash(program, seed=0, **crash):
+    with dl.Hosts({"a": once(program)}, seed=seed) as hosts:
+        return restarted(hosts.run_for("1s"), **crash)
+
+
+def half_synced():
+    put("log", b"synced ")
+    put("log", b"flushed", "ab", sync=False)
+
+
+# -- ways to write ----------------------------------------------------------------------------------------
+
+
+def with_descriptors():
+    descriptor = os.open(home() / "f", os.O_CREAT | os.O_WRONLY)
+    os.writev(descriptor, [b"o", b"ld"])
+    os.fdatasync(descriptor)
+    os.pwrite(descriptor, b"NE", 1)
+    os.write(os.dup(descriptor), b"more")
+
+
+def with_a_folders_descriptor():
+    folder = os.open(home(), os.O_RDONLY)
+    put("g", b"old")
+    os.rename("g", "f", src_dir_fd=folder, dst_dir_fd=folder)
+    os.fsync(folder)
+    with open("f", "w", opener=lambda path, flags: os.open(path, flags, dir_fd=folder)) as file:
+        file.write("new")
+
+
+def with_a_relative_path():
+    put("f", b"old")
+    Path(os.path.relpath(home() / "f")).write_text("new")
+
+
+def with_a_raw_file():
+    put("f", b"old")
+    with io.FileIO(home() / "f", "r+") as file:
+        file.write(b"N")
+
+
+def with_truncation():
+    put("f", b"old")
+    with open(home() / "f", "r+b") as file:
+        file.truncate(2)
+        os.ftruncate(file.fileno(), 1)
+    os.truncate(home() / "f", 0)
+
+
+def with_a_copy():
+    put("f", b"old")
+    shutil.copyfile(__file__, home() / "f")
+
+
+def with_a_moved_folder():
+    (home() / "sub").mkdir()
+    put("sub/f", b"old")
+    with open(home() / "sub/f", "r+b", buffering=0) as file:
+        os.rename(home() / "sub", home() / "moved")
+        file.write(b"new")
+    os.rename(home() / "moved/f", home() / "f")
+
+
+def with_a_mapping():
+    put("f", b"...", sync=False)
+    with open(home() / "f", "r+b") as file, mmap.mmap(file.fileno(), 0) as memory:
+        memory[:] = b"old"
+        memory.flush()
+        memory[:] = b"new"
+
+
+def with_synchronous_writes():
+    os.write(os.open(home() / "f", os.O_CREAT | os.O_WRONLY | os.O_SYNC), b"old")
+    put("f", b"new", sync=False)
+
+
+def with_a_sync_by_a_reader():
+    put("f", b"old", sync=False)
+    with open(home() / "f", "rb") as file:
+        os.fsync(file)
+    put("f", b"new", sync=False)
+
+
+@pytest.mark.parametrize(
+    "program",
+    [
+        with_descriptors,
+        with_a_folders_descriptor,
+        with_a_relative_path,
+        with_a_raw_file,
+        with_truncation,
+        with_a_copy,
+        with_a_moved_folder,
+        with_a_mapping,
+        with_synchronous_writes,
+        with_a_sync_by_a_reader,
+    ],
+)
+def test_a_power_loss_takes_a_file_back_to_its_last_sync(program):
+    assert after_crash(program) == {"f": b"old"}
+    assert after_crash(program, lose_unsynced=False) != {"f": b"old"}
+
+
+def test_hard_links_stay_one_file():
+    def program():
+        put("f", b"old")
+        os.link(home() / "f", home() / "g")
+        put("g", b"new", sync=False)
+
+    with dl.Hosts({"a": None}) as hosts:
+        hosts.execute("a", program)
+        assert restarted(hosts) == {"f": b"old", "g": b"old"}
+        assert hosts.execute("a", lambda: (home() / "f").samefile(home() / "g"))
+
+
+@pytest.mark.parametrize("seed", range(scaled(6, 200)))
+def test_random_changes_and_crashes_match_a_model_that_copies_the_file(seed):
+    rng, current, synced = random.Random(seed), bytearray(), bytearray()
+
+    def change():
+        with open(os.open(home() / "f", os.O_CREAT | os.O_RDWR), "r+b", buffering=0) as file:
+            for _ in range(rng.randrange(12)):
+                offset, data = rng.randrange(12_000), rng.randbytes(rng.randrange(1, 6_000))
+                current.extend(bytes(max(offset - len(current), 0)))
+                if rng.random() < 0.3:
+                    file.truncate(offset)
+                    del current[offset:]
+                else:
+                    file.seek(offset)
+                    file.write(data)
+                    current[offset : offset + len(data)] = data
+                if rng.random() < 0.4:
+                    os.fsync(file)
+                    synced[:] = current
+
+    with dl.Hosts({"a": None}, disk=dl.Disk(sync=["0s", "1ms"][seed % 2])) as hosts:
+        for _ in range(6):
+            hosts.execute("a", rng.choice([change, on_loop(change)]))
+            if loses_power := rng.random() < 0.6:
+                current[:] = synced
+            assert restarted(hosts, lose_unsynced=loses_power) == {"f": current}
+
+
+def test_appending_with_a_sync_after_each_record_does_not_read_the_file_again(monkeypatch):
+    from distlab.hosts.disk import HostDisk
+
+    sizes, read = [], HostDisk.read
+    monkeypatch.setattr(HostDisk, "read", lambda *it: sizes.append(it[3]) or read(*it))
+
+    def program():
+        with open(home() / "log", "wb") as file:
+            for _ in range(200):
+                file.write(bytes(1000))
+                file.flush()
+                os.fsync(file)
+        for _ in range(200):
+            put("log", bytes(1000), "ab")
+
+    assert after_crash(program) == {"log": bytes(400_000)}
+    assert sum(sizes) < 1000
+
+
+# -- kinds of crashes -------------------------------------------------------------------------------------
+
+
+def test_a_torn_write_keeps_a_random_start_of_what_was_appended():
+    logs = [after_crash(half_synced, seed=seed, torn=True)["log"] for seed in [*range(8), 0]]
+    assert all(it.startswith(b"synced ") and b"synced flushed".startswith(it) for it in logs)
+    assert len(set(logs)) > 2
+    assert logs[0] == logs[-1]
+
+
+def test_a_power_loss_after_a_kill_still_loses_the_unsynced_rest():
+    with dl.Hosts({"a": once(half_synced)}) as hosts:
+        assert restarted(hosts, lose_unsynced=False) == {"log": b"synced flushed"}
+        assert restarted(hosts.crash("a", lose_unsynced=False)) == {"log": b"synced "}
+
+
+def test_corruption_damages_the_end_of_the_file_that_was_written_last():
+    def program():
+        put("z", b"first")
+        put("log", b"ab")
+
+    assert after_crash(program, corrupt=True) == {"z": b"first", "log": b"a\x9d"}
+
+
+def test_scheduled_faults_and_faults_by_role_reach_the_files():
+    def program():
+        dl.here().status = lambda: {"role": "leader"}
+        once(half_synced)()
+
+    with dl.Hosts({"a": program}) as hosts:
+        hosts.at("1s").crash(dl.Role("leader") if hasattr(dl, "Role") else "leader")
+        assert hosts.run_for("2s").recover("a").execute("a", contents) == {"log": b"synced "}
+        hosts.at("3s").wipe("a")
+        assert hosts.run_for("2s").recover("a").execute("a", contents) == {}
+
+
+def test_other_paths_lose_nothing(tmp_path):
+    after_crash(lambda: home() and (tmp_path / "shared").write_text("kept"))
+    assert (tmp_path / "shared").read_text() == "kept"
+
+
+def test_a_database_loses_nothing_and_is_not_locked_by_the_crashed_life():
+    def program():
+        (home() / "db").touch()
+        database = sqlite3.connect(home() / "db", isolation_level=None)
+        database.executescript("create table t(x); insert into t values (1); begin exclusive; insert into t values (2)")
+        time.sleep(100)
+
+    def add_and_read():
+        with closing(sqlite3.connect(home() / "db", timeout=0, isolation_level=None)) as database:
+            database.execute("insert into t values (3)")
+            return database.execute("select x from t").fetchall()
+
+    with dl.Hosts({"a": once(program)}) as hosts:
+        assert hosts.crash("a").recover("a").execute("a", add_and_read) == [(1,), (3,)]
+
+
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_a_crash_releases_a_lock_and_a_thread_waits_for_one_in_simulated_time(tmp_path, is_shared):
+    def hold(seconds):
+        with open((tmp_path if is_shared else home()) / "lock", "w") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+            time.sleep(seconds)
+
+    with dl.Hosts({"a": lambda: hold(100 if dl.here().life == 1 else 2)}) as hosts:
+        hosts.crash("a").recover("a").execute("a", hold, 0)
+        assert hosts.now == pytest.approx(2, abs=0.02)
+
+
+def test_a_handler_of_a_crashed_life_in_a_shared_logger_writes_nowhere():
+    logger = logging.Logger("shared")
+
+    def program():
+        logger.addHandler(logging.FileHandler(home() / "log"))
+        logger.warning("life %d", dl.here().life)
+
+    with dl.Hosts({"a": program}) as hosts:
+        assert restarted(hosts, lose_unsynced=False) == {"log": b"life 1\nlife 2\n"}
+    for handler in logger.handlers:
+        handler.close()
+
+
+@pytest.mark.skipif(not os.path.exists("/proc/self/fd"), reason="counts descriptors in /proc")
+def test_crashed_lives_keep_few_descriptors_open():
+    def program():
+        os.open(home() / "raw", os.O_CREAT | os.O_WRONLY)
+        with open(home() / "buffered", "ab") as file:
+            file.write(b"only in a buffer")
+            time.sleep(100)
+
+    before = len(os.listdir("/proc/self/fd"))
+    with dl.Hosts({"a": program}) as hosts:
+        for _ in range(40):
+            hosts.crash("a", lose_unsynced=False).recover("a")
+        assert len(os.listdir("/proc/self/fd")) < before + 25
+        assert hosts.execute("a", contents) == {"raw": b"", "buffered": b""}
+    assert len(os.listdir("/proc/self/fd")) <= before
+
+
+# -- syncs ------------------------------------------------------------------------------------------------
+
+both_ways = pytest.mark.parametrize("run", [lambda it: it, on_loop], ids=["thread", "loop"])
+
+
+def timed_syncs():
+    start = time.monotonic()
+    for _ in range(3):
+        put("f", b"x", "ab")
+    return time.monotonic() - start
+
+
+@both_ways
+def test_a_sync_takes_the_time_of_the_disk(run):
+    with dl.Hosts({"a": None}, disk=dl.Disk(sync=("1ms", "9ms"))) as hosts:
+        assert hosts.execute("a", run(timed_syncs)) == pytest.approx(hosts.now)
+        assert 0.003 < hosts.now < 0.027
+        assert hosts.metrics["syncs"] == 3
+    with dl.Hosts({"a": None}) as hosts:
+        assert hosts.execute("a", run(timed_syncs)) == 0
+        assert hosts.disk_slow("a", extra="1s").execute("a", run(timed_syncs)) == pytest.approx(3)
+
+
+@both_ways
+@pytest.mark.parametrize("lose_unsynced", [True, False])
+def test_a_crash_during_a_sync_loses_it_and_all_that_follows(run, lose_unsynced):
+    def program():
+        put("state", b"old")
+        put("new", b"new")
+        os.replace(home() / "new", home() / "state")
+        put("state", b"er", "ab")
+        (home() / "later").mkdir()
+        put("later/f", b"")
+
+    with dl.Hosts({"a": once(run(program))}, disk=dl.Disk(sync="1s")) as hosts:
+        found = restarted(hosts.run_for("1.5s"), lose_unsynced=lose_unsynced)
+        assert found == {"state": b"old", "new": b"" if lose_unsynced else b"new"}
+        assert restarted(hosts.run_for("5s")) == found  # the system completes the sync of a killed process
+
+
+def test_a_sync_ahead_of_the_simulator_is_lost():
+    async def program():
+        put("f", b"old")
+        time.sleep(10)
+        put("f", b"new")
+        os.remove(home() / "f")
+
+    assert after_crash(program) == after_crash(program, lose_unsynced=False) == {"f": b"old"}
+
+
+@both_ways
+def test_what_follows_a_sync_on_a_full_disk_leaves_only_when_it_is_durable(run):
+    heard = []
+
+    def ear():
+        with socket.socket(type=socket.SOCK_DGRAM) as sock:
+            sock.bind(("0.0.0.0", 5))
+            while True:
+                heard.append(sock.recv(10))
+
+    def write():
+        with socket.socket(type=socket.SOCK_DGRAM) as sock:
+            for word in (b"before", b"between"):
+                sock.sendto(word, ("ear", 5))
+                put("f", word)
+            sock.sendto(b"after", ("ear", 5))
+
+    with dl.Hosts({"ear": ear, "a": None}, disk=dl.Disk(sync="1s")) as hosts:
+        with pytest.raises(TimeoutError):
+            hosts.disk_full("a").execute("a", run(write), timeout="10s")
+        assert heard == [b"before"]
+        hosts.disk_full("a", False).run_for("1.5s")
+        assert heard == [b"before", b"between"]
+        hosts.run_for("1s")
+        assert heard == [b"before", b"between", b"after"]
+
+
+def test_the_loop_and_other_threads_go_on_while_a_thread_syncs():
+    async def ask():
+        threading.Thread(target=put, args=("f", b"x")).start()
+        await asyncio.sleep(0.1)
+        with socket.socket(type=socket.SOCK_DGRAM) as sock:
+            sock.sendto(b"", ("b", 5))
+
+    with dl.Hosts({"a": None, "b": None}, disk=dl.Disk(sync="9s")) as hosts:
+        hosts.execute("a", ask)
+        assert (hosts.now, hosts.metrics["sent"]) == (pytest.approx(0.1), 1)
+
+
+@both_ways
+def test_disks_that_acknowledge_too_early_lose_synced_writes(run):
+    write = run(lambda: put("f", b"x", "ab"))
+    with dl.Hosts({"a": None}) as hosts:
+        hosts.execute("a", write)
+        hosts.disk_lies("a").execute("a", write)
+        assert restarted(hosts.run_for("1s")) == {"f": b"x"}
+    with dl.Hosts({"a": None}, disk=dl.Disk(sync="1s", fsync=False)) as hosts:
+        hosts.execute("a", write)
+        assert hosts.now == 0
+        hosts.run_for("2s").execute("a", write)
+        assert restarted(hosts) == {"f": b"x"}
+
+
+@pytest.mark.parametrize(
+    ("call", "error"),
+    [
+        (lambda: os.fsync("f"), TypeError),
+        (lambda: os.fsync(-1), ValueError),
+        (lambda: os.fsync(999_999), OSError),
+        (lambda: os.open(home() / "no/f", os.O_CREAT | os.O_WRONLY), FileNotFoundError),
+        (lambda: os.rename(home() / "no", home() / "f"), FileNotFoundError),
+        (lambda: os.remove(None), TypeError),
+        (lambda: os.mkdir(home()), FileExistsError),
+        (lambda: os.write(1, "text"), TypeError),
+    ],
+)
+def test_bad_arguments_raise_what_the_real_functions_raise(call, error):
+    with dl.Hosts({"a": None}) as hosts, pytest.raises(error):
+        hosts.execute("a", call)
