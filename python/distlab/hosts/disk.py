@@ -117,8 +117,10 @@ class HostDisk:
         if end is None and start < status.st_size:
             file.mark_cut()
 
-    def after_change(self, status: os.stat_result, start: int) -> None:
-        """Note the result of a change that :meth:`before_change` has announced."""
+    def after_change(self, life: Life, status: os.stat_result, start: int) -> None:
+        """Note the result of a change that :meth:`before_change` has announced, and give the file the host's time."""
+        if (path := self._find(inode_of(status))) is not None:
+            os.utime(path, ns=(status.st_atime_ns, life.now_ns + life.wall_offset_ns))
         if min(start, status.st_size) < HEAD_BYTES:
             self.files[inode_of(status)].head = self.read(inode_of(status), 0, HEAD_BYTES)
 

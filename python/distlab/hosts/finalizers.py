@@ -38,12 +38,12 @@ class Finalizers:
         self._remains: int | None = None  # the generation whose next collection frees the remains of a cluster
         self._running = running  # outlives the module's globals when the interpreter exits
 
-    def install(self, new_stand_in: Callable[[], Life]) -> None:
-        """Start observing the collector. ``new_stand_in`` creates a life that has ended."""
+    def use_stand_ins(self, new_stand_in: Callable[[], Life]) -> None:
+        """Set the function that creates a life that has ended."""
         self._new_stand_in, self._stand_in = new_stand_in, new_stand_in()
-        gc.callbacks.append(self._on_collection)
 
-    def _on_collection(self, phase: str, details: dict[str, int]) -> None:
+    def on_collection(self, phase: str, details: dict[str, int]) -> None:
+        """Handle the start or the end of a collection."""
         state = self._running
         if phase == "start":
             state.collecting = True
@@ -62,10 +62,10 @@ class Finalizers:
         state.collecting, self._outer, self._outer_loop = False, None, None
 
     def _replace_life(self) -> Life | None:
-        if self._outer is None:
+        if self._outer is None and self._stand_in is not None:
             self._outer, self._running.life = (self._running.life,), None
             used = self._stand_in
-            if used is not None and self._new_stand_in is not None and (used.threads or used.sockets or used.loops[1:]):
+            if self._new_stand_in is not None and (used.threads or used.sockets or used.loops[1:]):
                 self._stand_in = self._new_stand_in()
             self._running.life = self._stand_in
         return self._stand_in

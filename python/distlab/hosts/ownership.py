@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import atexit
 import weakref
 from contextlib import suppress
-from typing import Any
+from functools import cache
+from typing import Any, cast
 
+from .._core import Context, Kernel
 from ..errors import ClusterBusy
 from .current import running
 from .finalizers import finalizers
 from .host import Site
+from .life import Life
 
-__all__ = ["Owner", "close_all"]
+__all__ = ["Owner"]
 
 _open: dict[weakref.ref[Owner], None] = {}
 
@@ -23,10 +27,16 @@ class Owner:
     """
 
     def __init__(self, site: Site, world: Any) -> None:
+        _prepare_process()
         self._site, self._world = site, world
         self._site_reference = weakref.ref(site)
         self._reference = weakref.ref(self, _on_unreachable)
         _open[self._reference] = None
+
+    @property
+    def alive(self) -> bool:
+        """Whether the site is still open."""
+        return self._world is not None
 
     def __call__(self) -> None:
         if self._world is not None:
@@ -41,6 +51,28 @@ class Owner:
             self()
 
 
+@cache
+def _prepare_process() -> None:
+    finalizers.use_stand_ins(_new_stand_in)
+    atexit.register(_close_all)
+
+
+class _NoChoices:
+    """Takes the place of the simulator's context."""
+
+    def choose(self, _: int) -> int:
+        return 0
+
+
+def _new_stand_in() -> Life:
+    """Return an ended life of a host that belongs to no cluster."""
+    host = Site(None, 1.0, (), None).add("finalizer", None)
+    host.disk.close()
+    life = Life(host, cast(Context, _NoChoices()), Kernel.detached(), 1)
+    life.ended = True
+    return life
+
+
 def _on_unreachable(reference: weakref.ref[Owner]) -> None:
     """Prepare for the finalizers of a dropped cluster. The collector calls them later, in an unknown order."""
     _open.pop(reference, None)
@@ -48,7 +80,7 @@ def _on_unreachable(reference: weakref.ref[Owner]) -> None:
         finalizers.mute_this_collection()
 
 
-def close_all() -> None:
+def _close_all() -> None:
     """Close all clusters. Otherwise the exiting interpreter would run their ``finally`` blocks outside of hosts."""
     for reference in list(_open):
         if (owner := reference()) is not None:

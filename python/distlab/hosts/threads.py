@@ -15,6 +15,7 @@ from weakref import WeakKeyDictionary, ref
 from ..errors import HandlerError, NotSimulated
 from .clock import NEVER, after
 from .current import Killed, current_life, refuse, running
+from .forced_exit import force_exit
 
 if TYPE_CHECKING:
     from threading import Thread
@@ -36,7 +37,7 @@ MAX_THREADS = 1_000
 """Number of threads that one host may have at a time."""
 
 MAX_KILLS = 20
-"""How often a thread of an ended life may catch ``Killed`` and wait again before it is left parked."""
+"""How often a thread of an ended life may catch ``Killed`` and wait again before its exit is forced."""
 
 PATIENCE_SECONDS = 1.0
 """Real time that a thread of an ended life gets to unwind, before it is interrupted and then left behind."""
@@ -127,8 +128,7 @@ class HostThread:
                 try:
                     self._finish()
                 finally:
-                    self.finished, self._is_running = True, False
-                    self._parked.send()
+                    self.finished = True
 
     def _free_locals(self) -> None:
         while self.locals:
@@ -180,7 +180,7 @@ class HostThread:
             outer, running.life, self._forks = running.life, None, _forks[0]
             try:
                 self._is_running = True
-                _thread.start_new_thread(self._run, ())
+                _thread.start_new_thread(_run_and_let_go, ([self],))
                 return True
             except RuntimeError as error:
                 self._is_running = False
@@ -223,7 +223,9 @@ class HostThread:
             raise Killed  # a finalizer runs at any time, so it must not let other code run
         if life.ended:
             self._kills += 1
-            if self._kills < MAX_KILLS:
+            if self._kills == MAX_KILLS:
+                force_exit()
+            if self._kills <= MAX_KILLS:
                 raise Killed
         if life.threading.borrowed:
             life.threading.give_back()
@@ -240,6 +242,19 @@ class HostThread:
         if not running.collecting:
             self.wake()
             self.park()
+
+
+def _run_and_let_go(box: list[HostThread]) -> None:
+    """Run a thread. It signals its end only when it refers to nothing, which would keep a dropped cluster alive."""
+    thread = box.pop()
+    send = thread._parked.send
+    try:
+        thread._run()
+    finally:
+        running.life = running.thread = None
+        thread._is_running = False
+        del thread
+        send()
 
 
 class _Signal:

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import itertools
 import sys
 from asyncio.events import _get_running_loop, _set_running_loop
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from types import FrameType
 from typing import Any
 
 from .current import Killed, running
+from .forced_exit import bounded
 from .life import Life
 from .threads import MAX_KILLS
 
@@ -20,9 +19,6 @@ __all__ = ["has_remains", "unwind"]
 
 MAX_PASSES = 3
 """How often the threads and tasks are unwound that the unwinding of others has started."""
-
-MAX_CALLS = 100_000
-"""Number of function calls after which a task that is being unwound counts as stuck in a loop of retries."""
 
 
 def has_remains(life: Life) -> bool:
@@ -87,9 +83,7 @@ def _close_generator(generator: Any) -> None:
 
 def _repeat_until_quiet(close: Callable[[], object]) -> None:
     """Call ``close`` until it raises nothing, for code that catches the exception and waits again."""
-    outer_trace, outer_profile, breaker = sys.gettrace(), sys.getprofile(), _LoopBreaker(sys._getframe())
-    try:
-        sys.settrace(breaker.on_call)
+    with bounded():
         for _ in range(MAX_KILLS):
             try:
                 close()
@@ -98,49 +92,6 @@ def _repeat_until_quiet(close: Callable[[], object]) -> None:
                 raise
             except BaseException:
                 continue
-    finally:
-        breaker.stop()
-        sys.settrace(outer_trace)
-        if sys.getprofile() is not outer_profile:
-            sys.setprofile(outer_profile if callable(outer_profile) else None)
-
-
-class _LoopBreaker:
-    """Ends a loop that catches every exception and never suspends, by raising ``Killed`` inside its handler.
-
-    Python removes a trace function that raises, so a profile function puts it back.
-    """
-
-    def __init__(self, base: FrameType) -> None:
-        self._base: FrameType | None = base
-        self._calls = 0
-        self._gaps = itertools.cycle(range(8))  # so that each of several nested handlers is hit at some time
-        self._gap = 0
-
-    def stop(self) -> None:
-        self._base = None
-
-    def on_call(self, frame: FrameType, event: str, argument: object) -> None:
-        self._calls += 1
-        if self._calls == MAX_CALLS and self._base is not None:
-            sys.setprofile(self._arm)
-
-    def _arm(self, frame: FrameType, event: str, argument: object) -> None:
-        caller: FrameType | None = frame
-        while caller is not None and caller.f_globals is not globals():
-            caller.f_trace, caller = self._on_line, caller.f_back
-        if self._base is not None and sys.gettrace() is None:
-            sys.settrace(self.on_call)
-
-    def _on_line(self, frame: FrameType, event: str, argument: object) -> Any:
-        if self._base is None:
-            return None
-        if event == "line":
-            self._gap -= 1
-            if self._gap < 0:
-                self._gap = next(self._gaps)
-                raise Killed
-        return self._on_line
 
 
 def _release_objects(life: Life) -> None:

@@ -15,9 +15,9 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from support.tiers import scaled
 
 import distlab as dl
+from support.tiers import scaled
 
 fcntl = pytest.importorskip("fcntl")
 
@@ -156,6 +156,22 @@ def test_a_power_loss_takes_a_file_back_to_its_last_sync(program):
     assert after_crash(program, lose_unsynced=False) != {"f": b"old"}
 
 
+def test_files_get_the_time_of_their_host():
+    def ages():
+        put("written", b"")
+        put("touched", b"")
+        time.sleep(1)
+        put("written", b"x", "ab")
+        time.sleep(1)
+        (home() / "touched").touch()
+        put("new", b"")
+        time.sleep(1)
+        return [time.time() - (home() / it).stat().st_mtime for it in ("written", "touched", "new")]
+
+    with dl.Hosts({"a": None}) as hosts:
+        assert hosts.execute("a", ages) == [2, 1, 1]
+
+
 def test_hard_links_stay_one_file():
     def program():
         put("f", b"old")
@@ -245,7 +261,7 @@ def test_scheduled_faults_and_faults_by_role_reach_the_files():
         once(half_synced)()
 
     with dl.Hosts({"a": program}) as hosts:
-        hosts.at("1s").crash(dl.Role("leader") if hasattr(dl, "Role") else "leader")
+        hosts.at("1s").crash("leader")
         assert hosts.run_for("2s").recover("a").execute("a", contents) == {"log": b"synced "}
         hosts.at("3s").wipe("a")
         assert hosts.run_for("2s").recover("a").execute("a", contents) == {}

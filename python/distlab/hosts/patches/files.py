@@ -1,7 +1,7 @@
-"""Wraps ``io.FileIO``, and so ``open``, and the functions of ``os`` that open, write, cut and sync files.
+"""Wraps ``io.FileIO``, and so ``open``, and the functions of ``os`` that open, write, cut, touch and sync files.
 
-They tell the host's disk of each change to its folder before it is made. Other paths are real and shared. ``os.fsync``
-becomes a sync of the engine for any file; no real one is made.
+They tell the host's disk of each change to its folder before it is made, and changed files get the host's time. Other
+paths are real and shared. ``os.fsync`` becomes a sync of the engine for any file; no real one is made.
 """
 
 from __future__ import annotations
@@ -60,6 +60,7 @@ def install() -> None:
         "close": _close,
         "truncate": _truncate,
         "ftruncate": _truncate,
+        "utime": _set_times,
         "fsync": _fsync,
         "fdatasync": _fsync,
         "sync": lambda real, life: None if life.ended else life.host.disk.sync(life, list(life.host.disk.files)),
@@ -131,7 +132,9 @@ def _open(
         disk.handles.add(descriptor, inode_of(status))
         if flags & _WRITING and stat.S_ISREG(status.st_mode) and status.st_nlink:
             disk.track(name, status, is_new)
-            if flags & os.O_TRUNC and status.st_size:
+            if is_new:
+                os.utime(descriptor, ns=(life.now_ns + life.wall_offset_ns,) * 2)
+            elif flags & os.O_TRUNC:
                 _change(life, status, 0, None, partial(os.ftruncate, descriptor, 0))
         elif is_new or not status.st_nlink:
             disk.files.pop(inode_of(status), None)  # of a deleted file whose inode is used again
@@ -192,7 +195,7 @@ def _change(life: Life, status: os.stat_result, start: int, end: int | None, cal
         try:
             return call()
         finally:
-            life.host.disk.after_change(status, start)
+            life.host.disk.after_change(life, status, start)
 
 
 def _write(life: Life, descriptor: int, offset: int | None, length: int, call: Callable[[], _R]) -> _R:
@@ -253,6 +256,15 @@ def _truncate(real: Callable[..., None], life: Life, /, path: Any, length: int) 
     if status is None or inode_of(status) not in disk.files or length < 0:
         return real(path, length)
     return _change(life, status, length, None, partial(real, path, length))
+
+
+def _set_times(real: Callable[..., None], life: Life, /, path: Any, times: Any = None, **options: Any) -> None:
+    if times is None and "ns" not in options and life.host.disk.exists:
+        with outside_hosts():
+            name = resolve(path, options.get("dir_fd"))
+        if life.host.disk.contains(name) or (isinstance(path, int) and _tracked(life, path)):
+            options["ns"] = (life.now_ns + life.wall_offset_ns,) * 2
+    real(path, times, **options)
 
 
 def _fsync(real: Callable[..., None], life: Life, /, fd: Any) -> None:
