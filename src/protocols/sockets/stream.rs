@@ -195,6 +195,9 @@ impl Stream {
 
     /// Processes a segment. The acknowledgment of data that arrives in order is delayed (RFC 9293, 3.8.6.3).
     pub fn on_segment(&mut self, kind: Kind, segment: Segment) {
+        if kind == Kind::Ack && self.connection.state == State::TimeWait {
+            return; // the FIN has overtaken it; a response would reach a closed peer and provoke a reset
+        }
         let (expected, length) = (self.connection.inc.next, segment.payload.len());
         let is_next = self.connection.inc.numbers.offset_of(segment.seq, expected) == expected as i64;
         let has_sent_fin = matches!(self.connection.state, State::FinWait1 | State::FinWait2);
