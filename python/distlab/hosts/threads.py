@@ -212,6 +212,7 @@ class HostThread:
         self._is_lost = True
         if self._is_running:
             raise_in_thread(self.real_ident, _Freeze)
+            self._parked.receive(True, POLL_SECONDS)  # gives it time to get there
         for lock in self.life.threading.borrowed:
             if isinstance(lock, _thread.RLock):
                 lock._at_fork_reinit()  # type: ignore[attr-defined]  # no other thread may release it
