@@ -120,6 +120,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         Mapping[str, MutantScenario]
     ] = {}  # the scenario that exposes each mutant, if it needs one
     _breaking_point: ClassVar[Limit | None] = None  # faults just beyond the fault model, which break a guarantee
+    _adds_clients: ClassVar[bool] = False  # whether a workload creates its clients, though there is no client()
     _forks_by_replay: ClassVar[bool] = False  # whether a fork costs as much as the run so far
     _has_long_faults: ClassVar[bool] = False  # whether some random faults must outlast timeouts of several seconds
     _loaded: int = 0  # number of workloads started

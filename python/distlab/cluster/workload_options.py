@@ -95,7 +95,7 @@ def workload_method(
                 is_given = options.get("clients") is not None or (
                     after == 2 and any(it is not None for it in arguments)
                 )
-                if trace._distinct("clients") and not is_given and hasattr(self, "client"):
+                if trace._distinct("clients") and not is_given and (hasattr(self, "client") or self._adds_clients):
                     arguments = () if after == 2 else arguments
                     options["clients"] = list(trace._distinct("clients"))
             return method(self, *arguments, **options)

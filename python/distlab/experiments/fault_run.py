@@ -60,7 +60,7 @@ def endure(
     The clients of its :class:`distlab.Tolerance` send requests during the whole run; if the cluster already has a
     workload, only after the repair. Every request after the repair must get a response and one must succeed, the nodes
     must converge, and the history must satisfy the consistency model. The clients of a workload that sends nothing
-    after the repair are tested with a few more requests, on a fork.
+    after the repair are tested with a few more requests, on a fork unless the cluster is a :class:`Hosts`.
 
     Parameters
     ----------

@@ -39,7 +39,8 @@ def require_service(cluster: Cluster, healed: int, drain: Callable[[Cluster], No
     """Raise an error unless the cluster serves its clients after the repair at ``healed``.
 
     A workload that has ended by then, or is stuck on a lost request, cannot show this. Its clients therefore send a few
-    more requests to a fork, so that the history of a passing cluster contains only its own workloads.
+    more requests to a fork, so that the history of a passing cluster contains only its own workloads. Hosts get the
+    requests themselves: a fork would repeat their programs' effects on objects that the caller may go on to check.
 
     Parameters
     ----------
@@ -48,14 +49,14 @@ def require_service(cluster: Cluster, healed: int, drain: Callable[[Cluster], No
     """
     if not _untested(cluster, healed):
         return
-    fork = cluster.fork()
+    if cluster._forks_by_replay:
+        _probe(cluster, healed, drain)
+        return
     try:
-        _probe(fork, healed, drain)
+        _probe(cluster.fork(), healed, drain)
     except Exception:
         _probe(cluster, healed, drain)  # fails in the same way, so that the cluster's history shows the failure
         raise
-    finally:
-        fork._release()
 
 
 def _untested(cluster: Cluster, healed: int) -> list[dict[str, Any]]:

@@ -90,6 +90,7 @@ class Hosts(Cluster):
     b'hello'
     """
 
+    _adds_clients = True
     _forks_by_replay = True
     _has_long_faults = True
 
@@ -295,15 +296,16 @@ class Hosts(Cluster):
         >>> hosts.run_for("1s").nodes, load.counts()
         (['store'], {'ok': 10, 'fail': 0, 'info': 0})
         """
-        names = self._client_names(1 if clients is None else clients)
+        names = self._client_names(clients)
         workload = workload_of(self, names, options, first_value=self._unused_value())
         self._check_requests(workload)
         if new := [it for it in names if it not in self._site.hosts]:
             self._join(dict.fromkeys(new))
         return self.load(workload)
 
-    def _client_names(self, clients: int | Sequence[str]) -> list[str]:
+    def _client_names(self, clients: Clients) -> list[str]:
         """Return the names of a workload's clients. Numbered names that belong to ``nodes`` are skipped."""
+        clients = 1 if clients is None else clients
         if isinstance(clients, Integral):
             count, taken = units.count(clients, "clients", most=Kernel.MAX_HOSTS), set(self._servers)
             names = [it for it in units.names(count + len(taken), "clients", "c") if it not in taken][:count]
@@ -422,9 +424,12 @@ class Hosts(Cluster):
         """Return the hosts and, if there is only one, its clients, since those are the only links that it has."""
         if len(self._servers) > 1:
             return self.nodes
-        load = self.tolerance.load
-        clients = [] if load is None else self._client_names(load.get("clients") or 1)
-        return list(dict.fromkeys([*self._site.hosts, *clients]))
+        if (load := self.tolerance.load) is None:
+            return list(self._site.hosts)
+        clients, trace = load.get("clients"), load.get("trace")
+        if clients is None and trace is not None:
+            clients = list(trace._distinct("clients")) or None
+        return list(dict.fromkeys([*self._site.hosts, *self._client_names(clients)]))
 
     @classmethod
     def _replay_remarks(cls) -> list[str]:

@@ -98,7 +98,8 @@ class LoggedWorld:
         self.site = new_site()
         self._is_closed = False
         self._entries: list[Entry] = []
-        self._steps, self._steps_deadline_ns = 0, None  # the steps of run_while that are not logged yet
+        self._steps = 0  # the number of steps of run_while that are not logged yet
+        self._steps_deadline_ns: int | None = None
         self._fault_runs: list[FaultRun] = []
         self._jobs: dict[int, Job] = {}  # the jobs that a call of execute is waiting for
 

@@ -80,11 +80,12 @@ def test_faults_of_links_hit_a_single_server_and_its_clients(hazard):
     assert set(random_plan(make(1, ("crash",)), 20 * NS, None).nodes) == {"store"}
 
 
-def test_a_workload_that_has_ended_is_probed_on_a_fork():
-    hosts = make(1, load=None)
+def test_a_workload_that_has_ended_is_probed_without_repeating_the_run():
+    starts = []
+    hosts = dl.Hosts({"store": lambda: starts.append(1) or store()}, client=Client)
     load = hosts.workload(keys=1, limit=4)
     dl.endure(hosts, [(0.5, {"pause": {"node": "store"}})], until="1s")
-    assert len(hosts.history) == len(load) == 4
+    assert len(hosts.history) > len(load) == 4 and starts == [1]
 
 
 def test_a_swarm_that_tested_nothing_says_so_and_shows_the_errors():
