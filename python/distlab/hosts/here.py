@@ -1,4 +1,4 @@
-"""What a program can learn about its host, and tell the cluster."""
+"""The function ``here()``, through which a program reads facts about its host and reports its status."""
 
 from __future__ import annotations
 

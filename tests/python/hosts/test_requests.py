@@ -128,7 +128,7 @@ def test_workloads_add_client_hosts_that_are_not_nodes():
 def test_a_trace_names_its_clients(hosts):
     load = hosts.workload(trace=[(0.1, "k", "read", "ann"), (0.2, "k", "update", "bob")])
     hosts.run_for("1s")
-    assert [(it.client, it.status) for it in load.history] == [("ann", "ok"), ("bob", "ok")]
+    assert [(it.process, it.status) for it in load.history] == [("ann", "ok"), ("bob", "ok")]
 
 
 def test_a_client_that_never_waits_does_not_stop_time():

@@ -5,6 +5,7 @@ import os
 import pickle
 import subprocess
 import sys
+import time
 from dataclasses import replace
 from functools import partial
 
@@ -235,4 +236,48 @@ def test_the_pytest_plugin_shrinks_a_failure_and_keeps_all_artifacts(tmp_path):
     names = {"failure.txt", "history.jsonl", "plan.json", "player.html", "replay.py", "trace.jsonl"}
     assert {it.name for it in folder.iterdir()} == names, done.stdout
     assert len(dl.Plan.load(folder / "plan.json").episodes) == 1
-    assert "PYTHONHASHSEED=7" in (folder / "replay.py").read_text()
+    assert "PYTHONHASHSEED=7" in (folder / "replay.py").read_text() and "PYTHONHASHSEED=7" in done.stdout
+
+
+@pytest.mark.slow
+def test_a_swarm_finds_the_write_that_pysyncobj_loses():
+    library = pytest.importorskip("pysyncobj")
+    names = ["n0", "n1", "n2"]
+
+    class Store(library.SyncObj):
+        def __init__(self, *arguments):
+            super().__init__(*arguments)
+            self.data = {}
+
+        @library.replicated
+        def put(self, value, padding):
+            self.data[value] = padding
+
+    def cluster(seed):
+        stores = {}
+
+        def program():
+            me, conf = dl.here(), library.SyncObjConf(useFork=False, logCompactionMinEntries=20)
+            store = stores[me.name] = Store(f"{me.name}:4321", [f"{it}:4321" for it in names if it != me.name], conf)
+            me.status = lambda: {"values": sorted(store.data)}
+            time.sleep(1e6)  # the library's thread ends with the thread that has started it
+
+        class Writer:
+            async def write(self, key, value):
+                done = asyncio.get_running_loop().create_future()
+                padding = os.urandom(4_000)  # the bug needs a snapshot in several pieces
+                stores[dl.here().name].put(value, padding, callback=lambda _, it: done.done() or done.set_result(it))
+                if await done != library.FAIL_REASON.SUCCESS:
+                    raise dl.CallFailed("write")
+
+        hosts = dl.Hosts(dict.fromkeys(names, program), client=Writer, timeout="12s", seed=seed, trace="off")
+        load = {"clients": names, "reads": 0.0, "think": "50ms"}
+        hosts.tolerance = dl.Tolerance(("isolate", "partition"), alike=("values",), load=load)
+        return hosts
+
+    def keeps_writes(hosts):
+        lost = {it.argument for it in hosts.history if it.status == "ok"} - set(hosts.status("n0")["values"])
+        assert not lost, "lost a write"
+
+    (failure,) = dl.swarm(cluster, runs=40, until="15s", check=keeps_writes, max_failures=1).failures
+    assert "lost a write" in failure.detail and max(end - begin for begin, end, _ in failure.plan.episodes) > 3
