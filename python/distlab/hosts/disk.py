@@ -237,6 +237,7 @@ class HostDisk:
             return
         reached_ns = PAST if crash.reached_ns is None else crash.reached_ns
         self._undo_names_after(reached_ns)
+        os.makedirs(self.path, exist_ok=True)  # the program may have deleted it
         if crash.kind == "wipe":
             self.files = {}
             _make_writable(self.path)

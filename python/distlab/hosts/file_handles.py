@@ -118,4 +118,4 @@ def _close(handle: _Handle) -> None:
             if handle.owner is None:
                 os.close(handle.descriptor)
             elif (file := handle.owner()) is not None:
-                file.close()
+                FileIO.close(file)  # not a subclass's method, which is the host's code

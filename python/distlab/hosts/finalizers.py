@@ -9,11 +9,12 @@ from __future__ import annotations
 
 import gc
 from asyncio.events import _get_running_loop, _set_running_loop
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from .current import running
-from .silence import mute, unmute
+from .silence import mute, muted, unmute
 
 if TYPE_CHECKING:
     from .life import Life
@@ -53,6 +54,13 @@ class Finalizers:
                 self.mute_this_collection()
             elif state.life is not None:
                 self._replace_life()
+        else:
+            self.after_collection(phase, details)
+
+    def after_collection(self, phase: str, details: dict[str, int]) -> None:
+        """Handle the end of a collection. Calling it again does nothing."""
+        state = self._running
+        if phase == "start" or not state.collecting:
             return
         if self._outer_loop is not None:
             _set_running_loop(self._outer_loop[0])
@@ -76,6 +84,19 @@ class Finalizers:
             self._outer_loop = (_get_running_loop(),)
             _set_running_loop(life.loop)  # without one, code that retries after any error would never wait
             mute()
+
+    @contextmanager
+    def in_stand_in(self) -> Iterator[None]:
+        """Run a block that frees the objects of hosts as the stand-in, and muted."""
+        life, loop = self._running.life, _get_running_loop()
+        try:
+            self._running.life = stand_in = self._stand_in
+            _set_running_loop(None if stand_in is None else stand_in.loop)
+            with muted():
+                yield
+        finally:
+            self._running.life = life
+            _set_running_loop(loop)
 
     def collect_remains(self, promotions: int) -> None:
         """Free the remains of a cluster that was created when :attr:`promotions` had that value.

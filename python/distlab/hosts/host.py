@@ -6,6 +6,7 @@ import itertools
 import random
 from asyncio.events import _get_running_loop, _set_running_loop
 from collections.abc import Callable, Mapping
+from contextlib import nullcontext
 from functools import partial
 from typing import Any
 
@@ -19,7 +20,7 @@ from .life import Life
 from .patches import separate_modules_for
 from .serving import Server
 from .silence import muted
-from .unwinding import has_remains, unwind
+from .unwinding import has_remains, release_locals, unwind
 
 __all__ = ["Host", "Site"]
 
@@ -54,18 +55,22 @@ class Site:
         """End all lives, and free their tasks, threads and files. ``collects`` also frees their reference cycles."""
         with outside_hosts():
             self.errors, hosts = self.unhandled(), list(self.hosts.values())
-            collects &= any(it.disk.handles or any(map(has_remains, it.lives)) for it in hosts)
+            collects &= bool(self.errors) or any(it.disk.handles or any(map(has_remains, it.lives)) for it in hosts)
             try:
                 for host in hosts:
                     host.end_life()
                     host.disk.cut_off()
+                directories = [it.working_directory for host in hosts for it in host.lives if it.working_directory.path]
                 with muted():
                     for host in hosts:
                         while host.lives:
                             unwind(host.lives.pop())
-                self.jobs.clear()
-                if collects:
-                    finalizers.collect_remains(self._promotions)
+                with finalizers.in_stand_in(), next(iter(directories), nullcontext()):
+                    self.jobs.clear()
+                    for _, error in self.errors:
+                        release_locals(error)
+                    if collects:
+                        finalizers.collect_remains(self._promotions)
             finally:
                 for host in hosts:
                     host.disk.close()
@@ -128,7 +133,8 @@ class Host:
             running.life, life.readings = life, -(2**62)
             life.random = life.entropy = self.site.spare_random
             _set_running_loop(life.loop)
-            status = life.status()
+            with life.working_directory:
+                status = life.status()
         finally:
             life.threading.give_back()
             running.life, life.readings = outer, readings

@@ -25,6 +25,7 @@ from .loop import BUSY_NS, BUSY_TURNS, Loop, OwnLoop
 from .modules import PrivateModules
 from .tasks import swap_current_task
 from .threads import HostThread, ThreadTable, let_others_run
+from .working_directory import WorkingDirectory
 
 if TYPE_CHECKING:
     from .descriptors import OpenSocket
@@ -71,6 +72,7 @@ class Life:
         self.threading = ThreadTable(self)
         self.runnable: deque[HostThread] = deque()
         self.loops: list[Loop] = []
+        self.working_directory = WorkingDirectory()
         self._scheduler_context = contextvars.Context()  # keeps the variables of the outside from the program
         self._alarms: list[tuple[int, int, Alarm]] = []
         self._effects: deque[tuple[int, Callable[[Context], object]]] = deque()
@@ -147,12 +149,16 @@ class Life:
             try:
                 if outer_loop is not None:
                     outer_task = swap_current_task(outer_loop, None)
+                if self.working_directory.path is not None:
+                    self.working_directory.__enter__()
                 running.life = self
                 _set_running_loop(self.loop)
                 sys.set_asyncgen_hooks(*self.loop.generator_hooks)
                 self._scheduler_context.run(self._run_until_idle, now_ns)
             finally:
                 running.life = outer_life
+                if self.working_directory.path is not None:
+                    self.working_directory.__exit__()
                 if self.threading.borrowed:
                     self.threading.give_back()
                 _set_running_loop(outer_loop)

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import sys
+import traceback
 from asyncio.events import _get_running_loop, _set_running_loop
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
+from types import FunctionType, TracebackType
 from typing import Any
 
 from .current import Killed, running
@@ -15,7 +17,7 @@ from .forced_exit import bounded
 from .life import Life
 from .threads import MAX_KILLS
 
-__all__ = ["has_remains", "unwind"]
+__all__ = ["has_remains", "release_locals", "unwind"]
 
 MAX_PASSES = 3
 """How often the threads and tasks are unwound that the unwinding of others has started."""
@@ -37,8 +39,9 @@ def unwind(life: Life) -> None:
         running.life, running.thread = life, None
         _set_running_loop(life.loop)
         sys.set_asyncgen_hooks(*life.loop.generator_hooks)
-        _unwind_code(life)
-        _release_objects(life)
+        with life.working_directory:
+            _unwind_code(life)
+            _release_objects(life)
     finally:
         life.threading.give_back()
         running.life, running.thread = outer_life, outer_thread
@@ -92,6 +95,30 @@ def _repeat_until_quiet(close: Callable[[], object]) -> None:
                 raise
             except BaseException:
                 continue
+
+
+def release_locals(error: BaseException) -> None:
+    """Give an exception a traceback with the same lines, whose frames keep no object of the program alive."""
+    errors: list[BaseException | None] = [error]
+    seen: set[int] = set()
+    while errors:
+        if (error_now := errors.pop()) is None or id(error_now) in seen:
+            continue
+        seen.add(id(error_now))
+        errors += [error_now.__cause__, error_now.__context__]
+        if isinstance(error_now, BaseExceptionGroup):
+            errors += error_now.exceptions
+        copy = None
+        for frame, line in reversed(list(traceback.walk_tb(error_now.__traceback__))):
+            code = frame.f_code
+            place = _no_variables.__code__.replace(co_filename=code.co_filename, co_name=code.co_name)
+            copy = TracebackType(copy, FunctionType(place, frame.f_globals)().gi_frame, -1, line or 0)
+        error_now.__traceback__ = copy
+
+
+def _no_variables() -> Iterator[None]:
+    """Provide a frame that has neither variables nor a caller."""
+    yield
 
 
 def _release_objects(life: Life) -> None:

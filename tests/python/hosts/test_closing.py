@@ -10,6 +10,7 @@ import subprocess
 import sys
 import textwrap
 import time
+import traceback
 import warnings
 import weakref
 
@@ -103,6 +104,27 @@ def test_a_closed_cluster_can_be_read_but_not_run():
     for use in (hosts.step, lambda: hosts.run_for("1s"), lambda: hosts.crash("a"), lambda: hosts.execute("a", int)):
         with pytest.raises(dl.ClusterHalted, match="closed"):
             use()
+
+
+def test_a_recorded_error_does_not_keep_the_objects_of_its_program():
+    class Session:
+        def __del__(self):
+            freed.append(True)
+
+    class Client:
+        def __init__(self):
+            self.session = Session()
+
+        async def read(self, key):
+            await asyncio.sleep(0)
+            raise KeyError(key)
+
+    freed = []
+    with dl.Hosts({"a": None}, client=Client) as hosts:
+        hosts.workload(reads=1, limit=1)
+        hosts.run_for("1s")
+    assert (len(hosts.errors), freed) == (1, [True])
+    assert "raise KeyError(key)" in "".join(traceback.format_exception(hosts.errors[0][1]))
 
 
 def test_a_program_cannot_close_its_own_cluster():
@@ -224,6 +246,7 @@ def test_closing_ends_code_that_catches_everything_and_the_exit_is_quiet(tmp_pat
     run_script(code, tmp_path)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
 def test_a_forked_child_leaves_the_folders_of_its_parent(tmp_path):
     code = """

@@ -172,6 +172,19 @@ def test_files_get_the_time_of_their_host():
         assert hosts.execute("a", ages) == [2, 1, 1]
 
 
+def test_each_life_has_a_working_directory_of_its_own():
+    def program():
+        os.chdir(home())
+        time.sleep(1)
+        Path(dl.here().name).write_text("unsynced")
+
+    outer = os.getcwd()
+    with dl.Hosts({"a": once(program), "b": program}) as hosts:
+        assert restarted(hosts.run_for("2s")) == {"a": b""}
+        assert hosts.execute("b", os.listdir) == ["b"]
+        assert hosts.execute("a", os.getcwd) == os.getcwd() == outer
+
+
 def test_hard_links_stay_one_file():
     def program():
         put("f", b"old")

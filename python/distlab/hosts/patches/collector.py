@@ -1,4 +1,4 @@
-"""Adds a callback to the cyclic garbage collector, so that the finalizers that it calls have no effect on a run."""
+"""Adds callbacks to the cyclic garbage collector, so that the finalizers that it calls have no effect on a run."""
 
 from __future__ import annotations
 
@@ -9,4 +9,5 @@ from ..finalizers import finalizers
 
 def install() -> None:
     """Install the patch."""
-    gc.callbacks.append(finalizers.on_collection)
+    # Ctrl+C during a collection interrupts the first callback that follows it, so a second one repeats its work.
+    gc.callbacks.extend([finalizers.on_collection, finalizers.after_collection])

@@ -1,6 +1,7 @@
 """Wraps the functions of ``os`` that create, move and remove names, so that a crash can undo them in a host's folder.
 
 It undoes only those that the program made ahead of the simulator's time. An ended life changes no host's folder.
+``os.chdir`` changes the working directory of the life alone.
 """
 
 from __future__ import annotations
@@ -29,6 +30,11 @@ def install() -> None:
         wrap(function, _rename)
     for function in (os.remove, os.unlink, os.rmdir):
         wrap(function, _remove)
+    redirect_builtin(os.chdir, _change_directory)
+    if hasattr(os, "fchdir"):
+        redirect_builtin(
+            os.fchdir, lambda life, fd: _change_directory(life, fd if isinstance(fd, int) else fd.fileno())
+        )
     wrap(os.mkdir, partial(_create, 0, "path", "dir_fd", os.rmdir))
     wrap(os.link, partial(_create, 1, "dst", "dst_dir_fd", os.unlink))
     wrap(os.symlink, partial(_create, 1, "dst", "dir_fd", os.unlink))
@@ -77,6 +83,11 @@ def _change(
         disk.change_name(life, call, undo, removes if removes and disk.contains(removes) else None)
     else:
         call()
+
+
+def _change_directory(life: Life, /, path: Any) -> None:
+    if not life.ended:
+        life.working_directory.change(path)
 
 
 def _rename(real: Callable[..., None], life: Life, /, *arguments: Any, **options: Any) -> None:

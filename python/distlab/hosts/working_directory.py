@@ -1,0 +1,39 @@
+"""The working directory of a life. A process has only one, so it is changed while the life runs, and then restored."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from .current import outside_hosts
+
+__all__ = ["WorkingDirectory"]
+
+
+class WorkingDirectory:
+    """The directory that a life has chosen with ``os.chdir``. As a context manager, it applies during a block."""
+
+    __slots__ = ("_outer", "path")
+
+    def __init__(self) -> None:
+        self.path: str | None = None  # None until the life first changes its directory
+        self._outer: str | None = None  # the directory of the process, while the life's has its place
+
+    def change(self, path: str | int) -> None:
+        """Change the directory of the running life."""
+        with outside_hosts():
+            outer = self._outer or os.getcwd()
+            os.chdir(path)
+            self._outer, self.path = outer, os.getcwd()
+
+    def __enter__(self) -> None:
+        if self.path is not None and self._outer is None:
+            with outside_hosts(), suppress(OSError):  # the program may have deleted it
+                self._outer = os.getcwd()
+                os.chdir(self.path)
+
+    def __exit__(self, *exception: object) -> None:
+        if (outer := self._outer) is not None:
+            self._outer = None
+            with outside_hosts():
+                os.chdir(outer)
