@@ -21,7 +21,7 @@ class _Package(NamedTuple):
     name: str
     advice: str
     entry_points: dict[str, dict[str, str]]
-    """By module and class, the names of methods, separated by spaces. Those that a version lacks are skipped."""
+    """By module and class, the names of methods, separated by spaces. A missing method is skipped."""
 
 
 _GRPC_CALLS = ("UnaryUnary", "UnaryStream", "StreamUnary", "StreamStream")
