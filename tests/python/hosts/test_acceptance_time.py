@@ -72,6 +72,7 @@ def test_a_run_depends_on_the_seed_and_the_host_but_not_on_addresses():
     assert first[0] != first[1] and story(7, litter=5000) == first != story(8)
 
 
+@pytest.mark.slow
 def test_clusters_in_several_threads_do_not_disturb_each_other():
     with ThreadPoolExecutor(4) as pool:
         assert list(pool.map(story, [7] * 8)) == [story(7)] * 8

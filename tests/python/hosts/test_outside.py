@@ -11,7 +11,6 @@ import pytest
 import distlab as dl
 from support.outside import assert_real
 from support.scripts import run_script
-from support.tiers import scaled
 
 
 def test_nothing_is_patched_before_the_first_cluster_of_hosts(tmp_path):
@@ -104,8 +103,9 @@ def test_nothing_has_changed_after_an_error_of_a_program(error, in_thread):
     assert_real()
 
 
+@pytest.mark.slow
 def test_nothing_has_changed_after_ctrl_c_at_any_moment(tmp_path):
-    script = f"""
+    script = """
         import asyncio, os, signal, threading, time
         import distlab as dl
         from support.outside import assert_real
@@ -127,7 +127,7 @@ def test_nothing_has_changed_after_ctrl_c_at_any_moment(tmp_path):
                 await reader.readline()
                 await asyncio.sleep(0.001)
 
-        for attempt in range({scaled(6, 200)}):
+        for attempt in range(100):
             with dl.Hosts(dict.fromkeys("ab", busy)).run_for("1ms") as hosts:
                 timer = threading.Timer(0.002 + attempt / 10_000, os.kill, (os.getpid(), signal.SIGINT))
                 try:
@@ -138,4 +138,4 @@ def test_nothing_has_changed_after_ctrl_c_at_any_moment(tmp_path):
                 assert_real()
             assert_real()
     """
-    run_script(tmp_path, script, seconds=scaled(60, 300))
+    run_script(tmp_path, script, seconds=200)

@@ -129,6 +129,7 @@ def test_a_real_tls_socket_is_refused(use, real):
     assert_untouched(real)
 
 
+@pytest.mark.slow
 def test_a_method_that_was_bound_before_the_first_cluster_is_refused(tmp_path):
     script = """
         import select, socket

@@ -77,6 +77,7 @@ def test_a_bad_argument_gets_the_same_error_as_outside(call):
         execute(call)
 
 
+@pytest.mark.slow
 def test_real_signals_and_the_real_exit_reach_only_the_handlers_of_the_outside(tmp_path):
     (tmp_path / "shared.py").write_text(
         "import atexit, signal\natexit.register(print, 'exit of a shared module')\nsignal.signal(signal.SIGUSR1, print)"
