@@ -11,13 +11,16 @@ flagged. Growth that is inherent in a protocol is shown as expected, with its re
 from __future__ import annotations
 
 import argparse
+import asyncio
+import itertools
 import signal
 import statistics
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
+from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 import distlab as dl
@@ -131,6 +134,27 @@ def gfs(size: Size, options: dict[str, Any]) -> dl.Cluster:
     return loaded(cluster, size, size.clients, commands=commands)
 
 
+def hosts(size: Size, options: dict[str, Any]) -> dl.Cluster:
+    """Send each request to the next of some echo servers, on a new connection."""
+    names = [f"n{it}" for it in range(size.nodes)]
+    servers = itertools.cycle(names)
+
+    async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer):
+            writer.write(await reader.readline())
+
+    async def request(key: str, value: object = None) -> None:
+        reader, writer = await asyncio.open_connection(next(servers), 7)
+        with closing(writer):
+            writer.write(f"{key}\n".encode())
+            await reader.readline()
+
+    programs = dict.fromkeys(names, lambda: asyncio.start_server(echo, "0.0.0.0", 7, backlog=4096))
+    cluster = dl.Hosts(programs, client=lambda: SimpleNamespace(read=request, write=request), **options)
+    cluster.tolerance = dl.Tolerance(("crash",))
+    return loaded(cluster, size, size.clients)
+
+
 def map_reduce(size: Size, options: dict[str, Any]) -> dl.Cluster:
     """Run one job without data; an operation is a map task."""
     cluster = dl.MapReduce(size.nodes, checkpoint="5s", **options)
@@ -178,6 +202,11 @@ SYSTEMS: Mapping[str, Entry] = {
     "Gfs": Entry(gfs, sizes={"keys": {"keys": 200, "operations": 400}, "nodes": {"nodes": 30}}),
     "Heartbeats": Entry(
         periodic(dl.Heartbeats, 0.1, heartbeat="100ms"), TIMERS, {"nodes": {"nodes": 10, "operations": 20}}
+    ),
+    "Hosts": Entry(
+        hosts,
+        ("operations", "clients", "nodes", "faults"),
+        {"operations": {"operations": 300}, "clients": {"clients": 50, "operations": 200}, "faults": {"faults": 10}},
     ),
     "LoadBalancer": Entry(
         store(dl.LoadBalancer, policy="two-choices", cache=100), sizes={"nodes": {"nodes": 100, "operations": 2_000}}
