@@ -8,13 +8,14 @@ import itertools
 import os
 import sys
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from contextvars import Context
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary, ref
 
 from ..errors import HandlerError, NotSimulated
 from .clock import NEVER, after
-from .current import Killed, current_life, refuse, running
+from .current import Killed, current_life, outside_hosts, refuse, running
 from .forced_exit import force_exit
 
 if TYPE_CHECKING:
@@ -161,7 +162,11 @@ class HostThread:
                 self._await_parking()
         except BaseException as error:  # Ctrl+C, or the watchdog
             self.life.halt(error)
-            self._await_parking()
+            try:
+                self._await_parking()
+            except BaseException:  # Ctrl+C once more
+                self._abandon()
+                raise
             raise
         finally:
             table.active = None
@@ -194,18 +199,16 @@ class HostThread:
     def _await_parking(self) -> None:
         """Wait until the thread parks. If the life has ended and it does not, interrupt it, and then abandon it."""
         seconds = 0.0  # since the life has ended
-        try:
-            while self._is_running and not self._parked.receive(True, POLL_SECONDS) and self._is_running:
-                seconds += POLL_SECONDS * self.life.ended
-                if seconds > PATIENCE_SECONDS * (2 if self.life.halted is None else 1):
-                    self._abandon()
-                    return
-                if seconds > PATIENCE_SECONDS or self.life.halted is not None:
-                    raise_in_thread(self.real_ident, Killed)
-        except BaseException:
-            self._abandon()
-            raise
+        while self._is_running and not self._parked.receive(True, POLL_SECONDS) and self._is_running:
+            seconds += POLL_SECONDS * self.life.ended
+            if seconds > PATIENCE_SECONDS * (2 if self.life.halted is None else 1):
+                self._abandon()
+                return
+            if seconds > PATIENCE_SECONDS or self.life.halted is not None:
+                raise_in_thread(self.real_ident, Killed)
         self._parked.receive(False)
+        if seconds > 0:
+            _reset_interrupt_flag()
 
     def _abandon(self) -> None:
         """Give up on a thread that is blocked in C code or catches ``Killed``. It runs no more Python code."""
@@ -213,6 +216,7 @@ class HostThread:
         if self._is_running:
             raise_in_thread(self.real_ident, _Freeze)
             self._parked.receive(True, POLL_SECONDS)  # gives it time to get there
+        _reset_interrupt_flag()
         for lock in self.life.threading.borrowed:
             if isinstance(lock, _thread.RLock):
                 lock._at_fork_reinit()  # type: ignore[attr-defined]  # no other thread may release it
@@ -284,6 +288,17 @@ def raise_in_thread(real_ident: int | None, error: type[BaseException]) -> None:
     """Raise an exception in a real thread, as soon as that executes Python code."""
     if real_ident is not None:
         ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(real_ident), ctypes.py_object(error))
+
+
+def _reset_interrupt_flag() -> None:
+    """Clear the interpreter's flag for :func:`raise_in_thread`, by receiving an exception in this thread.
+
+    Up to Python 3.12 all threads share the flag. If a blocked thread leaves it set, code that is traced never advances.
+    """
+    with outside_hosts(), suppress(InterruptedError):
+        raise_in_thread(_thread.get_ident(), InterruptedError)
+        for _ in range(100):
+            pass
 
 
 def _after_fork() -> None:

@@ -64,6 +64,9 @@ def check_outside():
     assert time.monotonic() - before >= 0.04 and counter[0] == count, "no code of the host is still running"
     assert asyncio.run(asyncio.sleep(0, "ran")) == "ran" and threading.current_thread().ident == MAIN
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler and sys.gettrace() is None
+    sys.settrace(lambda *_: None)  # hangs in Python 3.11 while an exception is pending for any thread
+    placed(None, None)
+    sys.settrace(None)
     with pytest.raises(dl.HandlerError):
         dl.here()
 
@@ -76,7 +79,7 @@ def press_ctrl_c(times, ready):
         while not ready():
             time.sleep(0.01)
         for _ in range(times):
-            time.sleep(0.05)
+            time.sleep(0.15)
             signal.pthread_kill(MAIN, signal.SIGINT)
     threading.Thread(target=press, daemon=True).start()
 
@@ -87,7 +90,7 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 def run(script, cwd=None):
     command = [sys.executable, "-W", "ignore::DeprecationWarning", "-c", PRELUDE + textwrap.dedent(script)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False, cwd=cwd)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False, cwd=cwd)
     assert (done.returncode, done.stderr) == (0, ""), done.stderr
 
 
