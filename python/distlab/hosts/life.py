@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 from .._core import Context, Kernel
 from .clock import EPOCH_NS, NEVER
 from .current import refuse, running
+from .generator_hooks import GENERATOR_HOOKS, with_generator_hooks
 from .loop import BUSY_NS, BUSY_TURNS, Loop, OwnLoop
 from .modules import PrivateModules
 from .tasks import swap_current_task
@@ -144,8 +145,7 @@ class Life:
             refuse("running a cluster of hosts inside a host")
         if now_ns >= self.now_ns:
             self.now_ns, self.wall_offset_ns = now_ns, EPOCH_NS + reading_ns - now_ns
-            outer_life, outer_loop, outer_hooks = running.life, _get_running_loop(), sys.get_asyncgen_hooks()
-            outer_task = None
+            outer_loop, outer_task = _get_running_loop(), None
             try:
                 if outer_loop is not None:
                     outer_task = swap_current_task(outer_loop, None)
@@ -153,10 +153,12 @@ class Life:
                     self.working_directory.__enter__()
                 running.life = self
                 _set_running_loop(self.loop)
-                sys.set_asyncgen_hooks(*self.loop.generator_hooks)
-                self._scheduler_context.run(self._run_until_idle, now_ns)
+                if sys.get_asyncgen_hooks() == GENERATOR_HOOKS:
+                    self._scheduler_context.run(self._run_until_idle, now_ns)
+                else:
+                    with_generator_hooks(self._scheduler_context.run, self._run_until_idle, now_ns)
             finally:
-                running.life = outer_life
+                running.life = None
                 if self.working_directory.path is not None:
                     self.working_directory.__exit__()
                 if self.threading.borrowed:
@@ -164,7 +166,6 @@ class Life:
                 _set_running_loop(outer_loop)
                 if outer_task is not None:
                     swap_current_task(outer_loop, outer_task)
-                sys.set_asyncgen_hooks(*outer_hooks)
         effects = self._effects
         while effects and effects[0][0] <= now_ns:
             effects.popleft()[1](cx)
@@ -173,17 +174,34 @@ class Life:
             raise failure
         if self.now_ns > now_ns:
             return effects[0][0] if effects else self.now_ns
-        due_ns = min(self.loop.next_timer_ns(), self.next_alarm_ns())
+        due_ns = self.loop.next_timer_ns() if self.loop.timers else NEVER
+        if self._alarms:
+            due_ns = min(due_ns, self.next_alarm_ns())
         return due_ns if due_ns < NEVER else None
 
     # -- scheduling -----------------------------------------------------------------------------------
 
     def _run_until_idle(self, now_ns: int) -> None:
-        loop = self.loop
-        for _ in range(BUSY_TURNS):
+        """Run iterations of the loop, and the threads. It tests before each call, as most have nothing to do."""
+        loop, rounds = self.loop, BUSY_TURNS
+        while rounds:
+            rounds -= 1
             self.readings = 0
-            self.wake_waiters()
-            if not (loop.run_ready() | self.run_threads()) or self.now_ns > now_ns or self._failure is not None:
+            if self._alarms:
+                self.wake_waiters()
+            elif changed := self.kernel.take_changed():
+                for handle in changed:
+                    if (socket := self.sockets.get(handle)) is not None:
+                        socket.notify()
+            try:
+                is_busy = (loop._ready or loop.maybe_ready or loop.timers) and loop.run_ready()
+            except SystemExit as error:  # from a callback or a task, which asyncio lets end the process
+                is_busy = True
+                if error.code:
+                    self.fail(RuntimeError(f"the program exited with status {error.code!r}"))
+            if self.runnable:
+                is_busy = self.run_threads()
+            if not is_busy or self.now_ns > now_ns or self._failure is not None:
                 return
         self.run_ahead(now_ns + BUSY_NS)
 

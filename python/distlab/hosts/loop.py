@@ -44,7 +44,7 @@ _allocate = object.__new__
 class Loop(_Base):  # type: ignore[misc]
     """An event loop that a thread of a host runs, such as that of ``asyncio.run``."""
 
-    _ready: deque[Handle]
+    _ready: deque[Any]
 
     # Tools that make asyncio's loops reentrant replace these in the base class, with code that needs a real selector.
     run_forever = BaseEventLoop.run_forever
@@ -57,9 +57,9 @@ class Loop(_Base):  # type: ignore[misc]
     def _attach(self, life: Life) -> None:
         self.life = life
         self.tasks = TaskList()
-        self._timers: list[tuple[int, int, int, TimerHandle]] = []  # instant, serial number, time of firing, handle
+        self.timers: list[tuple[int, int, int, TimerHandle]] = []  # instant, serial number, time of firing, handle
         self._cancelled_timers = 0
-        self._maybe_ready: dict[Watch, None] = {}  # a superset of the watches whose sockets are ready
+        self.maybe_ready: dict[Watch, None] = {}  # a superset of the watches whose sockets are ready
         self._idle: Waiters = {}  # the loop's thread, while it has nothing to do
         self._busy_turns = 0
         BaseEventLoop.__init__(self)  # the direct base classes would open real descriptors
@@ -101,8 +101,8 @@ class Loop(_Base):  # type: ignore[misc]
         if self._closed or not self.accepts_calls():
             return
         BaseEventLoop.close(self)
-        self._timers.clear()
-        self._maybe_ready.clear()
+        self.timers.clear()
+        self.maybe_ready.clear()
         self._signal_handlers.clear()
         for it in list(self.life.sockets.values()):
             it.watches.pop(self, None)
@@ -113,8 +113,8 @@ class Loop(_Base):  # type: ignore[misc]
 
     def run_ready(self) -> bool:
         """Run one iteration without waiting. Returns False if nothing was ready."""
-        ready, timers = self._ready, self._timers
-        if watches := self._maybe_ready:
+        ready, timers = self._ready, self.timers
+        if watches := self.maybe_ready:
             for watch in tuple(watches):
                 reader, writer = watch.reader, watch.writer
                 events = watch.socket.readiness() if reader or writer else 0
@@ -135,8 +135,14 @@ class Loop(_Base):  # type: ignore[misc]
                 continue
             if self._debug:
                 self._run_timed(handle)
-            else:
-                handle._run()
+                continue
+            try:  # Handle._run, without its call
+                handle._context.run(handle._callback, *handle._args)
+            except (SystemExit, KeyboardInterrupt):
+                raise
+            except BaseException as error:
+                message = f"Exception in callback {handle!r}"
+                self.call_exception_handler({"message": message, "exception": error, "handle": handle})
         return True
 
     def _run_timed(self, handle: Handle) -> None:
@@ -165,7 +171,7 @@ class Loop(_Base):  # type: ignore[misc]
             timeout = None if due_ns >= NEVER else (due_ns - life.now_ns) / 1e9
 
             def has_work() -> bool:
-                return bool(self._ready or self._maybe_ready or self._stopping or self.next_timer_ns() < due_ns)
+                return bool(self._ready or self.maybe_ready or self._stopping or self.next_timer_ns() < due_ns)
 
             wait_until(has_work, [self._idle], timeout, "a nested event loop")
 
@@ -232,7 +238,7 @@ class Loop(_Base):  # type: ignore[misc]
             if handle._source_traceback:
                 del handle._source_traceback[-1]
         if self.accepts_calls():
-            heappush(self._timers, (instant_ns, next(self.life.serials), due_ns, handle))
+            heappush(self.timers, (instant_ns, next(self.life.serials), due_ns, handle))
             if self._idle:
                 wake_all(self._idle)
         return handle  # type: ignore[no-any-return]
@@ -242,7 +248,7 @@ class Loop(_Base):  # type: ignore[misc]
 
     def next_timer_ns(self) -> int:
         """Return the time of the next timer, or ``NEVER``."""
-        if not (timers := self._timers):
+        if not (timers := self.timers):
             return NEVER
         if self._cancelled_timers > 100 + len(timers) // 2:
             timers[:] = [it for it in timers if not it[3]._cancelled]
@@ -284,7 +290,7 @@ class Loop(_Base):  # type: ignore[misc]
 
     def poll_soon(self, watch: Watch) -> None:
         """Test in the next iteration whether a watched socket is ready."""
-        self._maybe_ready[watch] = None
+        self.maybe_ready[watch] = None
         if self._idle:
             wake_all(self._idle)
 
@@ -389,17 +395,8 @@ class OwnLoop(Loop):
         self._is_attached = False
         self._attach(life)
         self._is_attached = True
-        self.generator_hooks = (self._asyncgen_firstiter_hook, self._asyncgen_finalizer_hook)
         self.task_numbers = itertools.count(1)  # for the default names of the tasks of all the life's loops
         self.policy: Any = None  # the life's event loop policy, once it is needed
-
-    def run_ready(self) -> bool:
-        try:
-            return Loop.run_ready(self)
-        except SystemExit as error:
-            if error.code:
-                self.life.fail(RuntimeError(f"the program exited with status {error.code!r}"))
-            return True
 
     def is_running(self) -> bool:
         return self._is_attached and not self.is_closed()

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 
 from .._core import FaultRun, World
 from ..errors import ClusterHalted, NotSimulated
+from .generator_hooks import with_generator_hooks
 from .host import Site
 from .launching import Job
 
@@ -96,7 +97,7 @@ class LoggedWorld:
         self._settings, self._new_site = settings, new_site
         self._world = World(settings)
         self.site = new_site()
-        self._is_closed = False
+        self._is_closed = self._is_observed = False
         self._entries: list[Entry] = []
         self._steps = 0  # the number of steps of run_while that are not logged yet
         self._steps_deadline_ns: int | None = None
@@ -118,6 +119,11 @@ class LoggedWorld:
     def position(self) -> Position:
         """The present point in the run."""
         return Position(self._world.now, self._world.events, self._world.fingerprint)
+
+    def observe(self, observer: Callable[[], Any] | None) -> None:
+        """Set or remove the function that is called after every event."""
+        self._world.observe(observer)
+        self._is_observed = observer is not None
 
     def close(self) -> None:
         """Refuse all further changes."""
@@ -219,6 +225,13 @@ class LoggedWorld:
         finally:
             self._log_steps()
 
+    def _do_run_until(self, time_ns: int | None, progress: Callable[[int, int], Any] | None = None) -> Any:
+        return self._run_quickly(self._world.run_until, time_ns, progress)
+
+    def _run_quickly(self, run: Callable[..., Any], *arguments: Any) -> Any:
+        """Make a run, and set the generator hooks once for all its turns unless an observer could notice that."""
+        return run(*arguments) if self._is_observed else with_generator_hooks(run, *arguments)
+
     def _do_steps(self, count: int, deadline_ns: int | None) -> None:
         self._world.run_while(partial(next, repeat(True, count), False), deadline_ns)
 
@@ -262,7 +275,7 @@ class LoggedWorld:
         return bool(self._change("run_job", job.number, deadline_ns))
 
     def _do_run_job(self, number: int, deadline_ns: int) -> bool:
-        return self._world.run_while(self._jobs[number].is_running, deadline_ns)
+        return self._run_quickly(self._world.run_while, self._jobs[number].is_running, deadline_ns)
 
     def leave_job(self, job: Job) -> None:
         """Stop waiting for a job. If it goes on and raises an exception, that is an unhandled error."""

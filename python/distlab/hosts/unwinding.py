@@ -14,7 +14,9 @@ from typing import Any
 
 from .current import Killed, running
 from .forced_exit import bounded
+from .generator_hooks import GENERATOR_HOOKS
 from .life import Life
+from .tasks import swap_current_task
 from .threads import MAX_KILLS
 
 __all__ = ["has_remains", "release_locals", "unwind"]
@@ -35,10 +37,11 @@ def unwind(life: Life) -> None:
     life.ended = True
     outer_life, outer_thread = running.life, running.thread
     outer_loop, outer_hooks = _get_running_loop(), sys.get_asyncgen_hooks()
+    outer_task = None if outer_loop is None else swap_current_task(outer_loop, None)
     try:
         running.life, running.thread = life, None
         _set_running_loop(life.loop)
-        sys.set_asyncgen_hooks(*life.loop.generator_hooks)
+        sys.set_asyncgen_hooks(*GENERATOR_HOOKS)
         with life.working_directory:
             _unwind_code(life)
             _release_objects(life)
@@ -46,6 +49,8 @@ def unwind(life: Life) -> None:
         life.threading.give_back()
         running.life, running.thread = outer_life, outer_thread
         _set_running_loop(outer_loop)
+        if outer_task is not None:
+            swap_current_task(outer_loop, outer_task)
         sys.set_asyncgen_hooks(*outer_hooks)
 
 
