@@ -174,7 +174,7 @@ class Life:
             raise failure
         if self.now_ns > now_ns:
             return effects[0][0] if effects else self.now_ns
-        due_ns = self.loop.next_timer_ns() if self.loop.timers else NEVER
+        due_ns = self.loop.next_timer_ns() if self.loop._timers else NEVER
         if self._alarms:
             due_ns = min(due_ns, self.next_alarm_ns())
         return due_ns if due_ns < NEVER else None
@@ -194,7 +194,7 @@ class Life:
                     if (socket := self.sockets.get(handle)) is not None:
                         socket.notify()
             try:
-                is_busy = (loop._ready or loop.maybe_ready or loop.timers) and loop.run_ready()
+                is_busy = (loop._ready or loop._maybe_ready or loop._timers) and loop.run_ready()
             except SystemExit as error:  # from a callback or a task, which asyncio lets end the process
                 is_busy = True
                 if error.code:

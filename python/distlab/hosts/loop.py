@@ -57,9 +57,9 @@ class Loop(_Base):  # type: ignore[misc]
     def _attach(self, life: Life) -> None:
         self.life = life
         self.tasks = TaskList()
-        self.timers: list[tuple[int, int, int, TimerHandle]] = []  # instant, serial number, time of firing, handle
+        self._timers: list[tuple[int, int, int, TimerHandle]] = []  # instant, serial number, time of firing, handle
         self._cancelled_timers = 0
-        self.maybe_ready: dict[Watch, None] = {}  # a superset of the watches whose sockets are ready
+        self._maybe_ready: dict[Watch, None] = {}  # a superset of the watches whose sockets are ready
         self._idle: Waiters = {}  # the loop's thread, while it has nothing to do
         self._busy_turns = 0
         BaseEventLoop.__init__(self)  # the direct base classes would open real descriptors
@@ -79,12 +79,12 @@ class Loop(_Base):  # type: ignore[misc]
         caller = running.life
         if caller is self.life:
             return not running.collecting
-        if (caller is not None and caller.ended) or in_finalizer():
-            return False
-        if caller is not None and caller.host is self.life.host:
-            refuse("using an event loop from before the restart", "Keep no loop, task, lock or queue in a global")
-        advice = "Hosts share modules, so keep no loop, task, lock or queue in a global, or list its package in private"
-        refuse(f"using the event loop of host {self.life.host.name!r}", advice)
+        if (caller is None or not caller.ended) and not in_finalizer():
+            advice = "Hosts share modules. Keep no loop, task or queue in a global, or list its package in `private`"
+            if caller is not None and caller.host is self.life.host:
+                refuse("using an event loop from before the restart", advice)
+            refuse(f"using the event loop of host {self.life.host.name!r}", advice)
+        return False
 
     def _check_closed(self) -> None:
         if self.accepts_calls() and self._closed:
@@ -101,8 +101,8 @@ class Loop(_Base):  # type: ignore[misc]
         if self._closed or not self.accepts_calls():
             return
         BaseEventLoop.close(self)
-        self.timers.clear()
-        self.maybe_ready.clear()
+        self._timers.clear()
+        self._maybe_ready.clear()
         self._signal_handlers.clear()
         for it in list(self.life.sockets.values()):
             it.watches.pop(self, None)
@@ -113,8 +113,8 @@ class Loop(_Base):  # type: ignore[misc]
 
     def run_ready(self) -> bool:
         """Run one iteration without waiting. Returns False if nothing was ready."""
-        ready, timers = self._ready, self.timers
-        if watches := self.maybe_ready:
+        ready, timers = self._ready, self._timers
+        if watches := self._maybe_ready:
             for watch in tuple(watches):
                 reader, writer = watch.reader, watch.writer
                 events = watch.socket.readiness() if reader or writer else 0
@@ -171,7 +171,7 @@ class Loop(_Base):  # type: ignore[misc]
             timeout = None if due_ns >= NEVER else (due_ns - life.now_ns) / 1e9
 
             def has_work() -> bool:
-                return bool(self._ready or self.maybe_ready or self._stopping or self.next_timer_ns() < due_ns)
+                return bool(self._ready or self._maybe_ready or self._stopping or self.next_timer_ns() < due_ns)
 
             wait_until(has_work, [self._idle], timeout, "a nested event loop")
 
@@ -238,7 +238,7 @@ class Loop(_Base):  # type: ignore[misc]
             if handle._source_traceback:
                 del handle._source_traceback[-1]
         if self.accepts_calls():
-            heappush(self.timers, (instant_ns, next(self.life.serials), due_ns, handle))
+            heappush(self._timers, (instant_ns, next(self.life.serials), due_ns, handle))
             if self._idle:
                 wake_all(self._idle)
         return handle  # type: ignore[no-any-return]
@@ -248,7 +248,7 @@ class Loop(_Base):  # type: ignore[misc]
 
     def next_timer_ns(self) -> int:
         """Return the time of the next timer, or ``NEVER``."""
-        if not (timers := self.timers):
+        if not (timers := self._timers):
             return NEVER
         if self._cancelled_timers > 100 + len(timers) // 2:
             timers[:] = [it for it in timers if not it[3]._cancelled]
@@ -290,7 +290,7 @@ class Loop(_Base):  # type: ignore[misc]
 
     def poll_soon(self, watch: Watch) -> None:
         """Test in the next iteration whether a watched socket is ready."""
-        self.maybe_ready[watch] = None
+        self._maybe_ready[watch] = None
         if self._idle:
             wake_all(self._idle)
 
@@ -335,7 +335,14 @@ class Loop(_Base):  # type: ignore[misc]
         return True
 
     async def getaddrinfo(
-        self, host: Any, port: Any, *, family: int = 0, type: int = 0, proto: int = 0, flags: int = 0
+        self,
+        host: Any,
+        port: Any,
+        *,
+        family: int = 0,
+        type: int = 0,
+        proto: int = 0,
+        flags: int = 0,  # noqa: A002
     ) -> Any:
         return socket.getaddrinfo(host, port, family, type, proto, flags)
 

@@ -6,7 +6,7 @@ transport would still mark itself as closed, at a time that differs from run to 
 
 from __future__ import annotations
 
-from asyncio import selector_events, sslproto
+from asyncio import BaseTransport, selector_events, sslproto
 from collections.abc import Callable
 from functools import wraps
 from typing import Any
@@ -16,8 +16,11 @@ from ..loop import Loop
 
 def install() -> None:
     """Install the patch."""
-    for cls in (vars(selector_events)["_SelectorTransport"], sslproto._SSLProtocolTransport):
-        cls.close, cls.abort = _guarded(cls.close), _guarded(cls.abort)
+    for module in (selector_events, sslproto):
+        for cls in vars(module).values():
+            if isinstance(cls, type) and issubclass(cls, BaseTransport) and cls.__module__ == module.__name__:
+                for name in {"close", "abort"} & set(vars(cls)):
+                    setattr(cls, name, _guarded(vars(cls)[name]))
 
 
 def _guarded(real: Callable[[Any], None]) -> Callable[[Any], None]:
