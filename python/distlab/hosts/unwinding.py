@@ -1,4 +1,4 @@
-"""Frees what is left of a life, by unwinding its threads, tasks and asynchronous generators."""
+"""Frees the remains of a life, by unwinding its threads, tasks and asynchronous generators."""
 
 from __future__ import annotations
 

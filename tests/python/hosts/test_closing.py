@@ -64,7 +64,7 @@ def noisy_program(ended):
         loop, started = asyncio.get_running_loop(), generator()
         loop.call_later(1e6, print, Cycle(), asyncio.sleep(1))
         await anext(started)
-        server = await asyncio.start_server(lambda reader, writer: reader.read(), port=80)
+        server = await asyncio.start_server(lambda reader, writer: asyncio.sleep(1e6, writer), port=80)
         streams = await asyncio.open_connection("localhost", 80)
         try:
             await asyncio.to_thread(thread)
@@ -266,7 +266,7 @@ def test_many_clusters_in_a_row_leak_nothing(tmp_path):
     code = f"""
         async def program():
             file = open(dl.here().directory + "/f", "w")
-            await asyncio.start_server(lambda reader, writer: reader.read(), port=80)
+            await asyncio.start_server(lambda reader, writer: asyncio.sleep(1e6, writer), port=80)
             streams = await asyncio.open_connection("localhost", 80)
             await asyncio.to_thread(time.sleep, 1e6)
 

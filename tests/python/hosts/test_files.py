@@ -1,4 +1,4 @@
-"""What a crash does to the files in a host's folder, and the time and faults of ``fsync``."""
+"""The effect of crashes on the files in a host's folder, and the time and faults of ``fsync``."""
 
 import asyncio
 import io

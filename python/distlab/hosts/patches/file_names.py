@@ -1,6 +1,6 @@
 """Wraps the functions of ``os`` that create, move and remove names, so that a crash can undo them in a host's folder.
 
-It undoes only those that the program made ahead of the simulator's time. An ended life changes no host's folder.
+It undoes only the changes that were made ahead of the simulator's time. An ended life changes no host's folder.
 ``os.chdir`` changes the working directory of the life alone.
 """
 
@@ -26,8 +26,8 @@ __all__ = ["install", "resolve", "wrap"]
 
 def install() -> None:
     """Install the patch."""
-    for function in (os.rename, os.replace):
-        wrap(function, _rename)
+    wrap(os.rename, _rename)
+    wrap(os.replace, _rename)
     for function in (os.remove, os.unlink, os.rmdir):
         wrap(function, _remove)
     redirect_builtin(os.chdir, _change_directory)
