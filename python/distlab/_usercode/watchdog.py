@@ -72,19 +72,28 @@ def start() -> None:
 
 
 def _poll() -> None:
-    calls: dict[int, _Call] = {}
-    while True:
+    calls: dict[int, _Call] | None = {}
+    while calls is not None:
         time.sleep(POLL_SECONDS)
-        if (running := running_handlers()) is None:
-            return
-        calls = {serial: calls.get(serial) or _Call(cpu_seconds(thread)) for serial, thread, _ in running}
-        for serial, thread, owner in running:
-            calls[serial].polls += 1
-            if (watcher := WATCHERS.get(type(owner))) is not None:
-                calls[serial].state = calls[serial].state or watcher.new_state()
-                watcher.poll(owner, thread, calls[serial].state)
-            elif _is_overdue(calls[serial], thread, owner):
-                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(Stop))
+        calls = _check_calls(calls)
+
+
+def _check_calls(known: dict[int, _Call]) -> dict[int, _Call] | None:
+    """Check the running calls and return them, or None if no handler has run since the last check.
+
+    It keeps none of their objects, which would keep a dropped cluster alive.
+    """
+    if (running := running_handlers()) is None:
+        return None
+    calls = {serial: known.get(serial) or _Call(cpu_seconds(thread)) for serial, thread, _ in running}
+    for serial, thread, owner in running:
+        calls[serial].polls += 1
+        if (watcher := WATCHERS.get(type(owner))) is not None:
+            calls[serial].state = calls[serial].state or watcher.new_state()
+            watcher.poll(owner, thread, calls[serial].state)
+        elif _is_overdue(calls[serial], thread, owner):
+            ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(Stop))
+    return calls
 
 
 def _is_overdue(call: _Call, thread: int, owner: object) -> bool:
