@@ -101,7 +101,10 @@ def test_files_keep_what_was_durable(fault, kept):
 @pytest.mark.parametrize(("lose_unsynced", "error"), [(False, ConnectionResetError), (True, TimeoutError)])
 def test_a_peer_notices_the_crash_of_a_process_but_not_that_of_a_machine(lose_unsynced, error):
     async def silent():
-        await asyncio.start_server(lambda reader, writer: reader.read(), "0.0.0.0", 80)
+        async def hold(reader, writer):  # from Python 3.13 on, dropping the writer closes the connection
+            await reader.read()
+
+        await asyncio.start_server(hold, "0.0.0.0", 80)
 
     async def listen():
         reader, _writer = await asyncio.open_connection("server", 80)
