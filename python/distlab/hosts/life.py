@@ -194,7 +194,8 @@ class Life:
                     if (socket := self.sockets.get(handle)) is not None:
                         socket.notify()
             try:
-                is_busy = (loop._ready or loop._maybe_ready or loop._timers) and loop.run_ready()
+                has_work = loop._ready or loop._maybe_ready or (loop._timers and loop._timers[0][2] <= self.now_ns)
+                is_busy = loop.run_ready() if has_work else False
             except SystemExit as error:  # from a callback or a task, which asyncio lets end the process
                 is_busy = True
                 if error.code:

@@ -25,6 +25,7 @@ from .current import current_life, in_finalizer, refuse, running
 from .descriptors import READ_EVENTS, WRITE_EVENTS, Watch, find_socket
 from .tasks import GeneratorList, TaskList
 from .threads import Waiters, sleep, wait_until, wake_all
+from .transport import SocketTransport
 
 if TYPE_CHECKING:
     from .life import Life
@@ -334,15 +335,23 @@ class Loop(_Base):  # type: ignore[misc]
         setattr(watch, side, None)
         return True
 
+    def _make_socket_transport(
+        self, sock: Any, protocol: Any, waiter: Any = None, *, extra: Any = None, server: Any = None
+    ) -> Any:
+        if getattr(sock, "_fast_life", None) is not self.life:
+            return super()._make_socket_transport(sock, protocol, waiter, extra=extra, server=server)
+        self._ensure_fd_no_transport(sock)
+        return SocketTransport(self, sock, protocol, waiter, extra, server)
+
     async def getaddrinfo(
         self,
         host: Any,
         port: Any,
         *,
         family: int = 0,
-        type: int = 0,
+        type: int = 0,  # noqa: A002
         proto: int = 0,
-        flags: int = 0,  # noqa: A002
+        flags: int = 0,
     ) -> Any:
         return socket.getaddrinfo(host, port, family, type, proto, flags)
 

@@ -563,6 +563,32 @@ def test_start_tls_upgrades_a_connection(run):
     assert run(main) == (b"secret\n", True)
 
 
+@everywhere
+def test_a_transport_reports_errors_of_its_protocol_and_its_socket(run):
+    class Failing(asyncio.Protocol):
+        def __init__(self):
+            self.lost = asyncio.Future()
+            self.connection_lost = self.lost.set_result
+
+        def data_received(self, data):
+            throw("data")
+
+    async def main():
+        loop, messages, (left, right) = asyncio.get_running_loop(), [], socket.socketpair()
+        loop.set_exception_handler(lambda _, context: messages.append(context["message"]))
+        _, reading = await loop.connect_accepted_socket(Failing, left)
+        transport, writing = await loop.connect_accepted_socket(Failing, right)
+        transport.pause_reading()
+        transport.write(b"first")
+        error = await reading.lost
+        while not transport.is_closing():
+            transport.write(b"more")
+            await asyncio.sleep(1)
+        return str(error), isinstance(await writing.lost, ConnectionError), messages
+
+    assert run(main) == ("data", True, ["Fatal error: protocol.data_received() call failed."])
+
+
 def test_the_collector_cannot_close_a_transport():
     class Closer:
         def __init__(self, transport):
