@@ -7,8 +7,9 @@ import sys
 import weakref
 from collections import deque
 from contextlib import suppress
+from functools import partial
 from io import FileIO
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 if sys.platform != "win32":
     import fcntl
@@ -109,6 +110,14 @@ class FileHandles:
         while self._reserved:
             if (handle := self._reserved.pop()).owner is None:
                 _close(handle)
+            elif (file := handle.owner()) is not None and not file.closed:
+                # Something outside holds the object. It stays usable, but does not warn that it was never closed.
+                vars(file).update(_dealloc_warn=lambda _: None, close=partial(_close_quietly, file))
+
+
+def _close_quietly(file: Any) -> None:
+    file._finalizing = False
+    FileIO.close(file)
 
 
 def _close(handle: _Handle) -> None:

@@ -127,6 +127,18 @@ def test_a_recorded_error_does_not_keep_the_objects_of_its_program():
     assert "raise KeyError(key)" in "".join(traceback.format_exception(hosts.errors[0][1]))
 
 
+@pytest.mark.parametrize("buffering", [0, -1])
+def test_a_file_that_outlives_its_cluster_does_not_warn(buffering):
+    with dl.Hosts({"a": None}) as hosts:
+        file = hosts.execute("a", lambda: open(os.path.join(dl.here().directory, "f"), "wb", buffering))  # noqa: SIM115
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        reference = weakref.ref(file)
+        del file, hosts
+        gc.collect()
+    assert (reference(), caught) == (None, [])
+
+
 def test_a_program_cannot_close_its_own_cluster():
     with dl.Hosts({"a": None}) as hosts:
         with pytest.raises(dl.ClusterBusy):
