@@ -134,6 +134,7 @@ def test_slow_import_and_debugger_are_not_taken_for_stuck(tmp_path):
     run(script)
 
 
+@pytest.mark.slow
 def test_first_ctrl_c_stops_between_events_and_the_run_goes_on_unchanged():
     run("""
         def main():
