@@ -147,7 +147,7 @@ class Loop(_Base):  # type: ignore[misc]
         return True
 
     def _run_timed(self, handle: Handle) -> None:
-        """Run a callback in debug mode, which logs those that block the loop."""
+        """Run a callback in debug mode, and log it if it blocks the loop for long."""
         began_ns = self.life.now_ns
         self._current_handle: Handle | None = handle
         try:
@@ -374,7 +374,7 @@ class Loop(_Base):  # type: ignore[misc]
             file.seek(offset + sent)
         return sent
 
-    # -- signals, and what is refused -----------------------------------------------------------------
+    # -- signals and refusals -------------------------------------------------------------------------
 
     def add_signal_handler(self, sig: int, callback: _Callback, *args: Any) -> None:
         """Accept a handler, which is never called."""

@@ -24,7 +24,7 @@ def swap_current_task(loop: Any, task: asyncio.Task[Any] | None) -> asyncio.Task
 
     From Python 3.14 on, the current task belongs to the thread. Before, each loop has its own, and nothing is done.
     """
-    return None if _swap_task is None else _swap_task(loop, task)  # type: ignore[no-any-return]
+    return None if _swap_task is None else _swap_task(loop, task)
 
 
 class TaskList:
@@ -48,13 +48,13 @@ class TaskList:
         self._entries = [it for it in self._entries if it[0] is not future]
 
     def release_finished(self) -> int:
-        """Release what is no longer needed, and return the number of the remaining entries."""
+        """Release the finished entries without a pending exception, and return how many remain."""
         self._entries = [it for it in self._entries if not it[0].done() or it[0]._log_traceback]
         self._limit = 2 * len(self._entries) + _LEAST_LIMIT
         return len(self._entries)
 
     def unretrieved(self) -> list[BaseException]:
-        """Return the exceptions that no code has retrieved, without those that have stopped the loop itself."""
+        """Return the exceptions that no code has retrieved, except interrupts and exits."""
         errors = (it._exception for it, _ in self._entries if it._log_traceback)
         return [it for it in errors if it is not None and not isinstance(it, KeyboardInterrupt | SystemExit | Killed)]
 

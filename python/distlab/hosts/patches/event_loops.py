@@ -28,7 +28,7 @@ _DefaultPolicy: Any = getattr(
 
 def install() -> None:
     """Install the patch."""
-    BaseSelectorEventLoop.__new__ = staticmethod(_new_loop)  # type: ignore[assignment,method-assign]
+    BaseSelectorEventLoop.__new__ = staticmethod(_new_loop)  # type: ignore[method-assign]
     redirect_function(getattr(_events, f"{_PRIVATE}get_event_loop_policy"), _get_policy)
     redirect_function(getattr(_events, f"{_PRIVATE}set_event_loop_policy"), _set_policy)
 
@@ -51,8 +51,9 @@ def _set_policy(life: Life, policy: Any) -> None:
     life.loop.policy = policy
 
 
-def _new_loop(cls: type, *arguments: Any, **options: Any) -> Any:
-    return object.__new__(cls if running.life is None or issubclass(cls, Loop) else _simulated_class(cls))
+def _new_loop(cls: Any, *arguments: Any, **options: Any) -> Any:
+    is_unchanged = running.life is None or issubclass(cls, Loop)
+    return object.__new__(cls if is_unchanged else _simulated_class(cls))
 
 
 @cache
