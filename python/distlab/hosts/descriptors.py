@@ -30,6 +30,7 @@ __all__ = [
     "Watch",
     "descriptor_of",
     "find_socket",
+    "next_descriptor",
     "os_error",
     "refuse_foreign",
 ]
@@ -48,6 +49,11 @@ Address = tuple[int, int]
 def os_error(number: int) -> OSError:
     """Return the exception for an error number."""
     return OSError(number, os.strerror(number))
+
+
+def next_descriptor(life: Life) -> int:
+    """Return a descriptor that is new in the cluster, so that one of another life never names an open socket."""
+    return FIRST_DESCRIPTOR + next(life.host.site.descriptor_numbers)
 
 
 class Watch:
@@ -84,7 +90,7 @@ class OpenSocket:
 
     def new_descriptor(self) -> int:
         """Return another descriptor for this socket."""
-        descriptor = FIRST_DESCRIPTOR + next(self.life.serials)
+        descriptor = next_descriptor(self.life)
         self.life.descriptors[descriptor] = self
         self._descriptors += 1
         return descriptor
@@ -115,11 +121,11 @@ class OpenSocket:
 
     def unread(self) -> int:
         """Return the number of unread bytes of a stream, or the size of the next datagram."""
-        return (
-            len(self.life.kernel.receive_from(self.handle, 2**20, True)[0])
-            if self.life.kernel.readiness(self.handle) & READABLE
-            else 0
-        )
+        return self.life.kernel.unread(self.handle)
+
+    def take_error(self) -> int:
+        """Return the number of the pending error, or 0, and clear it."""
+        return self.life.kernel.take_error(self.handle)
 
     def shutdown(self, read: bool, write: bool) -> None:
         """End one or both directions."""

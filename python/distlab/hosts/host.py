@@ -35,6 +35,7 @@ class Site:
         self.errors: list[tuple[str, BaseException]] = []
         self.jobs: dict[int, Callable[[Life], object]] = {}  # functions of execute that have not started yet
         self.job_numbers = itertools.count()
+        self.descriptor_numbers = itertools.count()
         self.has_roles = False  # whether the status of any host has had a role
         self.spare_random = random.Random(0)  # for status functions, whose calls must not affect the run
         if private:

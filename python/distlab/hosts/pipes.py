@@ -27,7 +27,21 @@ _MAX_COUNT = 2**64 - 2
 class _StreamEnd(OpenSocket):
     """One end of a pair of Unix stream sockets. Unlike with TCP, a write fails as soon as the other end has gone."""
 
+    is_plain = False
     twin: _StreamEnd
+    is_reset = False  # whether the other end was closed with unread bytes, until that is reported
+
+    def receive(self, size: int, peek: bool) -> tuple[bytes, Address | None]:
+        if self.is_reset and not self.unread():
+            raise os_error(self.take_error())
+        return super().receive(size, peek)
+
+    def take_error(self) -> int:
+        was_reset, self.is_reset = self.is_reset, False
+        return errno.ECONNRESET if was_reset else 0
+
+    def readiness(self) -> int:
+        return super().readiness() | (ERROR if self.is_reset else 0)
 
     def shutdown(self, read: bool, write: bool) -> None:
         for end, directions in (self, (read, write)), (self.twin, (False, read)):
@@ -35,6 +49,10 @@ class _StreamEnd(OpenSocket):
                 self.life.kernel.shutdown(end.handle, *directions)
 
     def release(self) -> None:
+        while self.unread():  # TCP would reset the connection, and lose bytes that this end has written
+            self.life.kernel.receive(self.handle, _BUFFER_SIZE)
+            self.twin.is_reset = True
+        self.aborts = False
         super().release()
         self.shutdown(True, True)
 
@@ -42,7 +60,6 @@ class _StreamEnd(OpenSocket):
 class PipeEnd(_StreamEnd):
     """One end of a pipe."""
 
-    is_plain = False
     writes = False
 
     def send(self, data: bytes, address: Address | None) -> int:

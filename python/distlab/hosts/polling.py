@@ -19,6 +19,7 @@ from .descriptors import (
     OpenSocket,
     descriptor_of,
     find_socket,
+    next_descriptor,
     os_error,
 )
 from .life import Life
@@ -79,7 +80,7 @@ class _Registration:
 
 
 class Poller:
-    """A set of registered descriptors. A wait tests only those that may be ready."""
+    """A set of registered descriptors. A wait tests only the descriptors that may be ready."""
 
     def __init__(self, life: Life) -> None:
         self._life = life
@@ -176,7 +177,7 @@ class Epoll(Poller):
             raise OSError("invalid flags")
         require_alive(life)
         super().__init__(life)
-        self._descriptor, self.closed = FIRST_DESCRIPTOR + next(life.serials), False
+        self._descriptor, self.closed = next_descriptor(life), False
 
     def __enter__(self) -> Self:
         self._require_open()

@@ -58,15 +58,17 @@ def numeric_address(text: str) -> int | None:
 
 def resolve(life: Life, name: str) -> int:
     """Return the IPv4 address of a host's name, of ``localhost``, or of an address in text. Case is ignored."""
-    if (ip := _SPECIAL_NAMES.get(name, numeric_address(name))) is not None:
-        return ip
     hosts, folded = life.host.site.hosts, name.removesuffix(".").lower()
     if folded == "localhost":
         return LOCALHOST
-    host = hosts.get(name) or next((it for it in hosts.values() if it.name.lower() == folded), None)
-    if host is None:
-        raise unknown_name()
-    return host.ip
+    if name in hosts:
+        return hosts[name].ip
+    if (ip := _SPECIAL_NAMES.get(name, numeric_address(name))) is not None:
+        return ip
+    for host in hosts.values():
+        if host.name.lower() == folded:
+            return host.ip
+    raise unknown_name()
 
 
 def name_of(life: Life, ip: int) -> str | None:

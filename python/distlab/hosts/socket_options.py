@@ -97,7 +97,7 @@ def get_option(target: OpenSocket, level: int, option: int, size: int) -> int | 
     name = _find(target, operator.index(level), operator.index(option), errno.EOPNOTSUPP)
     if name == "SO_ERROR":
         require_alive(target.life)
-        value: int | bytes = target.life.kernel.take_error(target.handle)
+        value: int | bytes = target.take_error()
     elif name in _INITIAL:
         value = target.options.get(name, _INITIAL[name])
     else:
@@ -157,3 +157,7 @@ def _configure_kernel(target: OpenSocket, changed: str) -> None:
     if "KEEP" in changed:
         settings = value("TCP_KEEPIDLE") * 10**9, value("TCP_KEEPINTVL") * 10**9, value("TCP_KEEPCNT")
         kernel.set_keep_alive(handle, settings if value("SO_KEEPALIVE") else None)
+    elif "REUSE" in changed:
+        kernel.set_reuse(handle, bool(value("SO_REUSEADDR")), bool(value("SO_REUSEPORT")))
+    elif changed == "TCP_USER_TIMEOUT":
+        kernel.set_user_timeout(handle, value(changed) * 10**6 or None)

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from .clock import after
-from .current import current_life, running
+from .current import current_life, in_finalizer, running
 from .descriptors import READ_EVENTS, READ_HANG_UP, WRITE_EVENTS, Address, OpenSocket, os_error, refuse_foreign
 from .life import Life
 from .threads import wait_until
@@ -38,15 +38,18 @@ def is_dropped(owner: Life, what: str = "a socket") -> bool:
     """
     if running.collecting or (owner.ended if running.life is None else running.life.ended):
         return True
-    if current_life() is not owner:
+    if running.life is owner:
+        return False
+    if not in_finalizer():
+        current_life()
         refuse_foreign(owner, what)
-    return False
+    return True
 
 
 def require_alive(owner: Life, what: str = "a socket") -> None:
     """Fail a call that cannot be dropped because it has a result. Code that is being unwound gets ``Killed``."""
     if is_dropped(owner, what):
-        if running.life is not None and not running.collecting:
+        if running.life is not None and running.life.ended and not running.collecting:
             wait_until(bool, [], None, what)
         raise os_error(errno.EBADF)
 

@@ -1,11 +1,13 @@
 """Replaces the functions of ``os``, ``fcntl`` and ``socket`` that take a descriptor, for simulated descriptors.
 
 Also replaces ``os.pipe``, ``os.pipe2`` and ``os.eventfd``, with which threads wake each other's pollers. Their real
-descriptors could not be polled on a host, and reading one would block the process.
+descriptors could not be polled on a host, and reading one would block the process. ``open`` and ``os.dup2``
+of a simulated descriptor are refused.
 """
 
 from __future__ import annotations
 
+import _io
 import _socket
 import contextlib
 import errno
@@ -52,6 +54,8 @@ def install() -> None:
     for name, simulated in calls.items():
         if hasattr(os, name):
             _redirect(getattr(os, name), simulated)
+    _redirect(_io.open, lambda *_, **__: refuse("open() of a socket or pipe", "Use socket.makefile, or os.read"))
+    _redirect(os.dup2, lambda *_, **__: refuse("os.dup2 of a socket or pipe", "Use os.dup"))
     _redirect(_socket.close, _close)
     _redirect(_socket.dup, _duplicate)
     with contextlib.suppress(ImportError):

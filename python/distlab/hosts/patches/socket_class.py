@@ -26,7 +26,7 @@ _UNGUARDED_METHODS = "__init__ detach fileno getblocking getpeername getsockname
 
 def install() -> None:
     """Install the patch."""
-    socket.socket.__new__ = staticmethod(_new_socket)  # type: ignore[assignment,method-assign]
+    socket.socket.__new__ = staticmethod(_new_socket)  # type: ignore[method-assign]
     for name in _UNGUARDED_METHODS.split():
         _forward(name)
     if hasattr(_socket, "socketpair"):
