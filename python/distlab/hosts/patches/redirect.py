@@ -178,7 +178,9 @@ def all_objects() -> list[Any]:
         # The collector does not list what gc.freeze() has hidden, so follow the references to it.
         frontier = [*found, sys.modules]
         while frontier:
-            reached = {id(it): it for it in filter(gc.is_tracked, gc.get_referents(*frontier))}
+            # Early 3.12 lists freed objects among the referents of the module _asyncio, which corrupts its free list.
+            referents = gc.get_referents(*(it for it in frontier if it is not sys.modules.get("_asyncio")))
+            reached = {id(it): it for it in filter(gc.is_tracked, referents)}
             frontier = [reached[it] for it in reached.keys() - seen]
             seen.update(reached)
             found += frontier
