@@ -1,7 +1,9 @@
 """The same seed and calls give the same run: when repeated, forked, saved, in another process, and in any build."""
 
+import asyncio
 import json
 import os
+import random
 import subprocess
 import sys
 
@@ -60,6 +62,44 @@ COMMITTED = {0: 0x0E1DA09745D68825, 1: 0x1D17EEB241C8F60B, 2: 0x00BFB07F47531F5F
 @pytest.mark.parametrize("seed", COMMITTED)
 def test_committed_fingerprints(seed):
     assert hex(stormy(seed).run(until="10s").fingerprint) == hex(COMMITTED[seed])
+
+
+async def echoing_server():
+    async def echo(reader, writer):
+        while line := await reader.readline():
+            await asyncio.sleep(random.random() / 100)
+            writer.write(line)
+
+    await asyncio.start_server(echo, port=7)
+
+
+class EchoClient:
+    """Keeps one connection, and opens another after a request without a response."""
+
+    def __init__(self):
+        self.connections, self.is_usable = [], False
+
+    async def read(self, key):
+        if not self.is_usable:
+            self.connections.append(await asyncio.open_connection("server", 7))
+        (reader, writer), self.is_usable = self.connections[-1], False
+        writer.write(key.encode() + b"\n")
+        self.is_usable = bool(await reader.readline())
+
+
+def hosts_in_a_storm():
+    """Return an echo server and two clients after a run with crashes, pauses and lost packets."""
+    network = dl.Network(loss=0.01, duplicate=0.01)
+    hosts = dl.Hosts({"server": echoing_server}, client=EchoClient, timeout="0.5s", seed=1, network=network)
+    hosts.workload(clients=2, reads=1.0, think="20ms", until="5s")
+    hosts.nemesis("crash", "process_crash", "pause", "isolate", "clock_drift", until="5s", most_down=1)
+    return hosts.run(until="9s")
+
+
+def test_committed_fingerprint_of_hosts():
+    with hosts_in_a_storm() as hosts:
+        assert hosts.history.counts()["ok"] > 50 and hosts.history.counts()["info"] > 0
+        assert hex(hosts.fingerprint) == hex(0xB840C1E3A067A0CC)
 
 
 def files_in_a_storm(seed):
