@@ -18,6 +18,8 @@ mod packet;
 mod socket;
 mod stack;
 mod stream;
+#[cfg(test)]
+mod tests;
 
 pub use packet::{Address, MAX_HOSTS, Packet, Route, address_of};
 pub use socket::{Errno, Handle, Settings, Transport, events};
