@@ -1,6 +1,6 @@
 """The stream transport of a host's loops: asyncio's own, with direct calls of the kernel for the common cases.
 
-This skips four calls and the socket's checks for each message, about a tenth of the time of a round trip.
+This skips four calls and the socket's checks for each message, about 6 % of the time of a round trip.
 """
 
 from __future__ import annotations
