@@ -420,6 +420,9 @@ class World:
     def run_while(self, goes_on: Callable[[], Any], deadline_ns: int | None = None) -> bool:
         """Run while ``goes_on()``, called before each event, is true. Return False if time or events ran out."""
 
+    def run_until_empty(self, pending: list[Any], deadline_ns: int | None = None) -> bool:
+        """Run until a handler has emptied a list. Return False if time or events ran out. Faster than ``run_while``."""
+
     def run_op(self, op: int, deadline_ns: int | None = None) -> bool:
         """Run until an operation has a response. Return False if time or events ran out."""
 

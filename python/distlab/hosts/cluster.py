@@ -249,7 +249,7 @@ class Hosts(Cluster):
                 self._run_with_callbacks(deadline_ns, partial(self._logged.run_job, job))
             finally:
                 self._logged.leave_job(job)
-            if job.is_running():
+            if job.unfinished:
                 raise TimeoutError(f"{describe(function)} has not ended within {timeout}{self._obstacle(host, job)}")
             if job.error is not None:
                 try:

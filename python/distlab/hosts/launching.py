@@ -81,9 +81,8 @@ class Job:
 
     Attributes
     ----------
-    is_running : callable
-        Returns a true value until the function has ended. The simulator calls it after every event, so it is a method
-        of a list, which runs no Python code.
+    unfinished : list
+        Not empty until the function has ended. The simulator tests it after every event, without running Python code.
     is_awaited : bool
         Whether ``execute`` is still waiting for the outcome.
     life : Life or None
@@ -92,8 +91,7 @@ class Job:
 
     def __init__(self, number: int, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
         self.number, self._function, self._arguments = number, function, arguments
-        self._unfinished = [None]
-        self.is_running, self.is_awaited = self._unfinished.__len__, True
+        self.unfinished, self.is_awaited = [None], True
         self.life: Life | None = None
         self.result: Any = None
         self.error: BaseException | None = None
@@ -104,7 +102,7 @@ class Job:
         def end(result: Any, error: BaseException | None) -> None:
             if self.is_awaited:
                 self.result, self.error = result, error
-                self._unfinished.clear()
+                self.unfinished.clear()
             elif error is not None:
                 life.report(error)
 

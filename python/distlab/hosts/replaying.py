@@ -275,7 +275,7 @@ class LoggedWorld:
         return bool(self._change("run_job", job.number, deadline_ns))
 
     def _do_run_job(self, number: int, deadline_ns: int) -> bool:
-        return bool(self._run_quickly(self._world.run_while, self._jobs[number].is_running, deadline_ns))
+        return bool(self._run_quickly(self._world.run_until_empty, self._jobs[number].unfinished, deadline_ns))
 
     def leave_job(self, job: Job) -> None:
         """Stop waiting for a job. If it goes on and raises an exception, that is an unhandled error."""

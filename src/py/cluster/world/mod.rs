@@ -331,6 +331,20 @@ impl PyWorld {
         self.0.run_while(goes_on, deadline_ns)
     }
 
+    #[pyo3(signature = (pending, deadline_ns = None))]
+    fn run_until_empty(&self, pending: &Bound<'_, PyList>, deadline_ns: Option<Time>) -> PyResult<bool> {
+        let shared = pending.as_unbound();
+        let open = |_: &World<Actor>| Python::attach(|py| !shared.bind(py).is_empty());
+        self.0.run(
+            pending.py(),
+            &mut |world, max_events| {
+                Ok(engine::run_slice(world, deadline_ns, max_events, open)? && open(world))
+            },
+            &mut || Ok(()),
+        )?;
+        Ok(pending.is_empty())
+    }
+
     #[pyo3(signature = (op, deadline_ns = None))]
     fn run_op(&self, py: Python<'_>, op: u64, deadline_ns: Option<Time>) -> PyResult<bool> {
         let answered = |world: &World<Actor>| world.op(OpId(op)).map(|it| it.answer.is_some());
