@@ -6,6 +6,7 @@ import errno
 import operator
 import os
 from asyncio import Handle
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from .current import refuse
@@ -59,10 +60,10 @@ def next_descriptor(life: Life) -> int:
 class Watch:
     """The callbacks that one event loop has registered for a socket."""
 
-    __slots__ = ("reader", "socket", "writer")
+    __slots__ = ("reader", "readiness", "writer")
 
     def __init__(self, socket: OpenSocket) -> None:
-        self.socket = socket
+        self.readiness = partial(socket.life.kernel.readiness, socket.handle) if socket.is_plain else socket.readiness
         self.reader: Handle | None = None
         self.writer: Handle | None = None
 

@@ -118,7 +118,7 @@ class Loop(_Base):  # type: ignore[misc]
         if watches := self._maybe_ready:
             for watch in tuple(watches):
                 reader, writer = watch.reader, watch.writer
-                events = watch.socket.readiness() if reader or writer else 0
+                events = watch.readiness() if reader or writer else 0
                 if reader is not None and events & READ_EVENTS:
                     ready.append(reader)
                 elif writer is None or not events & WRITE_EVENTS:
