@@ -67,7 +67,6 @@ pub mod reach;
 pub mod ring;
 mod server;
 mod sharded_map;
-mod table;
 
 pub use client::Client;
 pub use config::{Config, Coordinator, Hints, Mutant, Quorum, Repair};
@@ -84,7 +83,8 @@ pub use server::Server;
 pub use sharded_map::ShardedMap as Shelves;
 pub use sharded_map::ShardedMap;
 use smallvec::SmallVec;
-pub use table::{Key, Table};
+
+pub use crate::table::{Key, Table};
 
 #[doc(hidden)]
 pub use self::ClientRequest as Ask;

@@ -14,7 +14,14 @@ use smallvec::SmallVec;
 use triomphe::Arc;
 
 use super::ring::RingKey;
-use super::table::Table;
+use crate::table::{Key, Table};
+
+impl Key for RingKey {
+    #[inline]
+    fn spot(&self) -> u64 {
+        self.hash.rotate_left(32) // the hashes in one shard share their top bits
+    }
+}
 
 /// A map with up to this many keys uses a single shard.
 const MAX_UNSHARDED: usize = 512;
