@@ -63,9 +63,6 @@ class FileHandles:
         self._locked: dict[int, _Handle] = {}  # also outside of the folder
         self._reserved: deque[_Handle] = deque()
 
-    def __bool__(self) -> bool:
-        return bool(self._reserved) or any(it.is_open() for it in self._open.values())
-
     def add(self, descriptor: int, inode: Inode) -> None:
         """Record a new descriptor."""
         self._open[descriptor] = _Handle(descriptor, inode)

@@ -20,7 +20,7 @@ from .life import Life
 from .patches import separate_modules_for
 from .serving import Server
 from .silence import muted
-from .unwinding import has_remains, release_locals, unwind
+from .unwinding import release_locals, unwind
 
 __all__ = ["Host", "Site"]
 
@@ -56,7 +56,6 @@ class Site:
         """End all lives, and free their tasks, threads and files. ``collects`` also frees their reference cycles."""
         with outside_hosts():
             self.errors, hosts = self.unhandled(), list(self.hosts.values())
-            collects &= bool(self.errors) or any(it.disk.handles or any(map(has_remains, it.lives)) for it in hosts)
             try:
                 for host in hosts:
                     host.end_life()

@@ -19,17 +19,10 @@ from .life import Life
 from .tasks import swap_current_task
 from .threads import MAX_KILLS
 
-__all__ = ["has_remains", "release_locals", "unwind"]
+__all__ = ["release_locals", "unwind"]
 
 MAX_PASSES = 3
 """How often the threads and tasks are unwound that the unwinding of others has started."""
-
-
-def has_remains(life: Life) -> bool:
-    """Return whether a life holds objects of its program, which may have finalizers."""
-    if life.threads or life.sockets or life.client is not None or life.status is not None:
-        return True
-    return any(it._ready or it._timers or it._asyncgens or not all(t.done() for t in it.tasks) for it in life.loops)
 
 
 def unwind(life: Life) -> None:

@@ -1,10 +1,12 @@
 """The ends of lives: a crash runs no code, closing frees everything silently, and finalizers do not affect a run."""
 
 import asyncio
+import contextlib
 import gc
 import logging
 import os
 import random
+import select
 import socket
 import subprocess
 import sys
@@ -179,6 +181,32 @@ def test_the_collector_frees_a_cluster_that_its_program_refers_to(collects_in_a_
     assert (reference(), os.path.exists(folder)) == (None, False)
     assert clocks == [1_767_225_600]  # not the real clock
     assert capfd.readouterr() == ("", "")
+
+
+def test_closing_finalizes_the_garbage_of_a_program_that_has_returned():
+    class Garbage:
+        def __init__(self):
+            self.itself = self
+
+        def __del__(self):
+            finalized.append(True)
+            with contextlib.suppress(BaseException), socket.socket() as sock:
+                sock.connect(address)
+
+    def program():
+        Garbage()
+
+    finalized = []
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        address = listener.getsockname()
+        gc.disable()  # a collection before close() would not be simulated
+        try:
+            dl.Hosts({"a": program}).run_for("1s").close()
+        finally:
+            gc.enable()
+        gc.collect()
+        assert finalized == [True]
+        assert select.select([listener], [], [], 0)[0] == []
 
 
 def test_a_run_does_not_depend_on_when_the_collector_runs():
