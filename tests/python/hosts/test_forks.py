@@ -49,6 +49,7 @@ def test_every_method_of_the_simulator_is_logged_refused_or_known_to_change_noth
         snapshot state status timeline trace workload_schedule workloads
     """.split()  # noqa: SIM905
     unreachable = ["call_out", "explore", "fork", "load", "open", "replay", "restore", "save", "trials"]
+    unreachable.append("run_until_empty")  # called only by run_job, which is logged
     handled = {*replaying.CHANGES, *replaying.REFUSED, *vars(replaying.LoggedWorld), *reading, *unreachable}
     assert {it for it in dir(World) if not it.startswith("_")} <= handled
 
