@@ -12,6 +12,7 @@ from numpy.typing import ArrayLike
 from ... import units
 from ...checkers.records import table
 from ...cluster import Cluster
+from ...cluster.faults import Call
 from ...cluster.journal import journaled
 from ...cluster.options import ClusterOptions
 from ...cluster.portrait import Portrait
@@ -106,7 +107,8 @@ class LoadBalancer(Measured, Cluster):
         With ``timeout``, ``retry.first`` is the pause after a failed try. Without it, the next try is also sent when
         that time has passed without a response. Without ``retry``, a request has one try.
     fanout : int
-        The number of distinct servers to which a request goes. It succeeds when all have responded.
+        The number of distinct servers to which a request goes. It succeeds when all have responded. A retry or hedge
+        sends one more copy for each missing response, and responses from any ``fanout`` distinct servers suffice.
     cache : int, optional
         The number of keys in each server's LRU cache; no cache by default.
     hit_work : Distribution, duration, or pair of durations, optional
@@ -346,7 +348,7 @@ class LoadBalancer(Measured, Cluster):
         >>> dl.LoadBalancer(2).add_server().run().available()
         ['s0', 's1', 's2']
         """
-        name, work, weight = self._new_server(name, work, weight, ())
+        name, work, weight = self._new_server(name, work, weight)
         it = self._settings
         settings = replace(it, work={**it.work, name: work}, errors={**it.errors, name: it.default_errors})
         with naming_work():
@@ -419,11 +421,17 @@ class LoadBalancer(Measured, Cluster):
             check_ring({**settings.weights, server: weight}, len(settings.balancers), "weight", value)
         return weight
 
-    def _new_server(
-        self, name: Any, work: Any, weight: Any, planned: Collection[str]
-    ) -> tuple[str, Distribution, float]:
+    def _planned_servers(self, until_ns: int | None = None) -> dict[str, tuple[Any, ...]]:
+        """Return the work and weight of each server that is scheduled to be added, up to a time or at any time."""
+        return {
+            call.arguments[0]: call.arguments[1:]
+            for at_ns, _, call in self._scheduled
+            if isinstance(call, Call) and call.verb == "add_server" and (until_ns is None or at_ns <= until_ns)
+        }
+
+    def _new_server(self, name: Any, work: Any, weight: Any) -> tuple[str, Distribution, float]:
         """Validate the arguments of :meth:`add_server`, and fill in their defaults."""
-        settings = self._settings
+        settings, planned = self._settings, self._planned_servers()
 
         def is_free(name: str) -> bool:
             return not self._world.has_node(name) and name not in planned and name != OPERATOR
@@ -431,7 +439,8 @@ class LoadBalancer(Measured, Cluster):
         if name is None:
             name = next(filter(is_free, (f"s{it}" for it in itertools.count(len(settings.work)))))
         elif not is_free(name := units.name(name, "name", "the name of a new server")):
-            raise ParameterError("name", name, "a name that no node has (set_weight puts a drained server back)")
+            allowed = "a name that no node or scheduled server has (set_weight puts a drained server back)"
+            raise ParameterError("name", name, allowed)
         if len(settings.work) + len(planned) >= (most := min(MAX_SERVERS, MAX_PAIRS // len(settings.balancers))):
             raise ParameterError("name", name, f"no further server, since this pool can have at most {most:,}")
         work = settings.default_work if work is None else in_seconds(work, "work")

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import copy
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Self
 
 from ... import units
-from ...cluster.faults import Call, Schedule
+from ...cluster.faults import Schedule
+from ...cluster.plan import Plan
 
 if TYPE_CHECKING:
     from .cluster import LoadBalancer
@@ -15,6 +18,8 @@ __all__ = ["PoolSchedule"]
 
 class PoolSchedule(Schedule):
     """Schedules faults and changes of a pool for one point in time. Returned by :meth:`LoadBalancer.at`.
+
+    A fault may name a server that is scheduled to be added by then.
 
     Examples
     --------
@@ -39,7 +44,7 @@ class PoolSchedule(Schedule):
         >>> dl.LoadBalancer(2).at("1s").add_server("big", weight=3).run(until="2s").servers
         ['s0', 's1', 'big']
         """
-        self._later("add_server", *self._cluster._new_server(name, work, weight, self._planned_servers(None)))
+        self._later("add_server", *self._cluster._new_server(name, work, weight))
         return self
 
     def drain(self, server: str) -> Self:
@@ -64,14 +69,20 @@ class PoolSchedule(Schedule):
         self._later("fail_fast", self._server(server), units.probability(probability, "probability"))
         return self
 
+    def _fault(self, fault: str | Mapping[str, Any]) -> None:
+        """Schedule a fault. One that names a server that does not exist yet is kept as a call until its time."""
+        planned = self._cluster._planned_servers(self._time_ns)
+        new = [it for it in Plan([(0, fault)]).nodes if it in planned] if planned else []
+        if not new:
+            super()._fault(fault)
+            return
+        trial = self._cluster.fork()  # validates the fault now, in a copy that has those servers
+        trial._scheduled = []
+        for name in new:
+            trial.add_server(name, *planned[name])
+        trial._plan_fault(self._time_ns, fault)
+        self._later("apply_fault", copy.deepcopy(fault))
+
     def _server(self, name: str) -> str:
         """Validate the name of a server that exists, or will exist at this time."""
-        return self._cluster._server(name, self._planned_servers(self._time_ns))
-
-    def _planned_servers(self, until_ns: int | None) -> list[str]:
-        """Return the servers that are scheduled to be added, up to a time or at any time."""
-        return [
-            call.arguments[0]
-            for at_ns, _, call in self._cluster._scheduled
-            if isinstance(call, Call) and call.verb == "add_server" and (until_ns is None or at_ns <= until_ns)
-        ]
+        return self._cluster._server(name, self._cluster._planned_servers(self._time_ns))

@@ -176,3 +176,41 @@ def test_portraits_and_the_table_show_the_state_of_each_node():
 def test_the_player_records_a_pool():
     pool = stormy()
     assert dl.player(pool, until="0.6s").cluster(0.6).fingerprint == pool.run(until="0.6s").fingerprint
+
+
+def test_faults_can_be_scheduled_for_a_server_that_is_added_earlier(tmp_path):
+    def started():
+        pool = dl.LoadBalancer(2, timeout="100ms", seed=1)
+        pool.workload(rate=100, until="4s")
+        return pool
+
+    pool = started()
+    pool.at("1s").add_server("new").slow("new", factor=3).at("2s").crash("new").at("3s").recover("new")
+    pool.at("3.5s").partition(["lb0"], ["s0", "new"])
+    assert pool.servers == ["s0", "s1"]
+    pool.run(until="0.5s").save(tmp_path / "pool")
+    by_hand = started().run(until="1s").add_server("new").slow("new", factor=3).run(until="2s").crash("new")
+    by_hand.run(until="3s").recover("new").run(until="3.5s").partition(["lb0"], ["s0", "new"]).run(until="5s")
+    for it in (pool.fork(), dl.load(tmp_path / "pool"), pool):
+        assert not it.run(until="2.5s").up("new")
+        assert it.run(until="5s").fingerprint == by_hand.fingerprint
+
+
+def test_a_fault_of_a_scheduled_server_is_validated_at_once():
+    pool = dl.LoadBalancer(2)
+    pool.at("2s").add_server("new")
+    with pytest.raises(dl.UnknownNode, match="new"):
+        pool.at("1s").crash("new")
+    with pytest.raises(dl.UnknownNode, match="no node 'other'"):
+        pool.at("3s").cut("new", "other")
+    with pytest.raises(dl.ParameterError, match="^factor: "):
+        pool.at("3s").slow("new", factor=-1)
+    assert pool.run(until="4s").up("new") and not pool.cuts
+
+
+def test_a_new_server_does_not_take_the_name_of_a_scheduled_one():
+    pool = dl.LoadBalancer(2)
+    pool.at("1s").add_server()
+    with pytest.raises(dl.ParameterError, match="^name: .*scheduled"):
+        pool.add_server("s2")
+    assert pool.add_server().run(until="2s").servers == ["s0", "s1", "s3", "s2"]
