@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._core import World
+from ...cluster.arrivals.rates import MAX_RATE
 from ...errors import ParameterError
 from .nodes import PROTOCOL, mean_of, mean_work
 from .settings import PoolSettings, listing
@@ -201,7 +202,8 @@ def _peak_rate(workloads: list[dict[str, Any]]) -> float:
     spans = []
     for it in workloads:
         ((kind, arrivals),) = it["arrivals"].items()
-        if kind != "closed":
+        is_instant = arrivals.get("rate") == MAX_RATE and it["limit"] is not None  # a trace with all times 0
+        if kind != "closed" and not is_instant:
             rate, start = arrivals["rate"], it["from"]
             last = math.inf if it["limit"] is None else start + it["limit"] / rate * units.SECOND
             spans.append((start, min(last, it["until"] or math.inf), rate))

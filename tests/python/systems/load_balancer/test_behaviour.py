@@ -239,6 +239,14 @@ def test_the_repr_says_when_utilization_is_above_one():
     assert "overloaded" not in repr(pool.add_server()) and pool.drain("s0").drain("s1").offered_load() == 2.5
 
 
+def test_a_trace_of_one_instant_has_no_rate():
+    pool = instant_pool(2, work="10ms")
+    pool.workload(trace=[0, 0])
+    assert math.isnan(pool.offered_load()) and "overloaded" not in repr(pool)
+    pool.workload(trace=np.arange(1, 301) / 300)
+    assert pool.offered_load() == pytest.approx(1.5)
+
+
 def test_offered_load_counts_fanout_unequal_servers_and_caches():
     for options, expected in [
         ({"fanout": 2}, 1),
