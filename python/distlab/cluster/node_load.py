@@ -93,6 +93,7 @@ class NodeLoad(Savable):
     notes: list[str]
     _has_sizes: bool
     _seed: int
+    _relays: Sequence[str] = ()  # nodes that forward requests and serve none
     _durations: NDArray[np.float64]
     _sums: dict[str, NDArray[Any]]  # by quantity: counts, or integrals over time in seconds
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
@@ -290,7 +290,13 @@ class Observed(Journal):
         if units.flag(clients, "clients"):
             listed = {*self.nodes, *(it for it in chosen if isinstance(it, str))}
             chosen = [*chosen, *(it for it in self._world.names if it not in listed)]
-        return NodeLoad._of(self._world, chosen, every, start, until)
+        load = NodeLoad._of(self._world, chosen, every, start, until)
+        load._relays = self._relay_nodes()
+        return load
+
+    def _relay_nodes(self) -> Sequence[str]:
+        """Return the nodes that only forward requests. Where their load is 0, it is no sign of an imbalance."""
+        return ()
 
     def _sent_by_kind(self) -> Mapping[str, int]:
         """Count all messages: from the counters or the trace, if one of them is complete."""

@@ -168,7 +168,10 @@ def draw_heat_map(ax: Axes, load: NodeLoad, quantity: str) -> None:
     ax.tick_params(axis="y", length=0)
     ax.set(ylim=(len(rows) - 0.5, -0.5), ylabel="node" if len(rows) == len(means) else "node, or ranks by load")
     _draw_means(ax, rows @ durations / durations.sum(), begin, end)
-    title = quantity.replace("_", " ") + (f": {_imbalance(load.nodes, means)}" if len(means) > 1 else "")
+    compared = [at for at, node in enumerate(load.nodes) if means[at] or node not in load._relays]
+    title = quantity.replace("_", " ")
+    if len(compared) > 1:
+        title += f": {_imbalance([load.nodes[at] for at in compared], means[compared])}"
     ax.set_title(title, loc="left", fontsize=style.SMALL + 1)
 
 

@@ -233,6 +233,15 @@ def test_the_queues_of_a_pool_satisfy_littles_law(policy):
     assert (lengths["lb0"] > 0) == (policy == "queue")
 
 
+def test_idle_balancers_do_not_make_an_even_pool_look_imbalanced():
+    pool = dl.LoadBalancer(3, work="10ms", balancers=2)
+    pool.workload(rate=100, limit=300)
+    for quantity in ("requests", "utilization"):
+        ax = pool.run().node_load().plot(quantity=quantity)
+        plt.close(ax.figure)
+        assert ax.get_title(loc="left") == f"{quantity}: no node is more than 5% above the mean"
+
+
 def test_bytes_are_counted_at_both_ends_or_said_to_be_unknown():
     cluster = started(dl.Raft, network=dl.Network(count_bytes=True, latency=0)).run(until="1s")
     load = cluster.node_load(clients=True)

@@ -258,6 +258,9 @@ class LoadBalancer(Measured, Cluster):
         it = self._settings
         return replace(it, work=dict(it.work), weights=dict(it.weights), errors=dict(it.errors))
 
+    def _relay_nodes(self) -> Sequence[str]:
+        return self.balancers
+
     # -- requests -------------------------------------------------------------------------------------
 
     @journaled
