@@ -3,20 +3,26 @@
 The collector runs at any time, and finds the garbage of any host. If it interrupts a host, a stand-in life that has
 already ended takes the host's place meanwhile. Finalizers then read its clock, draw its random numbers and open its
 dead sockets. The stand-in also serves the collections that free the remains of a closed cluster, which are muted.
+
+A collection outside of hosts may also find the garbage of an open cluster, which cannot be told from other garbage. Its
+finalizers may use the sockets that they have, but may not reach a new address (:meth:`Finalizers.check_address`).
 """
 
 from __future__ import annotations
 
 import gc
+import weakref
 from asyncio.events import _get_running_loop, _set_running_loop
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
+from ..errors import NotSimulated
 from .current import running
 from .silence import mute, muted, unmute
 
 if TYPE_CHECKING:
+    from .host import Site
     from .life import Life
 
 __all__ = ["Finalizers", "finalizers"]
@@ -32,6 +38,7 @@ class Finalizers:
 
     def __init__(self) -> None:
         self.promotions = 0  # the number of collections that have moved objects to the oldest generation
+        self.open_sites: weakref.WeakSet[Site] = weakref.WeakSet()
         self._new_stand_in: Callable[[], Life] | None = None
         self._stand_in: Life | None = None
         self._outer: tuple[Life | None] | None = None  # the interrupted life, while the stand-in has its place
@@ -67,7 +74,16 @@ class Finalizers:
             unmute()
         if self._outer is not None:
             state.life = self._outer[0]
+        if details["generation"] == _OLDEST and state.life is None:
+            for site in list(self.open_sites):
+                site.may_have_garbage = False
         state.collecting, self._outer, self._outer_loop = False, None, None
+
+    def check_address(self, call: str) -> None:
+        """Refuse a call outside of hosts that reaches a real address, if a host's finalizer may be making it."""
+        if self._running.collecting and any(it.may_have_garbage for it in list(self.open_sites)):
+            advice = "The garbage collector may be freeing an object of a host. Close the object, or the cluster, first"
+            raise NotSimulated(f"{call} in a finalizer", advice=advice)
 
     def _replace_life(self) -> Life | None:
         if self._outer is None and self._stand_in is not None:

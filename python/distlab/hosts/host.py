@@ -41,6 +41,8 @@ class Site:
         if private:
             separate_modules_for(self)
         self._promotions = finalizers.promotions
+        self.may_have_garbage = False  # whether a program has run since the last full collection
+        finalizers.open_sites.add(self)
 
     def add(self, name: str, program: Callable[[], Any] | None) -> Host:
         """Create a host. Hosts must join the cluster in this order, which determines their addresses."""
@@ -71,6 +73,7 @@ class Site:
                         release_locals(error)
                     if collects:
                         finalizers.collect_remains(self._promotions)
+                finalizers.open_sites.discard(self)
             finally:
                 for host in hosts:
                     host.disk.close()

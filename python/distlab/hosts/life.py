@@ -145,6 +145,7 @@ class Life:
             refuse("running a cluster of hosts inside a host")
         if now_ns >= self.now_ns:
             self.now_ns, self.wall_offset_ns = now_ns, EPOCH_NS + reading_ns - now_ns
+            self.host.site.may_have_garbage = True
             outer_loop, outer_task = _get_running_loop(), None
             try:
                 if outer_loop is not None:

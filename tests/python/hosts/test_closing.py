@@ -199,7 +199,7 @@ def test_closing_finalizes_the_garbage_of_a_program_that_has_returned():
     finalized = []
     with socket.create_server(("127.0.0.1", 0)) as listener:
         address = listener.getsockname()
-        gc.disable()  # a collection before close() would not be simulated
+        gc.disable()  # so that close() finds the garbage
         try:
             dl.Hosts({"a": program}).run_for("1s").close()
         finally:
@@ -207,6 +207,45 @@ def test_closing_finalizes_the_garbage_of_a_program_that_has_returned():
         gc.collect()
         assert finalized == [True]
         assert select.select([listener], [], [], 0)[0] == []
+
+
+@pytest.mark.parametrize("call", ["connect", "create_connection", "sendto"])
+def test_garbage_of_an_open_cluster_cannot_reach_the_network_from_outside(call):
+    errors = []
+
+    class Garbage:
+        def __del__(self):
+            try:
+                if call == "create_connection":
+                    socket.create_connection(address).close()
+                with socket.socket(type=kind) as sock:
+                    sock.sendto(b"x", address) if call == "sendto" else sock.connect(address)
+            except dl.NotSimulated as error:
+                errors.append(error)
+
+    def litter():
+        garbage = Garbage()
+        garbage.itself = garbage
+
+    kind = socket.SOCK_DGRAM if call == "sendto" else socket.SOCK_STREAM
+    with socket.socket(type=kind) as listener:
+        listener.bind(("127.0.0.1", 0))
+        address = listener.getsockname()
+        if call != "sendto":
+            listener.listen()
+        gc.disable()
+        try:
+            with dl.Hosts({"a": None}) as hosts:
+                hosts.execute("a", litter)
+                gc.collect()
+                assert len(errors) == 1
+                assert select.select([listener], [], [], 0)[0] == []
+                litter()  # no garbage of hosts is left, so that of the outside is not restricted
+                gc.collect()
+        finally:
+            gc.enable()
+        assert len(errors) == 1
+        assert select.select([listener], [], [], 5)[0] == [listener]
 
 
 def test_a_run_does_not_depend_on_when_the_collector_runs():

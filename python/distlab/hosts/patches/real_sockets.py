@@ -25,6 +25,7 @@ from typing import Any, NoReturn
 
 from ..current import in_finalizer, refuse, running
 from ..descriptors import os_error
+from ..finalizers import finalizers
 from ..sockets import SimulatedSocket
 from .builtin_classes import set_class_attribute
 from .redirect import builtin_functions, redirect_attribute, redirect_builtin
@@ -35,6 +36,7 @@ _TRANSFERS = (
     *("recv", "recv_into", "recvfrom", "recvfrom_into", "recvmsg", "recvmsg_into"),
     *("send", "sendall", "sendmsg", "sendmsg_afalg", "sendto"),
 )
+_ADDRESSING = ("bind", "connect", "connect_ex", "sendmsg", "sendto")
 _RELEASES = ("close", "detach", "shutdown")
 _SETTINGS = ("setblocking", "setsockopt", "settimeout")
 _LOOKUPS = ("getaddrinfo", "gethostbyaddr", "gethostbyname", "gethostbyname_ex", "getnameinfo")
@@ -84,7 +86,8 @@ def install() -> None:
         _guard_function(_socket, name, ("integer",))
     _guard_open()
     for name in _LOOKUPS:  # on a host, name_lookup.py takes these calls first
-        redirect_builtin(getattr(_socket, name), partial(_refuse_lookup, name), during_imports=True)
+        refused, check = partial(_refuse_lookup, name), partial(finalizers.check_address, name)
+        redirect_builtin(getattr(_socket, name), refused, during_imports=True, check_outside=check)
     with contextlib.suppress(ImportError):  # Windows has none
         redirect_builtin(importlib.import_module("syslog").syslog, _refuse_system_log, during_imports=True)
 
@@ -122,7 +125,7 @@ def _guard_creation(real: Callable[..., None]) -> Callable[..., None]:
 
 def _guard_method(real: Callable[..., Any], *, releases: bool) -> Callable[..., Any]:
     """Wrap a method of a socket. One that ``releases`` the socket stays available to finalizers."""
-    state = running
+    state, check_address = running, finalizers.check_address if real.__name__ in _ADDRESSING else None
 
     @wraps(real)
     def guard(self: Any, /, *arguments: Any, **options: Any) -> Any:
@@ -136,6 +139,8 @@ def _guard_method(real: Callable[..., Any], *, releases: bool) -> Callable[..., 
                 raise os_error(errno.EBADF)
         elif state.importer is not None and not state.collecting and not _stays_local(real.__name__, arguments):
             _refuse_socket(real.__name__.lstrip("_"))
+        elif check_address is not None:
+            check_address(real.__name__)
         return real(self, *arguments, **options)
 
     return guard

@@ -90,19 +90,26 @@ def redirect_attribute(
 
 
 def redirect_builtin(
-    function: Any, simulated: Callable[..., Any], *, during_imports: bool = False
+    function: Any,
+    simulated: Callable[..., Any],
+    *,
+    during_imports: bool = False,
+    check_outside: Callable[[], object] | None = None,
 ) -> Callable[..., Any]:
     """Change a built-in function in place, for every reference to it, and return a copy of the original.
 
     On a host, ``simulated`` is called with the life, followed by the arguments of the call. If ``function`` is a mock
     or another tool's replacement, the built-in function that it has replaced is changed. With ``during_imports``,
-    ``simulated`` is also called while a shared module is imported for a host.
+    ``simulated`` is also called while a shared module is imported for a host. ``check_outside`` is called before each
+    call outside of hosts, and may raise.
     """
     if not issubclass(type(function), BuiltinFunctionType):
         function = _find_replaced(function)
     previous, signature = type(function), function.__text_signature__
     real = _copy_builtin(function) if previous is BuiltinFunctionType else _callable(vars(previous)["__call__"].fget)
     original = _originals.get(previous, real)
+    if check_outside is not None:
+        original = _checked(original, check_outside)
     if during_imports or original is not real:
         select = _stacked_selector(original, real, simulated, during_imports)
     else:
@@ -213,6 +220,14 @@ def _stacked_selector(
         return bind(simulated, life)
 
     return select
+
+
+def _checked(function: Callable[..., Any], check: Callable[[], object]) -> Callable[..., Any]:
+    def select(_: object) -> Any:
+        check()
+        return function
+
+    return _callable(select)
 
 
 def _callable(select: Callable[[Any], Any]) -> Callable[..., Any]:
