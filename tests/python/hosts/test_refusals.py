@@ -73,7 +73,7 @@ def test_the_debugger_reads_commands_on_a_host(tmp_path):
         import distlab as dl
 
         async def main():
-            breakpoint()
+            sys.breakpointhook()
             return "continued"
 
         sys.stdin = io.StringIO("p dl.here().name\\ncontinue\\n")
