@@ -38,6 +38,10 @@ class Watcher:
         self.clusters.clear()
         self.plans, self.error = [], None
 
+    def replay_remarks(self) -> list[str]:
+        """Return the comments that a replay of the recorded clusters needs, each once."""
+        return list(dict.fromkeys(it for cluster in self.clusters for it in cluster._replay_remarks()))
+
     def planned(self, plan: Plan) -> Plan:
         """Record a plan that is about to be applied, and return the one to apply instead."""
         index = len(self.plans)

@@ -126,7 +126,7 @@ class SeededTests:
     def _explain(self, item: pytest.Item, run: Run, copies: Copies) -> None:
         """Add to a failure's report the command that reproduces it, the shrunk plans, and the folder of artifacts."""
         config, lines, best = item.config, [command(item, run.seed)], run
-        lines += dict.fromkeys(it for cluster in run.watcher.clusters for it in cluster._replay_remarks())
+        lines += run.watcher.replay_remarks()
         for report in run.phases:
             # In this hook, pytest 9 fails a test that has failed subtests. Shrinking would add to their count.
             config.hook.pytest_report_teststatus(report=report, config=config)

@@ -149,6 +149,10 @@ DIRECT = {
     ("experiments/_checkpoint.py", "file.truncate"): "removes an incomplete last row",
     ("experiments/_checkpoint.py", "os.open"): "syncs the folder",
     ("experiments/_workers.py", "os.open"): "the null device",
+    ("hosts/disk.py", "open"): "applies a crash to a file of a simulated program",
+    ("hosts/disk.py", "shutil.copyfile"): "gives such a file a new inode",
+    ("hosts/file_versions.py", "file.truncate"): "takes such a file back to its last sync",
+    ("hosts/patches/files.py", "os.open"): "opens such a file for its program",
     ("checkers/verdict.py", "figure.savefig"): "to memory",
     ("widgets/_picture.py", "figure.savefig"): "to memory",
 }

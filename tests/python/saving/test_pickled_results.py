@@ -13,7 +13,7 @@ import pytest
 import distlab as dl
 from support import public_calls
 
-NOT_RESULTS = (dl.memory.Mmu, dl.memory.PageTable)
+NOT_RESULTS = (dl.memory.Mmu, dl.memory.PageTable, dl.Hosts)
 """Classes that cannot be pickled, and raise an error that says so."""
 
 CLASSES = [
@@ -42,6 +42,8 @@ def test_the_objects_of_all_documented_examples_can_be_pickled(monkeypatch):
         waiting = list(names.values())
         for value in waiting:
             if not is_ours(value) or type(value) in seen or isinstance(value, NOT_RESULTS):
+                continue
+            if isinstance(getattr(value, "_cluster", None), NOT_RESULTS):  # it would be pickled with its cluster
                 continue
             seen.add(type(value))
             try:
