@@ -22,7 +22,6 @@ pub mod gossip;
 pub mod replicas;
 pub mod snapshot;
 pub mod sockets;
-mod table;
 
 // The registry. A protocol's position is hashed into fingerprints, so add new protocols at the end.
 protocols! {

@@ -67,6 +67,7 @@ pub mod reach;
 pub mod ring;
 mod server;
 mod sharded_map;
+mod table;
 
 pub use client::Client;
 pub use config::{Config, Coordinator, Hints, Mutant, Quorum, Repair};
@@ -83,8 +84,7 @@ pub use server::Server;
 pub use sharded_map::ShardedMap as Shelves;
 pub use sharded_map::ShardedMap;
 use smallvec::SmallVec;
-
-pub use crate::table::{Key, Table};
+pub use table::{Key, Table};
 
 #[doc(hidden)]
 pub use self::ClientRequest as Ask;

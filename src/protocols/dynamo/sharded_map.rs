@@ -14,14 +14,7 @@ use smallvec::SmallVec;
 use triomphe::Arc;
 
 use super::ring::RingKey;
-use crate::table::{Key, Table};
-
-impl Key for RingKey {
-    #[inline]
-    fn spot(&self) -> u64 {
-        self.hash.rotate_left(32) // the hashes in one shard share their top bits
-    }
-}
+use super::table::Table;
 
 /// A map with up to this many keys uses a single shard.
 const MAX_UNSHARDED: usize = 512;

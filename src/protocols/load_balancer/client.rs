@@ -12,7 +12,6 @@ use super::breaker::Breaker;
 use super::config::{ClientConfig, Member, Mutant};
 use super::message::Request;
 use super::{Call, Context, Failure, Msg, Reply, Timer, count};
-use crate::table::Table;
 
 /// The time that an open circuit breaker takes to fail a request. Without it, a closed loop would stop time.
 const REJECTION_TIME: Time = 1_000_000;
@@ -31,10 +30,7 @@ pub struct Client {
     pub(super) config: Arc<ClientConfig>,
     /// The requests in progress. There can be thousands, and boxes keep the map small enough for the CPU's cache.
     #[serde(default)]
-    pub(super) open: Table<OpId, Box<Open>>,
-    /// The requests in progress in order, if they may be retried. Their tries tell the balancer the oldest one.
-    #[serde(default)]
-    retriable: SortedSet<OpId>,
+    pub(super) open: SortedMap<OpId, Box<Open>>,
     /// Number of tries sent to each balancer.
     #[serde(default)]
     sent: SortedMap<NodeId, u32>,
@@ -136,10 +132,7 @@ impl Client {
     fn start(&mut self, cx: &mut Context<'_>, op: OpId, key: Option<Arc<str>>) {
         let balancer = cx.choose(self.config.balancers.len() as u32);
         let wait = self.config.retry.map_or(0, |it| it.first);
-        self.open.add(op, Box::new(Open { key, balancer, wait, ..Open::default() }));
-        if self.config.retry.is_some() {
-            self.retriable.insert(op);
-        }
+        self.open.insert(op, Box::new(Open { key, balancer, wait, ..Open::default() }));
         if !self.admit(cx) {
             return cx.arm(Timer::Reject(op), Span::exactly(REJECTION_TIME));
         }
@@ -163,7 +156,7 @@ impl Client {
 
     fn send_try(&mut self, cx: &mut Context<'_>, op: OpId) {
         let config = &*self.config;
-        let oldest = self.retriable.first().copied().unwrap_or(op);
+        let oldest = self.open.first_key_value().map_or(op, |(first, _)| *first);
         let Some(open) = self.open.get_mut(&op) else { return };
         let Some(&balancer) = config.balancers.get(open.balancer as usize) else {
             return self.give_up(cx, op, Failure::NoServer);
@@ -319,7 +312,6 @@ impl Client {
             open.live.iter().for_each(|(attempt, _)| cx.disarm(Timer::Timeout(op, *attempt)));
         }
         if let Some(retry) = &self.config.retry {
-            self.retriable.remove(&op);
             cx.disarm(Timer::Again(op));
             if retry.hedge.is_some() {
                 cx.disarm(Timer::Hedge(op));

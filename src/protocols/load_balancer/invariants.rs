@@ -62,7 +62,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
                 }
             }
             Some(Node::Client(client)) => {
-                self.earlier.extend(client.open.iter().last().map(|(op, _)| (id, *op)))
+                self.earlier.extend(client.open.last_key_value().map(|(op, _)| (id, *op)))
             }
             None => {}
         }

@@ -20,7 +20,6 @@ use super::disk::record;
 use super::message::{Forward, Request};
 use super::seen::Seen;
 use super::{Context, Failure, Msg, Reply, Timer, count};
-use crate::table::Table;
 
 /// A few servers, by their indices in `Balancer::backends`.
 type Servers = SmallVec<[u32; 4]>;
@@ -36,7 +35,7 @@ pub struct Balancer {
     backends: Vec<Backend>,
     /// The index of each server in `backends`.
     #[serde(default)]
-    indices: Table<NodeId, u32>,
+    indices: SortedMap<NodeId, u32>,
     /// Number of servers whose weight is not 0.
     #[serde(default)]
     members: u32,

@@ -106,12 +106,12 @@ impl Balancer {
 
     /// Adds a server or replaces its description. Returns its index and its former weight.
     fn set_member(&mut self, member: Member) -> (u32, u32) {
-        let Some(&server) = self.indices.get(&member.node) else {
-            let server = *self.indices.add(member.node, self.backends.len() as u32);
+        let server = *self.indices.entry(member.node).or_insert(self.backends.len() as u32);
+        let Some(backend) = self.backends.get_mut(server as usize) else {
             self.backends.push(Backend::new(member));
             return (server, 0);
         };
-        (server, std::mem::replace(&mut self.backends[server as usize].member, member).weight)
+        (server, std::mem::replace(&mut backend.member, member).weight)
     }
 
     /// Recomputes everything that depends on the list of servers.

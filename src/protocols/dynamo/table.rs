@@ -1,16 +1,17 @@
 //! A `hashbrown` table that iterates in key order, for a node's keys and its requests in flight.
 //!
-//! With sorted maps for both, a write to Dynamo takes 13 to 21 % longer (100 to 10,000 keys), and a request to
-//! a pool of 1,000 servers spends a seventh of its time in them.
+//! With sorted maps for both, a write to Dynamo takes 13 to 21 % longer (100 to 10,000 keys).
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
-use distlab_sim::{NodeId, OpId, SortedMap};
+use distlab_sim::SortedMap;
 use hashbrown::HashTable;
 use hashbrown::hash_table::OccupiedEntry;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
+
+use super::ring::RingKey;
 
 /// A key of a [`Table`].
 pub trait Key: Ord {
@@ -25,17 +26,10 @@ impl Key for u64 {
     }
 }
 
-impl Key for OpId {
+impl Key for RingKey {
     #[inline]
     fn spot(&self) -> u64 {
-        self.0.spot()
-    }
-}
-
-impl Key for NodeId {
-    #[inline]
-    fn spot(&self) -> u64 {
-        u64::from(self.0).spot()
+        self.hash.rotate_left(32) // the hashes in one shard share their top bits
     }
 }
 
@@ -65,7 +59,7 @@ impl<K: Key, V> Table<K, V> {
 
     /// Returns the entry of `key`, for modification or removal.
     #[inline]
-    pub(crate) fn entry(&mut self, key: &K) -> Option<OccupiedEntry<'_, (K, V)>> {
+    pub(super) fn entry(&mut self, key: &K) -> Option<OccupiedEntry<'_, (K, V)>> {
         self.0.find_entry(key.spot(), |it| it.0 == *key).ok()
     }
 
