@@ -38,9 +38,9 @@ MAX_THREADS = 1_000
 """Number of threads that one host may have at a time."""
 
 MAX_KILLS = 20
-"""How often a thread of an ended life may catch ``Killed`` and wait again before its exit is forced."""
+"""Number of times that code of an ended life may catch ``Killed`` and wait again before its exit is forced."""
 
-PATIENCE_SECONDS = 1.0
+GRACE_SECONDS = 1.0
 """Real time that a thread of an ended life gets to unwind, before it is interrupted and then left behind."""
 
 POLL_SECONDS = 0.1
@@ -201,10 +201,10 @@ class HostThread:
         seconds = 0.0  # since the life has ended
         while self._is_running and not self._parked.receive(True, POLL_SECONDS) and self._is_running:
             seconds += POLL_SECONDS * self.life.ended
-            if seconds > PATIENCE_SECONDS * (2 if self.life.halted is None else 1):
+            if seconds > GRACE_SECONDS * (2 if self.life.halted is None else 1):
                 self._abandon()
                 return
-            if seconds > PATIENCE_SECONDS or self.life.halted is not None:
+            if seconds > GRACE_SECONDS or self.life.halted is not None:
                 raise_in_thread(self.real_ident, Killed)
         self._parked.receive(False)
         if seconds > 0:

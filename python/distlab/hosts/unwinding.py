@@ -22,7 +22,7 @@ from .threads import MAX_KILLS
 __all__ = ["release_locals", "unwind"]
 
 MAX_PASSES = 3
-"""How often the threads and tasks are unwound that the unwinding of others has started."""
+"""Maximum number of passes over the threads and tasks of a life, since unwinding one may start others."""
 
 
 def unwind(life: Life) -> None:
