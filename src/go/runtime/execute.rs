@@ -56,6 +56,7 @@ impl Machine {
             | StopTimer { .. }
             | ResetTimer { .. }
             | Goroutines { .. } => self.alive > 1,
+            Native { op, .. } => self.is_native_visible(regs, op),
             _ => false,
         }
     }
@@ -93,6 +94,7 @@ impl Machine {
             Instr::Io { duration } => return Ok(Flow::Stop(Stop::Syscall(regs[duration] as u64))),
             Instr::Print { index } => self.print(cx, regs, index)?,
             Instr::Exit { code } => return Ok(Flow::Stop(Stop::Exits(regs[code] as i32))),
+            Instr::Native { op, .. } => return self.execute_native(cx, regs, op),
             Instr::Also { to } => regs[to] = self.also,
             _ => return self.execute_call(cx, regs, instr),
         }

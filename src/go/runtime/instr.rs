@@ -7,6 +7,8 @@
 //! and no shared operation is ever half done at a switch.
 use distlab_data::{Deserialize, Serialize};
 
+use super::native::Native;
+
 /// The number of a register.
 pub type Reg = u16;
 
@@ -521,6 +523,62 @@ pub enum Instr {
     Exit {
         code: Reg,
     },
+    // --- interfaces and library functions ------------------------------------------------------------
+    /// Binds a method to the value in an interface, and returns the closure. `selector` is an index into
+    /// `Program::selectors`. Panics if the interface is nil.
+    Method {
+        to: Reg,
+        from: Reg,
+        selector: u16,
+    },
+    /// Tests whether an interface holds a value that has all methods of the interface type `of`.
+    Implements {
+        to: Reg,
+        from: Reg,
+        of: u16,
+    },
+    /// Panics because `value`, of the interface type `from`, failed the assertion to the type `wanted`.
+    AssertionFailed {
+        value: Reg,
+        from: u16,
+        wanted: u16,
+    },
+    /// Compares two interface values. Panics if they have the same dynamic type and it is not comparable.
+    SameAny {
+        to: Reg,
+        a: Reg,
+        b: Reg,
+    },
+    /// Like `Call`, but the callee replaces the current frame, so that `recover` and reports do not see a
+    /// generated wrapper.
+    TailCall {
+        function: u32,
+    },
+    TailCallValue {
+        function: Reg,
+    },
+    /// Executes a library function that is written in Rust. Its arguments are in the first `parameters`
+    /// registers, and it writes its results to the `results` registers that follow them.
+    Native {
+        op: Native,
+        parameters: u8,
+        results: u8,
+    },
+    /// Loads a string literal that is not valid UTF-8, from `Program::byte_strings`.
+    ByteString {
+        to: Reg,
+        index: u32,
+    },
+    /// Returns the key for iteration number `index` of a range over a map. `keys` is the result of `MapKeys`.
+    NextKey {
+        to: Reg,
+        keys: Reg,
+        index: Reg,
+    },
+    /// Deletes all entries of a map.
+    MapClear {
+        map: Reg,
+    },
 }
 
 /// A binary operator.
@@ -577,6 +635,12 @@ pub enum Unary {
     /// Like `ToFloat`, for an unsigned integer. `ToUnsigned` is the unsigned counterpart of `ToInt`.
     UnsignedToFloat,
     ToUnsigned,
+    /// Rounds to the nearest `float32`. A `float32` is stored as the `float64` with the same value.
+    Float32,
+    /// Encodes a computed slice bound or capacity: -1, which would mean "omitted", becomes `i64::MIN`.
+    Bound,
+    /// Clamps an unsigned 64-bit shift count to 64, so that it is not taken as negative.
+    ShiftCount,
 }
 
 /// A comparison of strings.

@@ -516,5 +516,9 @@ fn unary(op: Unary, it: Word) -> Word {
         Unary::Uint8 => (it as u8).into(),
         Unary::Uint16 => (it as u16).into(),
         Unary::Uint32 => (it as u32).into(),
+        Unary::Float32 => f64::from(f64::from_bits(it as u64) as f32).to_bits() as Word,
+        Unary::Bound if it == -1 => Word::MIN,
+        Unary::Bound => it,
+        Unary::ShiftCount => (it as u64).min(64) as Word,
     }
 }

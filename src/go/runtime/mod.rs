@@ -39,6 +39,7 @@ mod lock;
 mod lock_ops;
 mod machine;
 mod memory;
+mod native;
 mod old_names;
 mod output;
 mod program;
@@ -66,11 +67,13 @@ pub use foreign::{
 pub use inspect::GoroutineInfo;
 pub use instr::{Atomic, Binary, Instr, NO_REG, Reg, Texts, Unary};
 pub use machine::CreationSite;
+pub use native::Native;
 #[doc(hidden)]
 pub use old_names::*;
 pub use output::{Output, Printed};
 pub use program::{
-    Case, Field, Function, Growth, Kind, Piece, Program, Select, Shape, Site, Type, TypeId, Verb,
+    Case, Field, Function, Growth, Kind, Method, Piece, Program, Select, Selector, Shape, Site, Type, TypeId,
+    Verb,
 };
 pub use races::{AccessKind, Race, Side};
 pub use replay::{ReplayError, StepDescription};

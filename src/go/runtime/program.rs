@@ -30,6 +30,42 @@ pub struct Program {
     pub selects: Vec<Select>,
     /// The allocation site and number of new elements of the calls of `append`, indexed by `Instr::Grow`.
     pub growths: Vec<Growth>,
+    /// The string literals that are not valid UTF-8.
+    #[serde(default)]
+    pub byte_strings: Vec<Vec<u8>>,
+    /// The methods that interface types declare. Two methods are the same if their names and signatures are.
+    #[serde(default)]
+    pub selectors: Vec<Selector>,
+    /// The methods of each type, indexed like `types` and sorted by selector: those that an interface type
+    /// requires, or those of a type whose values are stored in interfaces. Empty in save format 2.
+    #[serde(default)]
+    pub methods: Vec<Vec<Method>>,
+    /// The string type that run-time errors have as panic values. It implements `runtime.Error`.
+    #[serde(default)]
+    pub runtime_error: Option<TypeId>,
+    /// The function `func(value any) string` that returns the text of an unrecovered panic, by calling the
+    /// value's `Error` or `String` method. `None` if the program never calls `panic`.
+    #[serde(default)]
+    pub panic_printer: Option<u32>,
+}
+
+/// The name and signature of an interface method.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Selector {
+    /// The method's name.
+    pub name: Arc<str>,
+    /// The method's function type, without the receiver. Its name reads `func() string`, for example.
+    pub of: TypeId,
+}
+
+/// An entry of a type's method table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Method {
+    /// An index into [`Program::selectors`].
+    pub selector: u16,
+    /// The function that implements the method. It takes the receiver as its only captured variable. `None`
+    /// in an interface type, and if the program never calls the method through an interface.
+    pub function: Option<u32>,
 }
 
 /// A compiled function.
@@ -54,6 +90,9 @@ pub struct Function {
     pub room: u16,
     /// The instruction at which execution resumes after a recovered panic.
     pub exit: u32,
+    /// Whether it belongs to a library package. Reports then show the line of the program's own call.
+    #[serde(default)]
+    pub library: bool,
     /// For each instruction, a bit set that tells which of the first 64 registers are live before it; see
     /// [`Program::link`].
     #[serde(skip)]
@@ -130,6 +169,7 @@ pub enum Shape {
     },
     /// Any Python value.
     Plain,
+    Float32,
 }
 
 /// A field of a struct.
@@ -232,7 +272,9 @@ impl Shape {
     /// Returns how a value of this type is represented in a word.
     pub const fn kind(&self) -> Kind {
         match self {
-            Self::Int { .. } | Self::Bool | Self::Float | Self::Duration | Self::Time => Kind::Plain,
+            Self::Int { .. } | Self::Bool | Self::Float | Self::Float32 | Self::Duration | Self::Time => {
+                Kind::Plain
+            }
             Self::Plain => Kind::Tagged,
             _ => Kind::Reference,
         }
@@ -399,6 +441,7 @@ impl Instr {
             Self::JumpIf { to, .. } | Self::JumpUnless { to, .. } => (Some(pc + 1), Some(to as usize)),
             Self::JumpIfLess { to, .. } | Self::JumpUnlessLess { to, .. } => (Some(pc + 1), Some(to.into())),
             Self::Return | Self::Panic { .. } | Self::Goexit | Self::Exit { .. } => (None, None),
+            Self::AssertionFailed { .. } | Self::TailCall { .. } | Self::TailCallValue { .. } => (None, None),
             _ => (Some(pc + 1), None),
         }
     }
@@ -466,6 +509,15 @@ impl Instr {
             Processors { to, count } => (&[to], &[count]),
             Random { to, below } => (&[to], &[below]),
             Exit { code } => (&[], &[code]),
+            Method { to, from, .. } | Implements { to, from, .. } => (&[to], &[from]),
+            AssertionFailed { value: it, .. } | TailCallValue { function: it } | MapClear { map: it } => (&[], &[it]),
+            SameAny { to, a, b } | NextKey { to, keys: a, index: b } => (&[to], &[a, b]),
+            TailCall { .. } => (&[], &[]),
+            ByteString { to, .. } => (&[to], &[]),
+            Native { parameters, results, .. } => {
+                let first = Reg::from(parameters);
+                return (0..first + Reg::from(results)).for_each(|it| visit(it, it >= first));
+            }
         };
         set.iter().filter(|it| **it != NO_REG).for_each(|it| visit(*it, true));
         used.iter().filter(|it| **it != NO_REG).for_each(|it| visit(*it, false));

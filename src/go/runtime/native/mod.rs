@@ -1,0 +1,54 @@
+//! Library functions that are written in Rust. The Go text of a package declares each of them without a body.
+//!
+//! The compiler turns such a declaration into a function that consists of one `Instr::Native`. Arguments are
+//! in its first registers, starting with the receiver, and results go to the registers that follow them.
+mod builtin;
+
+use distlab_data::{Deserialize, Serialize};
+use serde::de::IntoDeserializer;
+use serde::de::value::{Error, StringDeserializer};
+
+use super::interpret::Flow;
+use super::machine::{Context, ExecResult, Machine, Registers};
+
+/// A library function that is written in Rust, by package. Saved programs contain the names of the variants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[allow(missing_docs)] // the variants are named after the packages
+pub enum Native {
+    Builtin(builtin::Op),
+}
+
+impl Native {
+    /// Returns the function with this import path and Go name, or `None` if there is none. The function
+    /// `runeToString` is the variant `RuneToString`, and the method `Cond.wait` is `CondWait`.
+    pub fn named(package: &str, name: &str) -> Option<Self> {
+        let capitalized = |it: &str| it[..1].to_uppercase() + &it[1..];
+        let name: String = name.split('.').map(capitalized).collect();
+        let name: StringDeserializer<Error> = name.into_deserializer();
+        match package {
+            "builtin" => Deserialize::deserialize(name).ok().map(Self::Builtin),
+            _ => None,
+        }
+    }
+}
+
+impl Machine {
+    /// Executes a native function.
+    pub(super) fn execute_native(
+        &mut self,
+        cx: Context,
+        regs: &mut Registers,
+        op: Native,
+    ) -> ExecResult<Flow> {
+        match op {
+            Native::Builtin(op) => self.execute_builtin(cx, regs, op),
+        }
+    }
+
+    /// Returns `true` if a call of the native function counts as a step; see [`Self::is_visible`].
+    pub(super) fn is_native_visible(&self, regs: &Registers, op: Native) -> bool {
+        match op {
+            Native::Builtin(op) => self.is_builtin_visible(regs, op),
+        }
+    }
+}
