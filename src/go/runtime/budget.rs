@@ -83,7 +83,7 @@ impl Machine {
 fn attached_words(object: &Object) -> usize {
     match object {
         Object::Cells(it) => it.shadows.iter().map(Shadow::words).sum(),
-        Object::Map(it) => it.entries.keys().map(Key::text_words).sum(),
+        Object::Map(it) => it.entries.keys().map(Key::words).sum(),
         Object::Channel(it) => {
             let clocks = it.sent.iter().chain(&it.taken).chain([&it.closing]);
             it.buffer.capacity() + clocks.map(Clock::words).sum::<usize>()

@@ -130,8 +130,12 @@ impl Machine {
 
     /// Returns a runtime error as a Go value: an `any` that holds an `error`.
     pub(super) fn error_value(&mut self, program: &Program, text: &Arc<str>) -> Word {
+        let text = self.new_text(&**text);
+        if let Some(of) = program.runtime_error {
+            return self.heap.add(Object::Any(of, text));
+        }
+        // Only programs of save format 2 have `Shape::Error`.
         let of = program.types.iter().position(|it| it.shape == Shape::Error).unwrap_or(0) as u32;
-        let text = self.new_text(Arc::clone(text));
         let error = self.heap.add(Object::Error(text, NIL));
         self.heap.add(Object::Any(of, error))
     }
@@ -145,12 +149,17 @@ impl Machine {
         } else {
             self.format(cx, regs, &cx.program.prints[index as usize])?
         };
+        self.write_output(cx, text.as_bytes())
+    }
+
+    /// Appends bytes to the program's output.
+    pub(super) fn write_output(&mut self, cx: Context, text: &[u8]) -> ExecResult {
         if self.output.text.len() + text.len() > MAX_OUTPUT_BYTES {
             return Err(self.fail(Failure::Limit("bytes of output", MAX_OUTPUT_BYTES as u64)));
         }
         let goroutine = self.goroutines[cx.me as usize].number;
         self.heap.spend(words_of::<Printed>(1));
-        self.output.print(self.now, goroutine, &text);
+        self.output.print(self.now, goroutine, text);
         Ok(())
     }
 

@@ -1,4 +1,5 @@
 //! Dispatch of the instructions that the interpreter's hot loop does not handle.
+use super::bytes::decode_rune;
 use super::foreign::FOREIGN;
 use super::goroutine::Waits;
 use super::heap::{Closure, Object};
@@ -29,6 +30,7 @@ impl Machine {
             MapGet { map, .. }
             | MapSet { map, .. }
             | MapDelete { map, .. }
+            | MapClear { map }
             | MapKeys { map, .. }
             | MapLength { map, .. } => shared(map),
             Lock { .. }
@@ -109,6 +111,15 @@ impl Machine {
             Instr::CallValue { function } => {
                 let (function, at) = self.prepare_closure_call(program, regs[function])?;
                 return Ok(Flow::Enter(function, at));
+            }
+            Instr::TailCall { function } => {
+                self.handed = regs.0[cx.own..][..program.functions[function as usize].words()].into();
+                return Ok(Flow::Replace(function));
+            }
+            Instr::TailCallValue { function } => {
+                let (function, words) = self.bind_arguments(program, regs[function], &regs.0[cx.own..])?;
+                self.handed = words;
+                return Ok(Flow::Replace(function));
             }
             Instr::RunDeferred => return Ok(self.next_deferred(cx)),
             Instr::Go { function: FOREIGN } => return self.go_foreign(cx),
@@ -215,12 +226,17 @@ impl Machine {
             Instr::CopyItems { to, into, from } => regs[to] = self.copy_items(cx, regs[into], regs[from])?,
             Instr::MakeMap { to, site } => regs[to] = self.make_map(program, site),
             Instr::MapGet { to, map, key } => {
-                let found = self.map_get(cx, regs[map], regs[key]);
+                let found = self.map_get(cx, regs[map], regs[key])?;
                 self.also = found.is_some().into();
                 regs[to] = found.unwrap_or(NIL);
             }
             Instr::MapSet { map, key, from } => self.map_set(cx, regs[map], regs[key], Some(regs[from]))?,
             Instr::MapDelete { map, key } => self.map_set(cx, regs[map], regs[key], None)?,
+            Instr::MapClear { map } => self.map_clear(cx, regs[map]),
+            Instr::NextKey { to, keys, index } => {
+                let at = self.item(regs[keys], regs[index])?;
+                regs[to] = self.inner(at, 0)?;
+            }
             Instr::MapKeys { to, map } => regs[to] = self.map_keys(cx, regs[map]),
             Instr::MapLength { to, map } => regs[to] = self.map_length(cx, regs[map]),
             Instr::MakeChannel { to, capacity, site } => {
@@ -228,14 +244,12 @@ impl Machine {
             }
             Instr::ChannelLength { to, channel } => regs[to] = self.channel_sizes(regs[channel]).0,
             Instr::ChannelCapacity { to, channel } => regs[to] = self.channel_sizes(regs[channel]).1,
-            Instr::Any { to, from, of } => regs[to] = self.heap.add(Object::Any(of.into(), regs[from])),
-            Instr::Is { to, from, of } => {
-                let found = match self.heap.get(regs[from]) {
-                    Object::Any(is, word) if *is == u32::from(of) => Some(*word),
-                    _ => None,
-                };
-                (regs[to], self.also) = (found.unwrap_or(NIL), found.is_some().into());
-            }
+            Instr::Any { .. }
+            | Instr::Is { .. }
+            | Instr::Method { .. }
+            | Instr::Implements { .. }
+            | Instr::AssertionFailed { .. }
+            | Instr::SameAny { .. } => self.execute_interface(cx, regs, instr)?,
             _ => self.execute_runtime(cx, regs, instr)?,
         }
         Ok(Flow::Next)
@@ -303,9 +317,12 @@ impl Machine {
             Instr::TextPart { to, text } => regs[to] = self.text_part(cx, regs, regs[text])?,
             Instr::Character { to, text, at } => {
                 let rest = self.text(program, regs[text]).get(regs[at] as usize..).unwrap_or_default();
-                let found = rest.chars().next();
-                self.also = regs[at] + found.map_or(1, char::len_utf8) as Word;
-                regs[to] = found.map_or(NIL, |it| u32::from(it).into());
+                let (rune, length) = decode_rune(rest);
+                self.also = regs[at] + length as Word;
+                regs[to] = u32::from(rune).into();
+            }
+            Instr::ByteString { to, index } => {
+                regs[to] = self.new_text(&program.byte_strings[index as usize][..])
             }
             Instr::Error { to, text, wraps } => {
                 let wrapped = if wraps == NO_REG { NIL } else { regs[wraps] };

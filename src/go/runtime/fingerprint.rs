@@ -15,7 +15,7 @@ use distlab_sim::Fingerprint;
 
 use super::channel::{Channel, Waiter};
 use super::goroutine::{Goroutine, Status, Waits};
-use super::heap::{Cells, Object};
+use super::heap::{Cells, Key, Object};
 use super::lock::{Mutex, Semaphore};
 use super::machine::{Machine, Mode};
 use super::program::{Kind, Program};
@@ -31,6 +31,7 @@ impl State {
         let mut hasher = StateHasher::new(program, &self.machine, lane);
         hasher.hash.write_u8(u8::from(self.end.is_some()));
         self.machine.output.text.hash(&mut hasher.hash);
+        self.machine.output.unfinished.iter().for_each(|it| hasher.hash.write_u8(*it));
         hasher.goroutines();
         hasher.reachable();
         hasher.happens_before();
@@ -98,7 +99,7 @@ impl<'a> StateHasher<'a> {
 
     fn reference(&mut self, word: Word) {
         if word < NIL {
-            return self.program.texts[literal_index(word)].hash(&mut self.hash);
+            return self.program.texts[literal_index(word)].as_bytes().hash(&mut self.hash);
         }
         if let Object::Text(text) = self.machine.heap.get(word) {
             return text.hash(&mut self.hash); // equal strings may be separate objects
@@ -228,7 +229,11 @@ impl<'a> StateHasher<'a> {
             Object::Error(text, wraps) => [*text, *wraps].into_iter().for_each(|it| self.reference(it)),
             Object::Map(it) => {
                 for (key, word) in &it.entries {
-                    key.hash(&mut self.hash);
+                    match key {
+                        Key::Text(text) => text.hash(&mut self.hash),
+                        Key::Word(word) => self.word(self.program.kind(it.key), *word),
+                        Key::Value(value) => self.word(self.program.kind(it.key), value.word),
+                    }
                     self.word(self.program.kind(it.value), *word);
                 }
                 self.shadow(&it.shadow);

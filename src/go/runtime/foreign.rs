@@ -291,6 +291,7 @@ impl Machine {
             Failure::Panic(text, _) => Abort::Panic(text),
             Failure::Fatal(text) => Abort::Fatal(text),
             Failure::Limit(what, most) => Abort::Limit(what, most),
+            Failure::Unsupported(what) => Abort::Unsupported(what, 0),
             Failure::Goexit => unreachable!("foreign goroutines cannot call Goexit"),
         }))
     }

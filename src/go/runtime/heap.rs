@@ -8,7 +8,9 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::SortedMap;
 use smallvec::SmallVec;
 
+use super::bytes::Bytes;
 use super::channel::Channel;
+pub(super) use super::equality::Key;
 use super::lock::{Mutex, Once, RwMutex, WaitGroup};
 use super::program::{Kind, Program, Shape, TypeId};
 use super::races::Shadow;
@@ -41,12 +43,12 @@ pub(super) enum Object {
     /// An unused slot.
     Free,
     Cells(Cells),
-    Text(Arc<str>),
+    Text(Bytes),
     Slice(Slice),
     Closure(Closure),
     /// An interface value: the dynamic type and the value.
     Any(TypeId, Word),
-    /// An `error`: its message, and the error that it wraps.
+    /// An `error`: its message, and the error that it wraps. Only programs of save format 2 have it.
     Error(Word, Word),
     Map(Box<Map>),
     Channel(Box<Channel>),
@@ -113,23 +115,6 @@ pub(super) struct Map {
     pub(super) shadow: Shadow,
     pub(super) name: Name,
     pub(super) shared: bool,
-}
-
-/// A key of a map.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(super) enum Key {
-    Word(Word),
-    Text(Arc<str>),
-}
-
-impl Key {
-    /// Returns the size in words of the key's own copy of its string.
-    pub(super) fn text_words(&self) -> usize {
-        match self {
-            Self::Word(_) => 0,
-            Self::Text(text) => text.len() / 8,
-        }
-    }
 }
 
 impl Default for Heap {
@@ -289,7 +274,10 @@ impl Object {
             }
             Self::Any(of, word) => value(program.kind(*of), *word),
             Self::Error(text, wraps) => [*text, *wraps].map(visit).into_iter().collect(),
-            Self::Map(it) => it.entries.values().for_each(|word| value(program.kind(it.value), *word)),
+            Self::Map(it) => {
+                it.entries.keys().filter_map(Key::word).for_each(|word| value(program.kind(it.key), word));
+                it.entries.values().for_each(|word| value(program.kind(it.value), *word));
+            }
             Self::Channel(it) => {
                 it.buffer.iter().for_each(|word| value(it.kind, *word));
                 it.senders.iter().for_each(|waiter| value(it.kind, waiter.value));

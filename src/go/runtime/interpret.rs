@@ -70,6 +70,8 @@ pub(super) enum Abort {
     Fatal(Arc<str>),
     /// A resource limit was exceeded: the name of the resource, and the limit.
     Limit(&'static str, u64),
+    /// The program needs something that is not modelled: its description, and the source line.
+    Unsupported(Arc<str>, u32),
 }
 
 /// The control flow after an instruction.
@@ -86,6 +88,8 @@ pub(super) enum Flow {
     Enter(u32, u16),
     /// Like `Enter`, but repeats the current instruction after the call returns.
     EnterAgain(u32, u16),
+    /// Replaces the current frame by a call of this function, with the words in `Machine::handed`.
+    Replace(u32),
 }
 
 /// The reason why [`Machine::interpret`] returned.
@@ -164,7 +168,7 @@ impl Machine {
                 Paused::Failed(false) if STEPWISE && fuel.steps == 0 => Some(Stop::Stepped),
                 Paused::Failed(visible) => {
                     fuel.steps = fuel.steps.saturating_sub(u32::from(!visible));
-                    self.begin_panic(program, me)
+                    self.begin_panic(program, me, &frames)
                         .or_else(|| self.unwind(program, me, &mut stack, &mut frames, None))
                 }
                 Paused::Unwound => {
@@ -222,6 +226,16 @@ impl Machine {
                     let first = base as usize + usize::from(at);
                     stack[first..first + self.handed.len()].copy_from_slice(&self.handed);
                     self.handed.clear();
+                }
+                FrameExit::Flow(Flow::Replace(function)) => {
+                    frames.pop();
+                    let frame = Frame { function, pc: 0, base: cx.base, unwinds };
+                    self.heap.spend(enter(program, stack, frames, frame));
+                    stack[cx.base as usize..][..self.handed.len()].copy_from_slice(&self.handed);
+                    self.handed.clear();
+                    if fuel.runs_out() {
+                        return Paused::Stop(Stop::OutOfFuel);
+                    }
                 }
                 FrameExit::Return if unwinds => return Paused::Unwound,
                 FrameExit::Return if depth > 1 => {
@@ -359,10 +373,18 @@ impl Machine {
 
     /// Handles a failed instruction. Starts a panic, or returns the `Stop` if the failure cannot be recovered
     /// from.
-    fn begin_panic(&mut self, program: &Program, me: u32) -> Option<Stop> {
+    fn begin_panic(&mut self, program: &Program, me: u32, frames: &[Frame]) -> Option<Stop> {
         match self.trouble.take().expect("a failed instruction records its reason") {
             Failure::Fatal(text) => Some(Stop::Aborts(Abort::Fatal(text).into())),
             Failure::Limit(what, most) => Some(Stop::Aborts(Abort::Limit(what, most).into())),
+            Failure::Unsupported(what) => {
+                let mut callers = frames.iter().rev().enumerate().map(|(outward, it)| {
+                    program.functions[it.function as usize]
+                        .line_at(it.pc.saturating_sub((outward > 0).into()))
+                });
+                let line = callers.find(|it| *it != 0).unwrap_or(0);
+                Some(Stop::Aborts(Abort::Unsupported(what, line).into()))
+            }
             Failure::Goexit => None,
             Failure::Panic(text, value) => {
                 let value = if value == NIL { self.error_value(program, &text) } else { value };
@@ -499,6 +521,13 @@ fn binary(op: Binary, a: Word, b: Word) -> Option<Word> {
     })
 }
 
+const TWO_TO_THE_63: f64 = (1_u64 << 63) as f64;
+
+/// Converts a float to an integer as amd64 does: NaN and values out of range give the smallest integer.
+fn truncate(float: f64) -> Word {
+    if float < TWO_TO_THE_63 { float as Word } else { Word::MIN }
+}
+
 #[inline]
 fn unary(op: Unary, it: Word) -> Word {
     match op {
@@ -507,9 +536,12 @@ fn unary(op: Unary, it: Word) -> Word {
         Unary::Invert => !it,
         Unary::FloatNegate => (-f64::from_bits(it as u64)).to_bits() as Word,
         Unary::ToFloat => (it as f64).to_bits() as Word,
-        Unary::ToInt => f64::from_bits(it as u64) as Word,
+        Unary::ToInt => truncate(f64::from_bits(it as u64)),
         Unary::UnsignedToFloat => (it as u64 as f64).to_bits() as Word,
-        Unary::ToUnsigned => f64::from_bits(it as u64) as i128 as Word,
+        Unary::ToUnsigned => match f64::from_bits(it as u64) {
+            float @ ..TWO_TO_THE_63 => truncate(float),
+            float => truncate(float - TWO_TO_THE_63) | Word::MIN,
+        },
         Unary::Int8 => (it as i8).into(),
         Unary::Int16 => (it as i16).into(),
         Unary::Int32 => (it as i32).into(),

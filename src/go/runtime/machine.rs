@@ -105,6 +105,8 @@ pub(super) enum Failure {
     Goexit,
     /// A resource limit was exceeded: the name of the resource, and the limit.
     Limit(&'static str, u64),
+    /// The program needs something that is not modelled.
+    Unsupported(Arc<str>),
 }
 
 /// Marks a failed instruction. The reason is stored in `Machine::trouble`.
@@ -293,6 +295,12 @@ impl Machine {
     #[cold]
     pub(super) fn panic(&mut self, text: impl Into<Arc<str>>) -> Failed {
         self.fail(Failure::Panic(text.into(), NIL))
+    }
+
+    /// Stops the simulation with the error "`what` is not supported".
+    #[cold]
+    pub(super) fn unsupported(&mut self, what: impl Into<Arc<str>>) -> Failed {
+        self.fail(Failure::Unsupported(what.into()))
     }
 
     #[cold]

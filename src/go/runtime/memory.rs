@@ -247,42 +247,26 @@ impl Machine {
 
     /// Returns a newly allocated copy of a struct, array or lock, including the values nested in it.
     pub(super) fn copy(&mut self, cx: Context, from: Word) -> ExecResult<Word> {
-        let (name, copied) = match self.heap.get(from) {
-            Object::Cells(cells) => {
-                let (form, of, words, name) = (cells.form, cells.of, cells.words.len(), cells.name);
-                let name = Name { within: NIL, ..name };
-                let it = match form {
-                    Form::Array => self.array(cx.program, of, words, name),
-                    Form::Struct => self.zero(cx.program, of, name),
-                    Form::Variable => self.cells(form, of, words, name),
-                };
-                return self.assign(cx, it, from).map(|()| it);
-            }
-            Object::Mutex(it) => (it.0, Object::Mutex(Box::new((it.0, it.1.copied())))),
-            Object::RwMutex(it) => (it.0, Object::RwMutex(Box::new((it.0, it.1.copied())))),
-            Object::WaitGroup(it) => (it.0, Object::WaitGroup(Box::new((it.0, it.1.copied())))),
-            Object::Once(it) => {
-                let once = Once { done: it.1.done, mutex: it.1.mutex.copied() };
-                (it.0, Object::Once(Box::new((it.0, once))))
-            }
-            _ => return Err(self.nil_pointer()),
+        let Some(name) = self.heap.get(from).name() else { return Err(self.nil_pointer()) };
+        let Object::Cells(cells) = self.heap.get(from) else {
+            let copy = self.copied_lock(from, name).ok_or_else(|| self.nil_pointer())?;
+            return Ok(self.heap.add(copy));
         };
-        debug_assert_eq!(copied.name(), Some(name));
-        Ok(self.heap.add(copied))
+        let (form, of, words, name) = (cells.form, cells.of, cells.words.len(), Name { within: NIL, ..name });
+        let it = match form {
+            Form::Array => self.array(cx.program, of, words, name),
+            Form::Struct => self.zero(cx.program, of, name),
+            Form::Variable => self.cells(form, of, words, name),
+        };
+        self.assign(cx, it, from).map(|()| it)
     }
 
     /// Copies the contents of the struct, array or lock `from` into `into`, as a Go assignment does.
     pub(super) fn assign(&mut self, cx: Context, into: Word, from: Word) -> ExecResult {
         let Object::Cells(cells) = self.heap.get(from) else {
-            let copy = self.copy(cx, from)?;
-            let copied = std::mem::replace(self.heap.get_mut(copy), Object::Free);
-            return match self.heap.get_mut(into) {
-                Object::Free => Err(self.nil_pointer()),
-                place => {
-                    *place = copied;
-                    Ok(())
-                }
-            };
+            let copy = self.heap.get(into).name().and_then(|name| self.copied_lock(from, name));
+            *self.heap.get_mut(into) = copy.ok_or_else(|| self.nil_pointer())?;
+            return Ok(());
         };
         for at in 0..cells.words.len() {
             self.transfer(cx, (into, at), (from, at))?;
@@ -308,45 +292,35 @@ impl Machine {
         self.store(cx, into.0, into.1, word)
     }
 
-    /// Returns whether two structs or arrays are equal. Uses an explicit stack instead of recursion, because
-    /// values of type `any` can nest without limit.
-    pub(super) fn same_boxes(&mut self, cx: Context, a: Word, b: Word) -> ExecResult<bool> {
-        let program = cx.program;
-        // Pairs of structs or arrays being compared, each with the offset of its next word.
-        let mut open: SmallVec<[(Word, Word, usize); 4]> = SmallVec::from_slice(&[(a, b, 0)]);
-        while let Some((a, b, at)) = open.pop() {
-            let Object::Cells(cells) = self.heap.get(a) else { return Err(self.nil_pointer()) };
-            if at == cells.words.len() {
-                continue;
-            }
-            open.push((a, b, at + 1));
-            let mut of = cells.type_at(program, at);
-            let is_box = program.shape(of).is_box();
-            let mut get = |it| if is_box { self.inner(it, at) } else { self.load(cx, it, at) };
-            let (mut a, mut b) = (get(a)?, get(b)?);
-            self.heap.spend(1);
-            while *program.shape(of) == Shape::Any
-                && let (&Object::Any(one, x), &Object::Any(other, y)) = (self.heap.get(a), self.heap.get(b))
-            {
-                if one != other {
-                    return Ok(false);
-                }
-                (of, a, b) = (one, x, y);
-            }
-            let same = match program.shape(of) {
-                Shape::Text => self.text(program, a) == self.text(program, b),
-                Shape::Float => f64::from_bits(a as u64) == f64::from_bits(b as u64),
-                shape if shape.is_box() => {
-                    open.push((a, b, 0));
-                    true
-                }
-                _ => a == b,
-            };
-            if !same {
-                return Ok(false);
-            }
+    /// Returns a deep copy of a struct, array or lock that the race detector does not see. `within` is the
+    /// field or element that will hold it, or nil.
+    pub(super) fn snapshot(&mut self, program: &Program, from: Word, within: Word) -> Word {
+        let name = Name { within, ..self.heap.get(from).name().unwrap_or_default() };
+        let Object::Cells(cells) = self.heap.get(from) else {
+            return self.copied_lock(from, name).map_or(NIL, |it| self.heap.add(it));
+        };
+        let cells = Cells { words: cells.words.clone(), shadows: Vec::new(), name, shared: false, ..*cells };
+        let is_box = |at: &usize| program.shape(cells.type_at(program, *at)).is_box();
+        let nested: Vec<_> = (0..cells.words.len()).filter(is_box).map(|at| (at, cells.words[at])).collect();
+        let copy = self.heap.add(Object::Cells(cells));
+        for (at, inner) in nested {
+            let inner = self.snapshot(program, inner, copy + at as Word);
+            self.put(copy + at as Word, inner);
         }
-        Ok(true)
+        copy
+    }
+
+    /// Returns a copy of a lock, wait group or `Once` under another name, or `None` for any other object.
+    fn copied_lock(&self, from: Word, name: Name) -> Option<Object> {
+        Some(match self.heap.get(from) {
+            Object::Mutex(it) => Object::Mutex(Box::new((name, it.1.copied()))),
+            Object::RwMutex(it) => Object::RwMutex(Box::new((name, it.1.copied()))),
+            Object::WaitGroup(it) => Object::WaitGroup(Box::new((name, it.1.copied()))),
+            Object::Once(it) => {
+                Object::Once(Box::new((name, Once { done: it.1.done, mutex: it.1.mutex.copied() })))
+            }
+            _ => return None,
+        })
     }
 }
 

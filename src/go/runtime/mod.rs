@@ -15,6 +15,7 @@
 //! | `interpret`, `execute`, `calls` | the interpreter |
 //! | `foreign` | goroutines that a host executes |
 //! | `memory`, `slices`, `text` | variables, arrays, slices, maps and strings |
+//! | `bytes`, `interfaces`, `equality` | contents of strings; interface values; comparisons and map keys |
 //! | `channel`, `channel_ops`; `lock`, `lock_ops`; `timer` | channels; locks; timers |
 //! | `races`, `deadlock` | detection of data races, deadlocks and goroutine leaks |
 //! | `run`, `time`, `kernel`, `timeline`, `inspect` | the scheduler and the record of one run |
@@ -22,10 +23,12 @@
 //! | `threads` | scheduling of tasks on cores, without a program |
 
 mod budget;
+mod bytes;
 mod calls;
 mod channel;
 mod channel_ops;
 mod deadlock;
+mod equality;
 mod execute;
 mod fingerprint;
 mod foreign;
@@ -33,6 +36,7 @@ mod goroutine;
 mod heap;
 mod inspect;
 mod instr;
+mod interfaces;
 mod interpret;
 mod kernel;
 mod lock;

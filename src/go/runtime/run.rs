@@ -154,6 +154,14 @@ pub enum Error {
     /// The host of a foreign goroutine has failed. The host keeps the details.
     #[error("the code of a foreign goroutine has failed")]
     Outside,
+    /// The program has reached an operation that is not modelled.
+    #[error("line {line}: {what} is not supported")]
+    Unsupported {
+        /// A description of the operation.
+        what: String,
+        /// The line of the program's own code that led to it.
+        line: u32,
+    },
 }
 
 /// The reason why [`Run::run`] returned.
@@ -236,6 +244,7 @@ impl Abort {
             Self::Panic(text) => Ok(End::Panic(text)),
             Self::Fatal(text) => Ok(End::Fatal(text)),
             Self::Limit(what, most) => Err(Error::Limit { what, most }),
+            Self::Unsupported(what, line) => Err(Error::Unsupported { what: what.to_string(), line }),
         }
     }
 }

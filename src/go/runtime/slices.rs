@@ -1,11 +1,9 @@
 //! Slices and maps.
-use std::sync::Arc;
-
 use distlab_sim::SortedMap;
 
 use super::heap::{Cells, Form, Key, Map, Name, Object, Slice};
 use super::machine::{Context, ExecResult, Machine, Registers};
-use super::program::{Growth, Program, Shape, TypeId};
+use super::program::{Growth, Kind, Program, Shape, TypeId};
 use super::races::{AccessKind, Shadow, access};
 use super::word::{NIL, Word};
 
@@ -18,6 +16,8 @@ const SIZE_CLASSES: [usize; 68] = [
     14336, 16384, 18432, 19072, 20480, 21760, 24576, 27264, 28672, 32768,
 ];
 const PAGE: usize = 8_192;
+/// Go panics instead of allocating an array of more bytes than this.
+const MAX_ALLOCATION_BYTES: Word = 1 << 48;
 
 impl Machine {
     /// Returns the slice header that `word` refers to. Nil gives an empty slice.
@@ -42,13 +42,14 @@ impl Machine {
     pub(super) fn make_slice(&mut self, cx: Context, regs: &Registers, site: u32) -> ExecResult<Word> {
         let (length, capacity) = (regs.0[cx.own], regs.0[cx.own + 1]);
         let capacity = if capacity == -1 { length } else { capacity };
-        if !(0..=i64::from(u32::MAX)).contains(&length) {
+        let (of, name) = (cx.program.sites[site as usize].of, Name { site, within: NIL });
+        let most = MAX_ALLOCATION_BYTES.checked_div(size_of(cx.program, of) as Word).unwrap_or(Word::MAX);
+        if !(0..=most).contains(&length) {
             return Err(self.panic("runtime error: makeslice: len out of range"));
         }
-        if capacity < length {
+        if !(length..=most).contains(&capacity) {
             return Err(self.panic("runtime error: makeslice: cap out of range"));
         }
-        let (of, name) = (cx.program.sites[site as usize].of, Name { site, within: NIL });
         self.check_array_allocation(cx.program, of, capacity as u64)?;
         let array = self.array(cx.program, of, capacity as usize, name);
         Ok(self.heap.add(Object::Slice(Slice { array, length: length as u32, capacity: capacity as u32 })))
@@ -70,25 +71,45 @@ impl Machine {
         } else {
             self.slice(from)
         };
-        let given = |at: usize, otherwise: u32| match regs.0[cx.own + at] {
-            -1 => otherwise.into(),
+        let (given, limit) =
+            ([0, 1, 2].map(|at| regs.0[cx.own + at]), if of_array { "length" } else { "capacity" });
+        let [low, high, max] = self.bounds(given, whole.length.into(), whole.capacity.into(), limit)?;
+        if whole.array == NIL {
+            return Ok(NIL);
+        }
+        let part =
+            Slice { array: whole.array + low, length: (high - low) as u32, capacity: (max - low) as u32 };
+        Ok(self.heap.add(Object::Slice(part)))
+    }
+
+    /// Decodes and checks the bounds of a slice expression (see `Unary::Bound`), and fills in omitted ones.
+    /// `limit` is the word for `capacity` in the message of the panic.
+    pub(super) fn bounds(
+        &mut self,
+        given: [Word; 3],
+        length: Word,
+        capacity: Word,
+        limit: &str,
+    ) -> ExecResult<[Word; 3]> {
+        let decode = |at: usize, omitted: Word| match given[at] {
+            -1 => omitted,
+            Word::MIN => -1,
             bound => bound,
         };
-        let (low, high, max) = (given(0, 0), given(1, whole.length), given(2, whole.capacity));
-        let of = if of_array { "length" } else { "capacity" };
-        let limit = Word::from(whole.capacity);
-        let bounds = if !(0..=limit).contains(&max) {
-            format!("[::{max}] with {of} {limit}")
-        } else if !(0..=max).contains(&high) {
-            format!("[:{high}] with {of} {max}")
-        } else if !(0..=high).contains(&low) {
-            format!("[{low}:{high}]")
-        } else if whole.array == NIL {
-            return Ok(NIL);
-        } else {
-            let part =
-                Slice { array: whole.array + low, length: (high - low) as u32, capacity: (max - low) as u32 };
-            return Ok(self.heap.add(Object::Slice(part)));
+        let (low, high, max) = (decode(0, 0), decode(1, length), decode(2, capacity));
+        let has_max = given[2] != -1;
+        let bounds = match () {
+            () if 0 <= low && low <= high && high <= max && max <= capacity => return Ok([low, high, max]),
+            () if max < 0 => format!("[::{max}]"),
+            () if max > capacity => format!("[::{max}] with {limit} {capacity}"),
+            () if has_max && high < 0 => format!("[:{high}:]"),
+            () if has_max && high > max => format!("[:{high}:{max}]"),
+            () if has_max && low < 0 => format!("[{low}::]"),
+            () if has_max => format!("[{low}:{high}:]"),
+            () if high < 0 => format!("[:{high}]"),
+            () if high > max => format!("[:{high}] with {limit} {capacity}"),
+            () if low < 0 => format!("[{low}:]"),
+            () => format!("[{low}:{high}]"),
         };
         Err(self.panic(format!("runtime error: slice bounds out of range {bounds}")))
     }
@@ -130,9 +151,7 @@ impl Machine {
         let Cells { name, of, .. } = *known.expect("a slice with elements has an array");
         let grown = self.grow_of(cx, word, Growth { site: name.site, by: more.length }, of)?;
         let array = self.slice(grown).array;
-        for at in 0..more.length as usize {
-            self.transfer(cx, (array, slice.length as usize + at), (more.array, at))?;
-        }
+        self.move_items(cx, array + Word::from(slice.length), more.array, more.length as usize)?;
         Ok(grown)
     }
 
@@ -140,12 +159,16 @@ impl Machine {
     pub(super) fn copy_items(&mut self, cx: Context, into: Word, from: Word) -> ExecResult<Word> {
         let (into, from) = (self.slice(into), self.slice(from));
         let count = into.length.min(from.length) as usize;
-        let upwards = into.array <= from.array;
-        for step in 0..count {
-            let at = if upwards { step } else { count - 1 - step };
-            self.transfer(cx, (into.array, at), (from.array, at))?;
-        }
+        self.move_items(cx, into.array, from.array, count)?;
         Ok(count as Word)
+    }
+
+    /// Copies `count` elements between two ranges, which may overlap.
+    fn move_items(&mut self, cx: Context, into: Word, from: Word, count: usize) -> ExecResult {
+        (0..count).try_for_each(|step| {
+            let at = if into <= from { step } else { count - 1 - step };
+            self.transfer(cx, (into, at), (from, at))
+        })
     }
 
     // --- maps -----------------------------------------------------------------------------------------
@@ -157,13 +180,6 @@ impl Machine {
         let name = Name { site, within: NIL };
         let (entries, shadow) = (SortedMap::new(), Shadow::default());
         self.heap.add(Object::Map(Box::new(Map { entries, key, value, shadow, name, shared: false })))
-    }
-
-    fn key(&self, program: &Program, map: &Map, word: Word) -> Key {
-        match program.shape(map.key) {
-            Shape::Text => Key::Text(self.text(program, word).into()),
-            _ => Key::Word(word),
-        }
     }
 
     /// Records an access to a map. The race detector treats the whole map as one variable.
@@ -180,12 +196,15 @@ impl Machine {
         }
     }
 
-    pub(super) fn map_get(&mut self, cx: Context, word: Word, key: Word) -> Option<Word> {
+    pub(super) fn map_get(&mut self, cx: Context, word: Word, key: Word) -> ExecResult<Option<Word>> {
         self.record_map_access(cx, word, AccessKind::Read);
-        let Object::Map(map) = self.heap.get(word) else { return None };
-        map.entries.get(&self.key(cx.program, map, key)).copied()
+        let Object::Map(map) = self.heap.get(word) else { return Ok(None) };
+        let key = self.key(cx, map.key, key)?;
+        let Object::Map(map) = self.heap.get(word) else { return Ok(None) };
+        Ok(map.entries.get(&key).copied())
     }
 
+    /// Sets the entry for `key`, or deletes it if `value` is `None`.
     pub(super) fn map_set(&mut self, cx: Context, word: Word, key: Word, value: Option<Word>) -> ExecResult {
         self.record_map_access(cx, word, AccessKind::Write);
         let Object::Map(map) = self.heap.get(word) else {
@@ -194,18 +213,33 @@ impl Machine {
                 None => Ok(()),
             };
         };
-        let (key, shared) = (self.key(cx.program, map, key), map.shared);
-        self.heap.spend(8 + key.text_words());
-        if let (true, Some(value)) = (shared, value) {
-            self.share(cx.program, value);
+        let (of, shared) = ([map.key, map.value], map.shared);
+        let key = if value.is_some() { self.owned_key(cx, of[0], key)? } else { self.key(cx, of[0], key)? };
+        self.heap.spend(8 + key.words());
+        if shared && value.is_some() {
+            for (of, word) in of.into_iter().zip([key.word(), value]) {
+                if let (Kind::Reference, Some(word)) = (cx.program.kind(of), word) {
+                    self.share(cx.program, word);
+                }
+            }
         }
         if let Object::Map(map) = self.heap.get_mut(word) {
-            match value {
-                Some(value) => map.entries.insert(key, value),
-                None => map.entries.remove(&key),
-            };
+            // Go replaces the key too, which matters because -0 and +0 are equal.
+            if value.is_none() || matches!(key, Key::Value(_)) {
+                map.entries.remove(&key);
+            }
+            if let Some(value) = value {
+                map.entries.insert(key, value);
+            }
         }
         Ok(())
+    }
+
+    pub(super) fn map_clear(&mut self, cx: Context, word: Word) {
+        self.record_map_access(cx, word, AccessKind::Write);
+        if let Object::Map(map) = self.heap.get_mut(word) {
+            map.entries = SortedMap::new();
+        }
     }
 
     /// Returns the keys as a slice. As in Go, iteration starts at a random key; in model checking it starts
@@ -219,10 +253,7 @@ impl Machine {
         let words: Vec<Word> = keys[first.min(count)..]
             .iter()
             .chain(&keys[..first.min(count)])
-            .map(|key| match key {
-                Key::Word(word) => *word,
-                Key::Text(text) => self.new_text(Arc::clone(text)),
-            })
+            .map(|key| self.key_word(cx.program, of, key))
             .collect();
         let array = self.array(cx.program, of, count, name);
         if let Object::Cells(cells) = self.heap.get_mut(array) {
@@ -264,6 +295,7 @@ fn size_of(program: &Program, of: TypeId) -> usize {
     match program.shape(of) {
         Shape::Int { bytes, .. } => usize::from(*bytes),
         Shape::Bool => 1,
+        Shape::Float32 => 4,
         Shape::Text | Shape::Error | Shape::Any => 16,
         Shape::Slice { .. } | Shape::Time | Shape::RwMutex => 24,
         Shape::Array { length, of } => *length as usize * size_of(program, *of),

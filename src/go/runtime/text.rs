@@ -1,7 +1,7 @@
 //! Strings, and the formatting of values as Go's `fmt` package does it.
 use std::fmt::Write;
-use std::sync::Arc;
 
+use super::bytes::Bytes;
 use super::calls::MAX_OUTPUT_BYTES;
 use super::heap::{Cells, Form, Key, Object};
 use super::machine::{Context, ExecResult, Failure, Machine, Registers};
@@ -13,18 +13,18 @@ use super::word::{NIL, Word, literal_index, place};
 const MAX_PRINT_DEPTH: u32 = 100;
 
 impl Machine {
-    pub(super) fn text<'a>(&'a self, program: &'a Program, word: Word) -> &'a str {
+    pub(super) fn text<'a>(&'a self, program: &'a Program, word: Word) -> &'a [u8] {
         if word < NIL {
-            return &program.texts[literal_index(word)];
+            return program.texts[literal_index(word)].as_bytes();
         }
         match self.heap.get(word) {
             Object::Text(text) => text,
-            _ => "",
+            _ => &[],
         }
     }
 
     /// Allocates a string. The empty string is always represented as nil.
-    pub(super) fn new_text(&mut self, text: impl Into<Arc<str>>) -> Word {
+    pub(super) fn new_text(&mut self, text: impl Into<Bytes>) -> Word {
         let text = text.into();
         if text.is_empty() { NIL } else { self.heap.add(Object::Text(text)) }
     }
@@ -32,24 +32,15 @@ impl Machine {
     /// Evaluates a slice expression on a string. The argument area holds the low and high bounds; -1 means
     /// omitted.
     pub(super) fn text_part(&mut self, cx: Context, regs: &Registers, word: Word) -> ExecResult<Word> {
-        let text = self.text(cx.program, word);
-        let length = text.len() as Word;
-        let (low, high) = (regs.0[cx.own].max(0), regs.0[cx.own + 1]);
-        let high = if high == -1 { length } else { high };
-        if !(0..=length).contains(&high) {
-            return Err(self
-                .panic(format!("runtime error: slice bounds out of range [:{high}] with length {length}")));
-        }
-        if low > high {
-            return Err(self.panic(format!("runtime error: slice bounds out of range [{low}:{high}]")));
-        }
-        // Strings are stored as valid UTF-8, so a split rune becomes the replacement character.
-        let part = String::from_utf8_lossy(&text.as_bytes()[low as usize..high as usize]).into_owned();
+        let length = self.text(cx.program, word).len() as Word;
+        let [low, high, _] =
+            self.bounds([regs.0[cx.own], regs.0[cx.own + 1], -1], length, length, "length")?;
+        let part = Bytes::from(&self.text(cx.program, word)[low as usize..high as usize]);
         Ok(self.new_text(part))
     }
 
     pub(super) fn byte_at(&mut self, cx: Context, text: Word, index: Word) -> ExecResult<Word> {
-        let text = self.text(cx.program, text).as_bytes();
+        let text = self.text(cx.program, text);
         let (length, found) = (text.len(), usize::try_from(index).ok().and_then(|it| text.get(it)));
         found.map(|it| Word::from(*it)).ok_or_else(|| self.out_of_range(index, length))
     }
@@ -131,7 +122,7 @@ impl Machine {
             Shape::Bool if matches!(verb.letter, 'v' | 't') => {
                 out.push_str(if word == 0 { "false" } else { "true" })
             }
-            Shape::Float => float(out, f64::from_bits(word as u64), verb),
+            Shape::Float | Shape::Float32 => float(out, f64::from_bits(word as u64), verb),
             Shape::Text => text(out, self.text(program, word), verb),
             Shape::Duration if matches!(verb.letter, 'v' | 's') => out.push_str(&duration(word)),
             Shape::Duration => number(out, word.into(), verb),
@@ -161,6 +152,7 @@ impl Machine {
                         out.push_str(if at > 0 { " " } else { "" });
                         match name {
                             Key::Word(word) => inner(out, (*key, *word)),
+                            Key::Value(it) => inner(out, (*key, it.word)),
                             Key::Text(it) => text(out, it, verb),
                         }
                         out.push(':');
@@ -243,7 +235,8 @@ fn number(out: &mut String, word: i128, verb: Verb) {
     };
 }
 
-fn text(out: &mut String, it: &str, verb: Verb) {
+fn text(out: &mut String, it: &[u8], verb: Verb) {
+    let it = &*String::from_utf8_lossy(it);
     let part: String = match verb.precision {
         Some(most) => it.chars().take(most.into()).collect(),
         None => it.to_owned(),

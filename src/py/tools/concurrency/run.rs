@@ -129,6 +129,9 @@ pub(super) fn to_exception(error: &Error) -> PyErr {
         Error::Endless { .. } => {
             BudgetExceeded::new_err(("instants", format!("{text}: pass `until` to limit the run")))
         }
+        Error::Unsupported { what, line } => {
+            ProgramError::new_err((format!("{what} is not supported"), *line))
+        }
         Error::Outside => ClusterHalted::new_err(text),
     }
 }

@@ -1,0 +1,39 @@
+// Conversions of strings, and other operations for which the compiler generates a call.
+package builtin
+
+func runeToString(r int64) string
+func bytesToString(b []byte) string
+func runesToString(r []rune) string
+func copyString(dst []byte, src string) int
+
+// fillBytes and fillRunes initialize a new slice that has the right length.
+func fillBytes(dst []byte, src string)
+func fillRunes(dst []rune, src string)
+func countRunes(s string) int
+
+func stringToBytes(s string) []byte {
+	bytes := make([]byte, len(s))
+	fillBytes(bytes, s)
+	return bytes
+}
+
+func stringToRunes(s string) []rune {
+	runes := make([]rune, countRunes(s))
+	fillRunes(runes, s)
+	return runes
+}
+
+// minFloat propagates NaN, and takes negative zero as less than zero.
+func minFloat(a, b float64) float64 {
+	if a != a || a < b || a == b && 1/a < 0 {
+		return a
+	}
+	return b
+}
+
+func maxFloat(a, b float64) float64 {
+	if a != a || a > b || a == b && 1/a > 0 {
+		return a
+	}
+	return b
+}
