@@ -10,7 +10,7 @@ use super::heap::{Closure, Object};
 use super::interpret::{Flow, Stop};
 use super::machine::{ChoiceSource, Context, ExecResult, Failure, Machine, Mode, Registers};
 use super::output::Printed;
-use super::program::{Program, Shape, Verb};
+use super::program::{Program, Shape};
 use super::word::{NIL, Word};
 
 /// The initial register contents of a call: arguments, then captured variables.
@@ -120,12 +120,10 @@ impl Machine {
 
     /// Returns the text that Go prints after `panic: `.
     pub(super) fn panic_text(&self, program: &Program, value: Word) -> String {
-        let mut text = String::new();
-        match self.heap.get(value) {
-            Object::Any(of, word) => self.value(program, &mut text, (*of, *word), Verb::PLAIN),
-            _ => text.push_str("panic called with nil argument (use GODEBUG=panicnil=1 to disable)"),
+        match self.dynamic(value) {
+            Some(value) => self.plain_text(program, value),
+            None => "panic called with nil argument (use GODEBUG=panicnil=1 to disable)".to_owned(),
         }
-        text
     }
 
     /// Returns a runtime error as a Go value: an `any` that holds an `error`.

@@ -104,7 +104,7 @@ impl Part {
 
 impl Program {
     /// Returns the first type in `of` that cannot be compared: a slice, map or function type.
-    fn incomparable(&self, of: TypeId) -> Option<TypeId> {
+    pub(super) fn incomparable(&self, of: TypeId) -> Option<TypeId> {
         match self.shape(of) {
             Shape::Slice { .. } | Shape::Map { .. } | Shape::Function => Some(of),
             Shape::Struct(fields) => fields.iter().find_map(|it| self.incomparable(it.of)),

@@ -7,6 +7,7 @@ use super::instr::{Instr, NO_REG, Reg, Texts};
 use super::interpret::{Flow, Stop};
 use super::lock_ops::LockMode;
 use super::machine::{Context, ExecResult, Failure, Machine, Registers};
+use super::program::Program;
 use super::word::{NIL, Word};
 
 /// The largest allowed value of `GOMAXPROCS`.
@@ -15,7 +16,7 @@ pub const MAX_PROCESSORS: u32 = 256;
 impl Machine {
     /// Returns `true` if the instruction counts as a step: other goroutines could observe it, or it is
     /// nondeterministic.
-    pub(super) fn is_visible(&self, regs: &Registers, instr: Instr) -> bool {
+    pub(super) fn is_visible(&self, program: &Program, regs: &Registers, instr: Instr) -> bool {
         use Instr::*;
         let shared = |it: Reg| self.alive > 1 && self.is_shared(regs[it]);
         match instr {
@@ -58,7 +59,7 @@ impl Machine {
             | StopTimer { .. }
             | ResetTimer { .. }
             | Goroutines { .. } => self.alive > 1,
-            Native { op, .. } => self.is_native_visible(regs, op),
+            Native { op, .. } => self.is_native_visible(program, regs, op),
             _ => false,
         }
     }

@@ -244,7 +244,7 @@ impl Machine {
             };
             let ends =
                 matches!(instr, Instr::Panic { .. }) || instr == Instr::Return && self.ends_program(me);
-            let visible = STEPWISE && (ends || self.is_visible(&regs, instr));
+            let visible = STEPWISE && (ends || self.is_visible(program, &regs, instr));
             if visible && fuel.steps == 0 {
                 self.goroutines[me as usize].stack = stack;
                 return Stop::Stepped;

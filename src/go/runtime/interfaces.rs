@@ -19,7 +19,7 @@ impl Program {
     }
 
     /// Returns the names of the methods that `interface` requires and the type `of` lacks.
-    fn missing_methods(&self, of: TypeId, interface: TypeId) -> impl Iterator<Item = &str> {
+    pub(super) fn missing_methods(&self, of: TypeId, interface: TypeId) -> impl Iterator<Item = &str> {
         let required = self.methods_of(interface).iter();
         required
             .filter(move |it| self.method(of, it.selector).is_none())

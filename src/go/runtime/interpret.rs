@@ -278,7 +278,7 @@ impl Machine {
         let (mut pc, first) = (*next as usize, cx.location);
         let exit = loop {
             let instr = code[pc];
-            let visible = STEPWISE && self.is_visible(regs, instr);
+            let visible = STEPWISE && self.is_visible(cx.program, regs, instr);
             if visible {
                 if fuel.steps == 0 {
                     break FrameExit::Stepped;

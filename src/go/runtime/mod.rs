@@ -32,6 +32,7 @@ mod equality;
 mod execute;
 mod fingerprint;
 mod foreign;
+mod formatter;
 mod goroutine;
 mod heap;
 mod inspect;
@@ -68,6 +69,7 @@ pub use foreign::{
     Foreign, Handle, Host, HostError, HostRequest, HostValue, MAX_SELECT_CASES, NewObject, NoHost,
     ObjectKind, Request, Response, extend_history, foreign_program,
 };
+pub use formatter::duration;
 pub use inspect::GoroutineInfo;
 pub use instr::{Atomic, Binary, Instr, NO_REG, Reg, Texts, Unary};
 pub use machine::CreationSite;
@@ -83,7 +85,6 @@ pub use races::{AccessKind, Race, Side};
 pub use replay::{ReplayError, StepDescription};
 pub use run::{Costs, End, Error, Order, Pause, Run, Settings};
 pub use state::{Found, State, Step};
-pub use text::duration;
 #[doc(hidden)]
 pub use timeline::RunInterval as Turn;
 pub use timeline::{RunInterval, Slice, StopReason, Timeline};

@@ -3,6 +3,9 @@
 //! The compiler turns such a declaration into a function that consists of one `Instr::Native`. Arguments are
 //! in its first registers, starting with the receiver, and results go to the registers that follow them.
 mod builtin;
+mod errors;
+mod fmt;
+mod print;
 
 use distlab_data::{Deserialize, Serialize};
 use serde::de::IntoDeserializer;
@@ -10,12 +13,16 @@ use serde::de::value::{Error, StringDeserializer};
 
 use super::interpret::Flow;
 use super::machine::{Context, ExecResult, Machine, Registers};
+use super::program::Program;
 
 /// A library function that is written in Rust, by package. Saved programs contain the names of the variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs)] // the variants are named after the packages
 pub enum Native {
     Builtin(builtin::Op),
+    Errors(errors::Op),
+    Fmt(fmt::Op),
+    Print(print::Op),
 }
 
 impl Native {
@@ -26,7 +33,12 @@ impl Native {
         let name: String = name.split('.').map(capitalized).collect();
         let name: StringDeserializer<Error> = name.into_deserializer();
         match package {
-            "builtin" => Deserialize::deserialize(name).ok().map(Self::Builtin),
+            "builtin" => {
+                let print = Deserialize::deserialize(name.clone()).ok().map(Self::Print);
+                print.or_else(|| Deserialize::deserialize(name).ok().map(Self::Builtin))
+            }
+            "errors" => Deserialize::deserialize(name).ok().map(Self::Errors),
+            "fmt" => Deserialize::deserialize(name).ok().map(Self::Fmt),
             _ => None,
         }
     }
@@ -42,13 +54,19 @@ impl Machine {
     ) -> ExecResult<Flow> {
         match op {
             Native::Builtin(op) => self.execute_builtin(cx, regs, op),
+            Native::Errors(op) => self.execute_errors(cx, regs, op),
+            Native::Fmt(op) => self.execute_fmt(cx, regs, op),
+            Native::Print(op) => self.execute_print(cx, regs, op),
         }
     }
 
     /// Returns `true` if a call of the native function counts as a step; see [`Self::is_visible`].
-    pub(super) fn is_native_visible(&self, regs: &Registers, op: Native) -> bool {
+    pub(super) fn is_native_visible(&self, program: &Program, regs: &Registers, op: Native) -> bool {
         match op {
             Native::Builtin(op) => self.is_builtin_visible(regs, op),
+            Native::Errors(op) => self.is_errors_visible(program, regs, op),
+            Native::Fmt(op) => self.is_fmt_visible(program, regs, op),
+            Native::Print(op) => op == print::Op::Write,
         }
     }
 }

@@ -1,0 +1,65 @@
+//! The native functions of `library/builtin/print.go`.
+use distlab_data::{Deserialize, Serialize};
+
+use crate::runtime::formatter::address;
+use crate::runtime::formatter::float::float_text;
+use crate::runtime::interpret::Flow;
+use crate::runtime::machine::{Context, ExecResult, Machine, Registers};
+use crate::runtime::program::{Program, Shape, Type};
+use crate::runtime::word::Word;
+
+/// A native function for printing. Its Go declaration documents it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Op {
+    Write,
+    PrintText,
+    PanicValueText,
+}
+
+impl Machine {
+    pub(super) fn execute_print(&mut self, cx: Context, regs: &mut Registers, op: Op) -> ExecResult<Flow> {
+        regs[1] = match op {
+            Op::Write => {
+                let text = self.text(cx.program, regs[0]).to_vec();
+                self.write_output(cx, &text)?;
+                text.len() as Word
+            }
+            Op::PrintText => self.new_text(self.print_text(cx.program, regs[0])),
+            Op::PanicValueText => self.new_text(self.panic_value_text(cx.program, regs[0])),
+        };
+        Ok(Flow::Next)
+    }
+
+    fn print_text(&self, program: &Program, value: Word) -> Vec<u8> {
+        let Some((of, word)) = self.dynamic(value) else { return b"(0x0,0x0)".to_vec() };
+        let text = match program.shape(of) {
+            Shape::Text => return self.text(program, word).to_vec(),
+            Shape::Bool => (word != 0).to_string(),
+            Shape::Int { unsigned: true, .. } => word.cast_unsigned().to_string(),
+            Shape::Int { .. } => word.to_string(),
+            Shape::Float => float_text(f64::from_bits(word as u64), 64, b'g', None),
+            Shape::Float32 => float_text(f64::from_bits(word as u64), 32, b'g', None),
+            Shape::Slice { .. } => {
+                let slice = self.slice(word);
+                format!("[{}/{}]{:#x}", slice.length, slice.capacity, address(slice.array))
+            }
+            _ => format!("{:#x}", address(word)),
+        };
+        text.into_bytes()
+    }
+
+    fn panic_value_text(&self, program: &Program, value: Word) -> Vec<u8> {
+        let Some((of, word)) = self.dynamic(value) else { return b"nil".to_vec() };
+        let Type { name, shape } = &program.types[of as usize];
+        let text = self.print_text(program, value);
+        let text = Vec::from_iter(text.split(|it| *it == b'\n')).join(&b"\n\t"[..]);
+        let is_basic =
+            matches!(shape, Shape::Text | Shape::Bool | Shape::Int { .. } | Shape::Float | Shape::Float32);
+        match shape {
+            _ if !is_basic => format!("({name}) {:#x}", address(word)).into_bytes(),
+            _ if !name.contains('.') => text,
+            Shape::Text => [name.as_bytes(), b"(\"", &text, b"\")"].concat(),
+            _ => [name.as_bytes(), b"(", &text, b")"].concat(),
+        }
+    }
+}
