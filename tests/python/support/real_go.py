@@ -43,7 +43,8 @@ def build(go: str, programs: dict[str, str], folder: Path) -> dict[str, Path]:
     for key, package in packages.items():
         (folder / package).mkdir()
         (folder / package / "main.go").write_text(programs[key], encoding="utf-8")
-    built = _run([go, "build", "-ldflags=-s -w", "-o", f"bin{os.sep}", "./..."], folder)
+    # Without optimization and inlining, large programs compile faster.
+    built = _run([go, "build", "-gcflags=-N -l", "-ldflags=-s -w", "-o", f"bin{os.sep}", "./..."], folder)
     assert built.returncode == 0, f"Go rejects a program in {folder}:\n{built.stdout}"
     return {key: folder / "bin" / package for key, package in packages.items()}
 
