@@ -28,10 +28,20 @@ impl State {
     /// Returns a hash that is equal for states that differ only in the numbering of goroutines and objects.
     /// `lane` is the seed: different values give independent hashes.
     pub fn fingerprint(&self, program: &Program, lane: u64) -> u64 {
+        let mut hash = Fingerprint::new(self.control_fingerprint(program, lane, &[]));
+        (self.output(), &self.machine.output.unfinished).hash(&mut hash);
+        hash.finish()
+    }
+
+    /// Like [`Self::fingerprint`], but ignores the output, which cannot affect the future. The goroutines
+    /// whose numbers are in `pinned` are not interchangeable with others.
+    pub fn control_fingerprint(&self, program: &Program, lane: u64, pinned: &[u32]) -> u64 {
         let mut hasher = StateHasher::new(program, &self.machine, lane);
-        hasher.hash.write_u8(u8::from(self.end.is_some()));
-        self.machine.output.text.hash(&mut hasher.hash);
-        self.machine.output.unfinished.iter().for_each(|it| hasher.hash.write_u8(*it));
+        self.end.as_ref().map(super::run::End::message).hash(&mut hasher.hash);
+        for (index, it) in self.machine.live_goroutines().filter(|(_, it)| pinned.contains(&it.number)) {
+            hasher.hash.write_u32(it.number);
+            hasher.goroutine_rank(index);
+        }
         hasher.goroutines();
         hasher.reachable();
         hasher.happens_before();

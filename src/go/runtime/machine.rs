@@ -60,6 +60,9 @@ pub(super) struct Machine {
     /// The reason why the last instruction failed.
     #[serde(skip)]
     pub(super) trouble: Option<Failure>,
+    /// The reason why the current step leaves out some behavior; see [`Self::omit`].
+    #[serde(skip)]
+    pub(super) omitted: Option<&'static str>,
 }
 
 /// The creation site of a goroutine.
@@ -178,6 +181,7 @@ impl Machine {
             also: NIL,
             handed: SmallVec::new(),
             trouble: None,
+            omitted: None,
         };
         for site in &program.globals {
             let global = machine.make(program, *site);

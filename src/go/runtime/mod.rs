@@ -46,6 +46,7 @@ mod machine;
 mod memory;
 mod native;
 mod old_names;
+mod omission;
 mod output;
 mod program;
 mod races;
@@ -76,6 +77,7 @@ pub use machine::CreationSite;
 pub use native::Native;
 #[doc(hidden)]
 pub use old_names::*;
+pub use omission::Omission;
 pub use output::{Output, Printed};
 pub use program::{
     Case, Field, Function, Growth, Kind, Method, Piece, Program, Select, Selector, Shape, Site, Type, TypeId,

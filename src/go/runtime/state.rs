@@ -14,6 +14,7 @@ use super::instr::Instr;
 use super::interpret::{Fuel, Stop};
 use super::lock_ops::LockMode;
 use super::machine::{ChoiceSource, Machine, Mode, Registers};
+use super::omission::Omission;
 use super::program::Program;
 use super::races::Race;
 use super::run::{End, Error, Run};
@@ -55,6 +56,8 @@ pub struct Found {
     pub races: Vec<Race>,
     /// Cycles of goroutines that wait for each other's locks.
     pub deadlocks: Vec<Deadlock>,
+    /// Set if the enabled steps cover only some of the results that this step can have.
+    pub omitted: Option<Omission>,
 }
 
 impl State {
@@ -127,6 +130,7 @@ impl State {
     /// # Panics
     /// If the step is not among [`Self::steps`].
     pub fn apply(&mut self, program: &Program, host: &mut dyn Host, step: Step) -> Result<Found, Error> {
+        let mut line = 0;
         match step {
             Step::Go(number, choice) => {
                 let me = self
@@ -135,6 +139,7 @@ impl State {
                     .find(|(_, it)| it.number == number)
                     .expect("the goroutine is alive")
                     .0;
+                line = self.machine.line_of(program, &self.machine.goroutines[me as usize]);
                 self.machine.chance = ChoiceSource::Given(choice);
                 self.run_goroutine(program, host, me, 1)?;
                 self.machine.chance = ChoiceSource::Given(0);
@@ -156,7 +161,8 @@ impl State {
             me.into_iter().for_each(|it| self.machine.detect_deadlock(program, it));
         }
         let races = std::mem::take(&mut self.machine.races.found);
-        Ok(Found { races, deadlocks: std::mem::take(&mut self.machine.deadlocks) })
+        let omitted = self.machine.omitted.take().map(|reason| Omission { line, reason });
+        Ok(Found { races, deadlocks: std::mem::take(&mut self.machine.deadlocks), omitted })
     }
 
     /// Runs each new or woken goroutine up to its next step.
