@@ -1,6 +1,8 @@
 //! Quotes strings and runes in Go's syntax.
 use std::fmt::Write;
 
+pub(super) use crate::runtime::native::unicode::is_print;
+
 /// Returns the runes of a string with their offsets. A byte that is not valid UTF-8 is an `Err`.
 pub fn runes(text: &[u8]) -> impl Iterator<Item = (usize, Result<char, u8>)> {
     let all = text
@@ -11,15 +13,6 @@ pub fn runes(text: &[u8]) -> impl Iterator<Item = (usize, Result<char, u8>)> {
         *next += rune.map_or(1, char::len_utf8);
         Some((at, rune))
     })
-}
-
-/// Returns `true` for letters, marks, numbers, punctuation, symbols and the ASCII space.
-pub fn is_print(rune: char) -> bool {
-    if rune.is_ascii() {
-        return !rune.is_ascii_control();
-    }
-    // Rust leaves the same categories unescaped, except for a combining mark at the start of a string.
-    String::from_iter(['a', rune]).escape_debug().count() == 2
 }
 
 /// Returns `true` if the string can be written unchanged, on one line, between backquotes.

@@ -2,10 +2,16 @@
 //!
 //! The compiler turns such a declaration into a function that consists of one `Instr::Native`. Arguments are
 //! in its first registers, starting with the receiver, and results go to the registers that follow them.
+mod bits;
 mod builtin;
 mod errors;
 mod fmt;
+mod math;
 mod print;
+mod sort;
+mod strconv;
+mod strings;
+pub(super) mod unicode;
 
 use distlab_data::{Deserialize, Serialize};
 use serde::de::IntoDeserializer;
@@ -20,6 +26,12 @@ use super::program::Program;
 #[allow(missing_docs)] // the variants are named after the packages
 pub enum Native {
     Builtin(builtin::Op),
+    Bits(bits::Op),
+    Math(math::Op),
+    Sort(sort::Op),
+    Strconv(strconv::Op),
+    Strings(strings::Op),
+    Unicode(unicode::Op),
     Errors(errors::Op),
     Fmt(fmt::Op),
     Print(print::Op),
@@ -39,6 +51,12 @@ impl Native {
             }
             "errors" => Deserialize::deserialize(name).ok().map(Self::Errors),
             "fmt" => Deserialize::deserialize(name).ok().map(Self::Fmt),
+            "math/bits" => Deserialize::deserialize(name).ok().map(Self::Bits),
+            "math" => Deserialize::deserialize(name).ok().map(Self::Math),
+            "sort" => Deserialize::deserialize(name).ok().map(Self::Sort),
+            "strconv" => Deserialize::deserialize(name).ok().map(Self::Strconv),
+            "strings" => Deserialize::deserialize(name).ok().map(Self::Strings),
+            "unicode" => Deserialize::deserialize(name).ok().map(Self::Unicode),
             _ => None,
         }
     }
@@ -54,6 +72,12 @@ impl Machine {
     ) -> ExecResult<Flow> {
         match op {
             Native::Builtin(op) => self.execute_builtin(cx, regs, op),
+            Native::Bits(op) => Ok(op.execute(regs)),
+            Native::Math(op) => Ok(op.execute(regs)),
+            Native::Unicode(op) => Ok(op.execute(regs)),
+            Native::Sort(op) => self.execute_sort(cx, regs, op),
+            Native::Strconv(op) => self.execute_strconv(cx, regs, op),
+            Native::Strings(op) => self.execute_strings(cx, regs, op),
             Native::Errors(op) => self.execute_errors(cx, regs, op),
             Native::Fmt(op) => self.execute_fmt(cx, regs, op),
             Native::Print(op) => self.execute_print(cx, regs, op),
@@ -64,6 +88,12 @@ impl Machine {
     pub(super) fn is_native_visible(&self, program: &Program, regs: &Registers, op: Native) -> bool {
         match op {
             Native::Builtin(op) => self.is_builtin_visible(regs, op),
+            Native::Sort(op) => self.is_sort_visible(regs, op),
+            Native::Bits(_)
+            | Native::Math(_)
+            | Native::Strconv(_)
+            | Native::Strings(_)
+            | Native::Unicode(_) => false,
             Native::Errors(op) => self.is_errors_visible(program, regs, op),
             Native::Fmt(op) => self.is_fmt_visible(program, regs, op),
             Native::Print(op) => op == print::Op::Write,
