@@ -100,7 +100,8 @@ fn attached_words(object: &Object) -> usize {
 fn goroutine_words(it: &Goroutine) -> usize {
     let arguments: usize = it.deferred.iter().map(|call| call.arguments.len()).sum();
     let deferred = words_of::<Deferred>(it.deferred.capacity()) + arguments;
-    stack_words(&it.stack, &it.frames) + deferred + it.holds.len() + it.clock.words()
+    let panics: usize = it.panics().map(|panic| 8 + panic.text.len() / 8).sum();
+    stack_words(&it.stack, &it.frames) + panics + deferred + it.holds.len() + it.clock.words()
 }
 
 /// Returns the words allocated for a call stack. It does not shrink when functions return.

@@ -1,4 +1,4 @@
-//! Function values, `go` statements, deferred calls, `recover` and printing.
+//! Function values, `go` statements, deferred calls and printing.
 use std::sync::Arc;
 
 use smallvec::SmallVec;
@@ -10,8 +10,8 @@ use super::heap::{Closure, Object};
 use super::interpret::{Flow, Stop};
 use super::machine::{ChoiceSource, Context, ExecResult, Failure, Machine, Mode, Registers};
 use super::output::Printed;
-use super::program::{Program, Shape};
-use super::word::{NIL, Word};
+use super::program::Program;
+use super::word::Word;
 
 /// The initial register contents of a call: arguments, then captured variables.
 type Words = SmallVec<[Word; 4]>;
@@ -87,7 +87,7 @@ impl Machine {
         self.start(program, None, function, &words)
     }
 
-    // --- defer and recover ----------------------------------------------------------------------------
+    // --- deferred calls -------------------------------------------------------------------------------
 
     pub(super) fn defer(&mut self, cx: Context, function: u32, arguments: Words) {
         self.heap.spend(words_of::<Deferred>(1) + arguments.len());
@@ -96,46 +96,29 @@ impl Machine {
     }
 
     /// Calls the most recently deferred function of the current frame, if any is left.
-    pub(super) fn next_deferred(&mut self, cx: Context) -> Flow {
-        match self.goroutines[cx.me as usize].deferred.pop_if(|it| it.depth == cx.depth) {
-            Some(deferred) => {
-                self.handed = deferred.arguments;
-                Flow::EnterAgain(deferred.function, 0)
+    pub(super) fn next_deferred(&mut self, cx: Context) -> ExecResult<Flow> {
+        let deferred = &mut self.goroutines[cx.me as usize].deferred;
+        match deferred.pop_if(|it| it.depth == cx.depth) {
+            Some(call) if call.function == Deferred::NIL_FUNCTION => {
+                deferred.push(call); // a failed instruction may be repeated before its panic begins
+                Err(self.fail(Failure::NilDeferred))
             }
-            None => Flow::Next,
-        }
-    }
-
-    /// Implements `recover()`: stops the panic that is running this deferred function and returns its value.
-    /// Returns nil if there is no such panic.
-    pub(super) fn recover(&mut self, cx: Context) -> Word {
-        match &mut self.goroutines[cx.me as usize].panic {
-            Some(panic) if cx.unwinds && !panic.recovered => {
-                panic.recovered = true;
-                panic.value
+            Some(call) => {
+                self.handed = call.arguments;
+                Ok(Flow::EnterAgain(call.function, 0))
             }
-            _ => NIL,
+            None => Ok(Flow::Next),
         }
     }
 
-    /// Returns the text that Go prints after `panic: `.
-    pub(super) fn panic_text(&self, program: &Program, value: Word) -> String {
-        match self.dynamic(value) {
-            Some(value) => self.plain_text(program, value),
-            None => "panic called with nil argument (use GODEBUG=panicnil=1 to disable)".to_owned(),
+    /// Names a goroutine after `function` if the library code that it was started with calls it, as
+    /// `WaitGroup.Go` does.
+    pub(super) fn name_goroutine(&mut self, program: &Program, me: u32, function: u32) {
+        let birth = &mut self.births[self.goroutines[me as usize].number as usize - 1];
+        if program.functions[birth.function as usize].library && !program.functions[function as usize].library
+        {
+            birth.function = function;
         }
-    }
-
-    /// Returns a runtime error as a Go value: an `any` that holds an `error`.
-    pub(super) fn error_value(&mut self, program: &Program, text: &Arc<str>) -> Word {
-        let text = self.new_text(&**text);
-        if let Some(of) = program.runtime_error {
-            return self.heap.add(Object::Any(of, text));
-        }
-        // Only programs of save format 2 have `Shape::Error`.
-        let of = program.types.iter().position(|it| it.shape == Shape::Error).unwrap_or(0) as u32;
-        let error = self.heap.add(Object::Error(text, NIL));
-        self.heap.add(Object::Any(of, error))
     }
 
     // --- printing and queries -------------------------------------------------------------------------

@@ -155,21 +155,25 @@ impl Machine {
 
     /// Returns the function and source line that a goroutine is executing.
     pub(super) fn source_location(&self, program: &Program, goroutine: &Goroutine) -> (String, u32) {
-        let function = match goroutine.frames.last() {
-            Some(frame) if goroutine.foreign.is_none() => {
-                program.functions[frame.function as usize].name.to_string()
-            }
-            _ => self.function_name(program, goroutine.number),
+        let function = match self.current_location(program, goroutine) {
+            Some(location) => program.source_location(location).0.to_owned(),
+            None => self.function_name(program, goroutine.number),
         };
         (function, self.line_of(program, goroutine))
     }
 
     /// Returns the source line that a goroutine is executing.
     pub(super) fn line_of(&self, program: &Program, goroutine: &Goroutine) -> u32 {
-        if let Some(foreign) = &goroutine.foreign {
-            return foreign.line;
+        match &goroutine.foreign {
+            Some(foreign) => foreign.line,
+            None => self.current_location(program, goroutine).map_or(0, |it| program.source_location(it).1),
         }
-        let Some(frame) = goroutine.frames.last() else { return 0 };
+    }
+
+    /// Returns the instruction of the program's own code that a goroutine is executing, or `None` if it is
+    /// foreign or its stack is empty.
+    fn current_location(&self, program: &Program, goroutine: &Goroutine) -> Option<u32> {
+        let frame = goroutine.frames.last().filter(|_| goroutine.foreign.is_none())?;
         // A goroutine blocked on a lock or wait group repeats its instruction, so its `pc` has not advanced.
         let behind = match goroutine.status {
             Status::Waits(
@@ -178,7 +182,7 @@ impl Machine {
             Status::Waits(_) => 1,
             Status::Ready => u32::from(goroutine.doomed),
         };
-        program.functions[frame.function as usize].line_at(frame.pc.saturating_sub(behind))
+        Some(self.location(program, goroutine.number, frame, frame.pc.saturating_sub(behind)))
     }
 
     /// Returns the name of the entry function of the goroutine with this number.
@@ -340,13 +344,8 @@ impl Goroutine {
                 }
             }
         }
-        for deferred in &self.deferred {
-            let registers = &program.functions[deferred.function as usize].registers;
-            registers.iter().zip(&deferred.arguments).for_each(|(kind, word)| value(*kind, *word));
-        }
-        if let Some(panic) = &self.panic {
-            visit(panic.value);
-        }
+        self.deferred.iter().flat_map(|it| it.words(program)).for_each(|(kind, word)| value(kind, word));
+        self.panics().for_each(|it| visit(it.value));
         self.holds.iter().for_each(|it| visit(*it));
     }
 }

@@ -1,7 +1,9 @@
 //! Dispatch of the instructions that the interpreter's hot loop does not handle.
+use smallvec::SmallVec;
+
 use super::bytes::decode_rune;
 use super::foreign::FOREIGN;
-use super::goroutine::Waits;
+use super::goroutine::{Deferred, Waits};
 use super::heap::{Closure, Object};
 use super::instr::{Instr, NO_REG, Reg, Texts};
 use super::interpret::{Flow, Stop};
@@ -122,11 +124,14 @@ impl Machine {
                 self.handed = words;
                 return Ok(Flow::Replace(function));
             }
-            Instr::RunDeferred => return Ok(self.next_deferred(cx)),
+            Instr::RunDeferred => return self.next_deferred(cx),
             Instr::Go { function: FOREIGN } => return self.go_foreign(cx),
             Instr::Go { function } => {
                 let words = program.functions[function as usize].words();
                 return self.go(cx, function, &regs.0[cx.own..][..words]);
+            }
+            Instr::GoValue { function } if regs[function] == NIL => {
+                return Err(self.fail(Failure::Fatal("go of nil func value".into())));
             }
             Instr::GoValue { function } => {
                 let (function, words) = self.bind_arguments(program, regs[function], &regs.0[cx.own..])?;
@@ -135,6 +140,9 @@ impl Machine {
             Instr::Defer { function } => {
                 let words = program.functions[function as usize].words();
                 self.defer(cx, function, regs.0[cx.own..][..words].into());
+            }
+            Instr::DeferValue { function } if regs[function] == NIL => {
+                self.defer(cx, Deferred::NIL_FUNCTION, SmallVec::new());
             }
             Instr::DeferValue { function } => {
                 let (function, words) = self.bind_arguments(program, regs[function], &regs.0[cx.own..])?;
@@ -145,10 +153,7 @@ impl Machine {
                 let captured = regs.0[cx.own..cx.own + captures].into();
                 regs[to] = self.heap.add(Object::Closure(Closure { function, captured }));
             }
-            Instr::Panic { value } => {
-                let text = self.panic_text(program, regs[value]);
-                return Err(self.fail(Failure::Panic(text.into(), regs[value])));
-            }
+            Instr::Panic { value } => return Err(self.raise(regs[value])),
             Instr::Recover { to } => regs[to] = self.recover(cx),
             Instr::Goexit => return Err(self.fail(Failure::Goexit)),
             Instr::New { to, site } => regs[to] = self.make(program, site),

@@ -14,15 +14,17 @@ use std::hash::{Hash, Hasher};
 use distlab_sim::Fingerprint;
 
 use super::channel::{Channel, Waiter};
+use super::equality::Part;
 use super::goroutine::{Goroutine, Status, Waits};
-use super::heap::{Cells, Key, Object};
+use super::heap::{Cells, Key, Map, Object};
+use super::instr::Instr;
 use super::lock::{Mutex, Semaphore};
 use super::machine::{Machine, Mode};
 use super::program::{Kind, Program};
 use super::races::{Access, Clock, Shadow};
 use super::state::State;
 use super::timer::Timer;
-use super::word::{NIL, Word, is_reference, literal_index, object, place};
+use super::word::{NIL, Word, is_reference, literal_index, object, place, reference};
 
 impl State {
     /// Returns a hash that is equal for states that differ only in the numbering of goroutines and objects.
@@ -62,6 +64,8 @@ struct StateHasher<'a> {
     numbers: Vec<u32>,
     visited: u32,
     waiting: VecDeque<Word>,
+    /// Maps whose keys hold pointers. They are hashed last, when most keys have a canonical number.
+    postponed: VecDeque<&'a Map>,
     /// The vector clocks of all live goroutines.
     live_clocks: Vec<&'a Clock>,
     /// All vector clocks visited so far. `open` holds the accesses that a future access may still race with.
@@ -91,6 +95,7 @@ impl<'a> StateHasher<'a> {
             numbers: vec![0; machine.heap.len()],
             visited: 0,
             waiting: VecDeque::new(),
+            postponed: VecDeque::new(),
             clocks: Vec::new(),
             live_clocks,
             open: Vec::new(),
@@ -148,11 +153,8 @@ impl<'a> StateHasher<'a> {
                     }
                 }
             }
-            for deferred in &goroutine.deferred {
-                let registers = &self.program.functions[deferred.function as usize].registers;
-                for (kind, word) in registers.iter().zip(&deferred.arguments) {
-                    self.word(*kind, *word);
-                }
+            for (kind, word) in goroutine.deferred.iter().flat_map(|it| it.words(self.program)) {
+                self.word(kind, word);
             }
             if let Status::Waits(
                 Waits::Send(it)
@@ -167,8 +169,8 @@ impl<'a> StateHasher<'a> {
                 self.reference(it);
             }
             goroutine.lines.iter().for_each(|it| self.reference(*it));
-            if let Some(panic) = &goroutine.panic {
-                panic.text.hash(&mut self.hash);
+            for panic in goroutine.panics() {
+                (&panic.text, panic.recovered, panic.aborted, panic.printing).hash(&mut self.hash);
                 self.reference(panic.value);
             }
             self.clocks.push(&goroutine.clock);
@@ -199,15 +201,13 @@ impl<'a> StateHasher<'a> {
             self.hash.write_u64(self.machine.now);
         }
         for global in 1..=self.program.globals.len() as u32 {
-            self.reference(super::word::reference(global, 0));
+            self.reference(reference(global, 0));
         }
         for (handle, word) in &self.machine.handles {
             self.hash.write_u64(*handle);
             self.reference(*word);
         }
-        while let Some(word) = self.waiting.pop_front() {
-            self.object(self.machine.heap.get(word));
-        }
+        self.objects();
         for (at, clock) in &self.machine.atomics {
             if self.numbers[object(*at)] != 0 {
                 self.reference(*at);
@@ -217,6 +217,52 @@ impl<'a> StateHasher<'a> {
     }
 
     // --- heap objects ---------------------------------------------------------------------------------
+
+    /// Hashes the objects that have been numbered, and all that they reach.
+    fn objects(&mut self) {
+        loop {
+            while let Some(word) = self.waiting.pop_front() {
+                self.object(self.machine.heap.get(word));
+            }
+            let Some(map) = self.postponed.pop_front() else { return };
+            // Keys that only this map reaches have no number yet, and stay in the order of their addresses.
+            let mut entries: Vec<_> = map.entries.iter().collect();
+            entries.sort_by_cached_key(|(key, _)| self.canonical_key(key));
+            self.map(map, entries.into_iter());
+        }
+    }
+
+    fn has_references(&self, map: &Map, key: &Key) -> bool {
+        match key {
+            Key::Word(_) => self.program.kind(map.key) == Kind::Reference,
+            Key::Text(_) => false,
+            Key::Value(value) => value.parts.iter().any(|it| matches!(it, Part::Reference(_))),
+        }
+    }
+
+    /// Returns the parts of a key that has references, with canonical numbers in place of addresses.
+    fn canonical_key(&self, key: &Key) -> Vec<Part> {
+        let renumber =
+            |word: Word| Part::Reference(reference(self.numbers[object(word)], place(word) as u32));
+        let part = |it: &Part| if let Part::Reference(word) = it { renumber(*word) } else { it.clone() };
+        match key {
+            Key::Value(value) => value.parts.iter().map(part).collect(),
+            _ => key.word().into_iter().map(renumber).collect(),
+        }
+    }
+
+    fn map(&mut self, map: &'a Map, entries: impl Iterator<Item = (&'a Key, &'a Word)>) {
+        self.hash.write_usize(map.entries.len());
+        for (key, word) in entries {
+            match key {
+                Key::Text(text) => text.hash(&mut self.hash),
+                Key::Word(word) => self.word(self.program.kind(map.key), *word),
+                Key::Value(value) => self.word(self.program.kind(map.key), value.word),
+            }
+            self.word(self.program.kind(map.value), *word);
+        }
+        self.shadow(&map.shadow);
+    }
 
     fn object(&mut self, it: &'a Object) {
         std::mem::discriminant(it).hash(&mut self.hash);
@@ -237,17 +283,10 @@ impl<'a> StateHasher<'a> {
                 self.word(self.program.kind(*of), *word);
             }
             Object::Error(text, wraps) => [*text, *wraps].into_iter().for_each(|it| self.reference(it)),
-            Object::Map(it) => {
-                for (key, word) in &it.entries {
-                    match key {
-                        Key::Text(text) => text.hash(&mut self.hash),
-                        Key::Word(word) => self.word(self.program.kind(it.key), *word),
-                        Key::Value(value) => self.word(self.program.kind(it.key), value.word),
-                    }
-                    self.word(self.program.kind(it.value), *word);
-                }
-                self.shadow(&it.shadow);
+            Object::Map(it) if it.entries.keys().any(|key| self.has_references(it, key)) => {
+                self.postponed.push_back(it)
             }
+            Object::Map(it) => self.map(it, it.entries.iter()),
             Object::Channel(it) => self.channel(it),
             Object::Mutex(it) => self.mutex(&it.1),
             Object::RwMutex(it) => {
@@ -342,13 +381,26 @@ impl<'a> StateHasher<'a> {
 fn control_state_hash(program: &Program, it: &Goroutine, lane: u64) -> u64 {
     let mut hash = Fingerprint::new(lane);
     for frame in &it.frames {
-        hash.write_u64(u64::from(frame.function) << 32 | u64::from(frame.pc));
+        hash.write_u64(
+            u64::from(frame.unwinds) << 63 | u64::from(frame.function) << 32 | u64::from(frame.pc),
+        );
         let function = &program.functions[frame.function as usize];
         for (register, kind) in function.registers.iter().enumerate() {
             if *kind == Kind::Plain && function.is_live(frame.pc, register) {
                 hash.write_i64(it.stack[frame.base as usize + register]);
             }
         }
+    }
+    if let Some(frame) = it.frames.last().filter(|_| it.foreign.is_none()) {
+        // A goroutine pauses before an instruction that panics, whose operands may be in the argument area.
+        let function = &program.functions[frame.function as usize];
+        let operands = match function.code[frame.pc as usize] {
+            Instr::SliceOf { .. } | Instr::Reslice { .. } => 3,
+            Instr::MakeSlice { .. } | Instr::TextPart { .. } => 2,
+            _ => 0,
+        };
+        let area = &it.stack[frame.base as usize + function.registers.len()..];
+        area.iter().take(operands).for_each(|it| hash.write_i64(*it));
     }
     for deferred in &it.deferred {
         hash.write_u64(u64::from(deferred.depth) << 32 | u64::from(deferred.function));

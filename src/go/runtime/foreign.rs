@@ -292,7 +292,9 @@ impl Machine {
             Failure::Fatal(text) => Abort::Fatal(text),
             Failure::Limit(what, most) => Abort::Limit(what, most),
             Failure::Unsupported(what) => Abort::Unsupported(what, 0),
-            Failure::Goexit => unreachable!("foreign goroutines cannot call Goexit"),
+            Failure::Goexit | Failure::NilDeferred => {
+                unreachable!("foreign goroutines have no deferred calls")
+            }
         }))
     }
 

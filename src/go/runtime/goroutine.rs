@@ -1,12 +1,12 @@
 //! The state of a goroutine: its stack, deferred calls and wait reason.
-use std::sync::Arc;
-
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 use smallvec::SmallVec;
 
 use super::foreign::Foreign;
 use super::lock::Attempt;
+use super::panics::Panic;
+use super::program::{Kind, Program};
 use super::races::Clock;
 use super::word::Word;
 
@@ -24,6 +24,9 @@ pub(super) struct Goroutine {
     pub(super) attempt: Attempt,
     /// The panic that is unwinding its stack, if any.
     pub(super) panic: Option<Box<Panic>>,
+    /// The panics during which `panic` began, oldest first.
+    #[serde(default)]
+    pub(super) earlier_panics: Vec<Panic>,
     /// Unused and always `false`. The field is kept so that the save format does not change.
     pub(super) leaves: bool,
     /// Its vector clock. `place` is its slot in all vector clocks, or `None` if the race detector does not
@@ -55,6 +58,10 @@ pub(super) struct Frame {
     pub(super) base: u32,
     /// Whether this is a deferred call that runs because the stack is being unwound.
     pub(super) unwinds: bool,
+    /// The program-wide index of the instruction in the program's own code that led to this call, or 0 if the
+    /// goroutine has executed only library code. Reports show it for a library function.
+    #[serde(default)]
+    pub(super) origin: u32,
 }
 
 /// A deferred call.
@@ -66,14 +73,15 @@ pub(super) struct Deferred {
     pub(super) arguments: SmallVec<[Word; 4]>,
 }
 
-/// A panic that is unwinding the stack.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Panic {
-    /// The text that Go prints after `panic: `.
-    pub(super) text: Arc<str>,
-    /// The panic value, of type `any`.
-    pub(super) value: Word,
-    pub(super) recovered: bool,
+impl Deferred {
+    /// The `function` of a deferred nil function value. Calling it panics.
+    pub(super) const NIL_FUNCTION: u32 = u32::MAX;
+
+    /// Returns the arguments and captured variables with their kinds.
+    pub(super) fn words(&self, program: &Program) -> impl Iterator<Item = (Kind, Word)> {
+        let kinds = program.functions.get(self.function as usize).map_or(&[][..], |it| &it.registers);
+        kinds.iter().copied().zip(self.arguments.iter().copied())
+    }
 }
 
 /// Whether a goroutine can run, or why it is blocked.

@@ -1,4 +1,4 @@
-//! The interpreter loop, function calls and stack unwinding.
+//! The interpreter loop and function calls.
 //!
 //! `execute_local` and `execute_fallible` are always inlined into the loop over instructions. Otherwise a run
 //! executes 8 % more machine instructions for channel operations, and 50 % more for arithmetic.
@@ -8,11 +8,11 @@ use distlab_sim::Time;
 
 use super::budget::{MAX_WORDS, MEMORY};
 use super::foreign::Host;
-use super::goroutine::{Frame, Goroutine, Panic};
+use super::goroutine::{Frame, Goroutine};
 use super::instr::{Binary, Instr, Unary};
 use super::machine::{Context, ExecResult, Failed, Failure, Machine, Registers, enter};
-use super::program::Program;
-use super::word::{NIL, Word, literal, reference};
+use super::program::{Function, Program};
+use super::word::{Word, literal, reference};
 
 /// Maximum number of words, and of frames, on the stack of one goroutine.
 const MAX_STACK_SIZE: usize = 1 << 24;
@@ -171,6 +171,11 @@ impl Machine {
                     self.begin_panic(program, me, &frames)
                         .or_else(|| self.unwind(program, me, &mut stack, &mut frames, None))
                 }
+                Paused::Unwound
+                    if !frames.is_empty() && self.returned_to_panic(program, me, &stack, &mut frames) =>
+                {
+                    None
+                }
                 Paused::Unwound => {
                     let steps = STEPWISE.then_some(&mut fuel.steps);
                     self.unwind(program, me, &mut stack, &mut frames, steps)
@@ -186,6 +191,9 @@ impl Machine {
     }
 
     /// Runs the goroutine's frames, and handles calls and returns.
+    ///
+    /// The garbage collector and the state fingerprint do not see the argument area. The goroutine therefore
+    /// pauses only after it has entered a function, and never right after a return.
     fn interpret<const STEPWISE: bool>(
         &mut self,
         program: &Program,
@@ -194,27 +202,30 @@ impl Machine {
         frames: &mut Vec<Frame>,
         fuel: &mut Fuel,
     ) -> Paused {
+        if self.heap.needs_audit() {
+            return Paused::NeedsGc;
+        }
+        let number = self.goroutines[me as usize].number;
         loop {
-            if self.heap.needs_audit() {
-                return Paused::NeedsGc;
-            }
             let depth = frames.len();
             let frame = frames.last_mut().expect("the stack has a frame");
             let Frame { function, base, unwinds, .. } = *frame;
             let function = &program.functions[function as usize];
-            let (own, location) = (function.registers.len(), function.location(0));
+            let (own, location) = (function.registers.len(), self.location(program, number, frame, 0));
             let cx = Context { program, me, base, own, location, depth: depth as u32, unwinds };
             let mut regs = Registers(&mut stack[base as usize..]);
-            let exit = self.run_frame::<STEPWISE>(cx, &function.code, &mut regs, &mut frame.pc, fuel);
-            let base = base + own as u32;
-            let called = |function| Frame { function, pc: 0, base, unwinds: false };
+            let exit = self.run_frame::<STEPWISE>(cx, function, &mut regs, &mut frame.pc, fuel);
+            let origin = if function.library { location } else { location + frame.pc };
+            let called =
+                |function| Frame { function, pc: 0, base: base + own as u32, unwinds: false, origin };
             match exit {
-                FrameExit::Call(_) if fuel.runs_out() => return Paused::Stop(Stop::OutOfFuel),
                 FrameExit::Call(_) | FrameExit::Flow(Flow::Enter(..) | Flow::EnterAgain(..))
                     if stack.len().max(depth) >= MAX_STACK_SIZE =>
                 {
+                    self.handed.clear();
                     self.trouble = Some(Failure::Fatal("stack overflow".into()));
-                    return Paused::Failed(false);
+                    // `RunDeferred` has taken its call off the list, so it cannot be repeated in a later step.
+                    return Paused::Failed(matches!(exit, FrameExit::Flow(Flow::EnterAgain(..))));
                 }
                 FrameExit::Call(function) => {
                     frame.pc += 1;
@@ -222,24 +233,16 @@ impl Machine {
                 }
                 FrameExit::Flow(flow @ (Flow::Enter(function, at) | Flow::EnterAgain(function, at))) => {
                     frame.pc += u32::from(matches!(flow, Flow::Enter(..)));
-                    self.heap.spend(enter(program, stack, frames, called(function)));
-                    let first = base as usize + usize::from(at);
-                    stack[first..first + self.handed.len()].copy_from_slice(&self.handed);
-                    self.handed.clear();
+                    self.enter_with_handed(cx, stack, frames, called(function), at);
                 }
                 FrameExit::Flow(Flow::Replace(function)) => {
                     frames.pop();
-                    let frame = Frame { function, pc: 0, base: cx.base, unwinds };
-                    self.heap.spend(enter(program, stack, frames, frame));
-                    stack[cx.base as usize..][..self.handed.len()].copy_from_slice(&self.handed);
-                    self.handed.clear();
-                    if fuel.runs_out() {
-                        return Paused::Stop(Stop::OutOfFuel);
-                    }
+                    self.enter_with_handed(cx, stack, frames, Frame { base, unwinds, ..called(function) }, 0);
                 }
                 FrameExit::Return if unwinds => return Paused::Unwound,
                 FrameExit::Return if depth > 1 => {
                     frames.pop();
+                    continue;
                 }
                 FrameExit::Return if STEPWISE && self.ends_program(me) && fuel.steps == 0 => {
                     return Paused::Stop(Stop::Stepped);
@@ -255,12 +258,50 @@ impl Machine {
                     frame.pc += 1;
                     return Paused::Stop(stop);
                 }
-                FrameExit::Flow(Flow::Next) => frame.pc += 1,
+                FrameExit::Flow(Flow::Next) => {
+                    unreachable!("`run_frame` continues with the next instruction")
+                }
                 FrameExit::Stepped => return Paused::Stop(Stop::Stepped),
                 FrameExit::OutOfFuel => return Paused::Stop(Stop::OutOfFuel),
                 FrameExit::NeedsGc => return Paused::NeedsGc,
                 FrameExit::Failed(visible) => return Paused::Failed(visible),
             }
+            if fuel.runs_out() {
+                return Paused::Stop(Stop::OutOfFuel);
+            }
+            if self.heap.needs_audit() {
+                return Paused::NeedsGc;
+            }
+        }
+    }
+
+    /// Pushes a frame, and moves the words in `Machine::handed` to its registers, starting at `first`.
+    #[inline]
+    fn enter_with_handed(
+        &mut self,
+        cx: Context,
+        stack: &mut Vec<Word>,
+        frames: &mut Vec<Frame>,
+        frame: Frame,
+        first: u16,
+    ) {
+        self.heap.spend(enter(cx.program, stack, frames, frame));
+        stack[frame.base as usize + usize::from(first)..][..self.handed.len()].copy_from_slice(&self.handed);
+        self.handed.clear();
+        if cx.depth == 1 {
+            self.name_goroutine(cx.program, cx.me, frame.function);
+        }
+    }
+
+    /// Returns the program-wide index of the instruction that reports show for `pc` in a frame of the goroutine
+    /// with this number. Library code counts as the statement that called it, or that started the goroutine.
+    #[inline]
+    pub(super) fn location(&self, program: &Program, number: u32, frame: &Frame, pc: u32) -> u32 {
+        let function = &program.functions[frame.function as usize];
+        match frame.origin {
+            _ if !function.library => function.location(pc as usize),
+            0 => self.births[number as usize - 1].location,
+            origin => origin,
         }
     }
 
@@ -270,12 +311,14 @@ impl Machine {
     fn run_frame<const STEPWISE: bool>(
         &mut self,
         mut cx: Context,
-        code: &[Instr],
+        function: &Function,
         regs: &mut Registers,
         next: &mut u32,
         fuel: &mut Fuel,
     ) -> FrameExit {
-        let (mut pc, first) = (*next as usize, cx.location);
+        let (code, mut pc, first) = (&function.code[..], *next as usize, cx.location);
+        // All instructions of a library function have the same location.
+        let mask = if function.library { 0 } else { u32::MAX };
         let exit = loop {
             let instr = code[pc];
             let visible = STEPWISE && self.is_visible(cx.program, regs, instr);
@@ -299,11 +342,15 @@ impl Machine {
                     continue;
                 }
                 _ => {
-                    cx.location = first + pc as u32;
+                    cx.location = first + (pc as u32 & mask);
                     match self.execute_fallible(cx, regs, instr) {
                         Ok(true) => {}
                         Ok(false) => match self.execute(cx, regs, instr) {
-                            Ok(Flow::Next) if self.heap.needs_collection() => {
+                            // Another goroutine must not overwrite the second result before `Also` has read it.
+                            Ok(Flow::Next)
+                                if self.heap.needs_collection()
+                                    && !matches!(code[pc + 1], Instr::Also { .. }) =>
+                            {
                                 pc += 1;
                                 break FrameExit::NeedsGc;
                             }
@@ -367,75 +414,6 @@ impl Machine {
     /// Returns `true` if `me` is the main goroutine, whose return ends the program.
     pub(super) fn ends_program(&self, me: u32) -> bool {
         self.goroutines[me as usize].number == 1
-    }
-
-    // --- panics ---------------------------------------------------------------------------------------
-
-    /// Handles a failed instruction. Starts a panic, or returns the `Stop` if the failure cannot be recovered
-    /// from.
-    fn begin_panic(&mut self, program: &Program, me: u32, frames: &[Frame]) -> Option<Stop> {
-        match self.trouble.take().expect("a failed instruction records its reason") {
-            Failure::Fatal(text) => Some(Stop::Aborts(Abort::Fatal(text).into())),
-            Failure::Limit(what, most) => Some(Stop::Aborts(Abort::Limit(what, most).into())),
-            Failure::Unsupported(what) => {
-                let mut callers = frames.iter().rev().enumerate().map(|(outward, it)| {
-                    program.functions[it.function as usize]
-                        .line_at(it.pc.saturating_sub((outward > 0).into()))
-                });
-                let line = callers.find(|it| *it != 0).unwrap_or(0);
-                Some(Stop::Aborts(Abort::Unsupported(what, line).into()))
-            }
-            Failure::Goexit => None,
-            Failure::Panic(text, value) => {
-                let value = if value == NIL { self.error_value(program, &text) } else { value };
-                self.goroutines[me as usize].panic = Some(Box::new(Panic { text, value, recovered: false }));
-                None
-            }
-        }
-    }
-
-    /// Unwinds the stack until a deferred call must run or a panic has been recovered, and then returns
-    /// `None`. If the stack becomes empty, returns the `Stop` that ends the goroutine or the program. If
-    /// `steps` is given, ending consumes one of these remaining steps, and `Stop::Stepped` is returned if
-    /// none is left.
-    fn unwind(
-        &mut self,
-        program: &Program,
-        me: u32,
-        stack: &mut Vec<Word>,
-        frames: &mut Vec<Frame>,
-        steps: Option<&mut u32>,
-    ) -> Option<Stop> {
-        let goroutine = &mut self.goroutines[me as usize];
-        if frames.last().is_some_and(|it| it.unwinds) {
-            frames.pop();
-        }
-        if goroutine.panic.as_ref().is_some_and(|it| it.recovered) {
-            goroutine.panic = None;
-            let frame =
-                frames.last_mut().expect("the frame that deferred the recovering call is on the stack");
-            frame.pc = program.functions[frame.function as usize].exit;
-            return None;
-        }
-        while let Some(frame) = frames.last() {
-            let depth = frames.len() as u32;
-            if let Some(deferred) = goroutine.deferred.pop_if(|it| it.depth == depth) {
-                let base = frame.base + program.functions[frame.function as usize].registers.len() as u32;
-                let called = Frame { function: deferred.function, pc: 0, base, unwinds: true };
-                self.heap.spend(enter(program, stack, frames, called));
-                let first = base as usize;
-                stack[first..first + deferred.arguments.len()].copy_from_slice(&deferred.arguments);
-                return None;
-            }
-            frames.pop();
-        }
-        if steps.is_some_and(|it| std::mem::replace(it, it.saturating_sub(1)) == 0) {
-            return Some(Stop::Stepped);
-        }
-        Some(match goroutine.panic.take() {
-            Some(panic) => Stop::Aborts(Abort::Panic(panic.text).into()),
-            None => Stop::Ends, // it called Goexit
-        })
     }
 
     fn collect_garbage(

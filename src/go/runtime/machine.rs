@@ -22,6 +22,8 @@ use super::word::{NIL, Word};
 /// Maximum number of live goroutines.
 const MAX_GOROUTINES: u32 = 1 << 20;
 
+pub(super) const NIL_POINTER: &str = "runtime error: invalid memory address or nil pointer dereference";
+
 /// All goroutines and their shared state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Machine {
@@ -100,12 +102,14 @@ pub(super) enum ChoiceSource {
 /// The reason why an instruction failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Failure {
-    /// A panic: its message, and its value of type `any` (nil for a runtime error).
+    /// A panic: the message of a runtime error and nil, or else its value of type `any`.
     Panic(Arc<str>, Word),
     /// A fatal error, which cannot be recovered from.
     Fatal(Arc<str>),
     /// The goroutine called `runtime.Goexit`.
     Goexit,
+    /// The next deferred call is that of a nil function.
+    NilDeferred,
     /// A resource limit was exceeded: the name of the resource, and the limit.
     Limit(&'static str, u64),
     /// The program needs something that is not modelled.
@@ -147,7 +151,7 @@ pub(super) struct Context<'a> {
     pub(super) base: u32,
     /// Number of the function's registers, which is also the offset of its argument area.
     pub(super) own: usize,
-    /// The program-wide index of the instruction.
+    /// The program-wide index of the instruction; in a library function, that of the program's own call.
     pub(super) location: u32,
     /// The call depth; 1 for the outermost frame.
     pub(super) depth: u32,
@@ -237,6 +241,7 @@ impl Machine {
         goroutine.number = 0;
         goroutine.frames.clear();
         goroutine.deferred.clear();
+        goroutine.earlier_panics.clear();
         goroutine.holds.clear();
         (goroutine.panic, goroutine.leaves, goroutine.foreign) = (None, false, None);
         self.alive -= 1;
@@ -309,7 +314,7 @@ impl Machine {
 
     #[cold]
     pub(super) fn nil_pointer(&mut self) -> Failed {
-        self.panic("runtime error: invalid memory address or nil pointer dereference")
+        self.panic(NIL_POINTER)
     }
 
     #[cold]

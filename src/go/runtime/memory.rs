@@ -232,7 +232,12 @@ impl Machine {
         if let Object::Cells(cells) = object {
             match (cells.form, program.shape(cells.of)) {
                 (Form::Struct, Shape::Struct(fields)) => {
-                    let _ = write!(text, ".{}", fields[place(word)].name);
+                    let field = fields.get(place(word)).map(|it| &it.name);
+                    if let Some(field) =
+                        field.filter(|it| is_shown(&program.types[cells.of as usize].name, it))
+                    {
+                        let _ = write!(text, ".{field}");
+                    }
                 }
                 (Form::Array, _) => {
                     let _ = write!(text, "[{}]", place(word));
@@ -322,6 +327,13 @@ impl Machine {
             _ => return None,
         })
     }
+}
+
+/// Returns `false` for an unexported field of a library type, which the names in reports omit.
+fn is_shown(struct_name: &str, field: &str) -> bool {
+    struct_name.starts_with("main.")
+        || struct_name.starts_with("struct")
+        || field.starts_with(char::is_uppercase)
 }
 
 impl Cells {

@@ -12,7 +12,7 @@
 //! | `program`, `instr`, `word` | programs, instructions and values |
 //! | `machine`, `heap`, `goroutine`, `output` | the state of a running program |
 //! | `budget` | the memory limit |
-//! | `interpret`, `execute`, `calls` | the interpreter |
+//! | `interpret`, `execute`, `calls`, `panics` | the interpreter |
 //! | `foreign` | goroutines that a host executes |
 //! | `memory`, `slices`, `text` | variables, arrays, slices, maps and strings |
 //! | `bytes`, `interfaces`, `equality` | contents of strings; interface values; comparisons and map keys |
@@ -48,6 +48,7 @@ mod native;
 mod old_names;
 mod omission;
 mod output;
+mod panics;
 mod program;
 mod races;
 mod replay;

@@ -8,7 +8,7 @@ use super::run::{Error, Run};
 use super::state::{State, Step};
 use super::timeline::{RunInterval, StopReason};
 use super::timer::Timer;
-use super::word::{object, reference};
+use super::word::{NIL, object, reference};
 
 /// A readable description of a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +67,9 @@ impl State {
     fn describe_action(&self, program: &Program, number: u32) -> String {
         let goroutine = self.machine.live_goroutines().find(|(_, it)| it.number == number).map(|it| it.1);
         let Some((instr, regs)) = goroutine.and_then(|it| self.machine.next_instr(program, it)) else {
-            return String::new();
+            // Its stack is unwound, or it is a foreign goroutine that has not made a request yet.
+            let panics = goroutine.and_then(|it| it.panic.as_ref()).map(|it| it.value != NIL);
+            return panics.map_or("", |it| if it { "panics" } else { "exits" }).to_owned();
         };
         let at = |register: Reg, place: u16| {
             let word = regs[usize::from(register)];
@@ -85,7 +87,9 @@ impl State {
             Instr::StoreAt { into, .. } | Instr::StoreItem { into, .. } | Instr::Assign { into, .. } => {
                 format!("writes {}", at(into, 0))
             }
-            Instr::MapSet { map, .. } | Instr::MapDelete { map, .. } => format!("writes {}", at(map, 0)),
+            Instr::MapSet { map, .. } | Instr::MapDelete { map, .. } | Instr::MapClear { map } => {
+                format!("writes {}", at(map, 0))
+            }
             Instr::Atomic { at: it, .. } => format!("accesses {} atomically", at(it, 0)),
             Instr::Lock { mutex: it } | Instr::WriteLock { lock: it } => format!("locks {}", at(it, 0)),
             Instr::Unlock { mutex: it } | Instr::WriteUnlock { lock: it } => format!("unlocks {}", at(it, 0)),
