@@ -32,6 +32,7 @@ Timing = Literal["asynchronous", "synchronous"]
 
 _TIMINGS = ("asynchronous", "synchronous")
 _COSTS = ("goroutine", "thread", "step")
+_UNTRACKED = "the race detector tracks 4,096 goroutines at a time: this run had more, and may have races that are not reported"
 
 
 @savable
@@ -149,13 +150,13 @@ class Goroutines:
             "races": flag(races, "races"),
             "instant": 100_000_000,
         }
-        self.warnings: list[str] = []
+        self._warnings: list[str] = []
         self._program = program
         if isinstance(program, str):
             shared = _minor_version(go_version) < 22
             given = text(program, "program", "Go source, or a generator function main(go)")
             self._run, found = GoRun.of_text(given, shared, settings)
-            self.warnings = [f"line {line}, column {column}: {problem}" for line, column, problem in found]
+            self._warnings = [f"line {line}, column {column}: {problem}" for line, column, problem in found]
         elif callable(program):
             self._run = GoRun.of_function(program, settings)
         else:
@@ -164,8 +165,13 @@ class Goroutines:
     @classmethod
     def _of(cls, run: GoRun, program: Program, warnings: list[str]) -> Self:
         copy = object.__new__(cls)
-        copy._run, copy._program, copy.warnings = run, program, warnings
+        copy._run, copy._program, copy._warnings = run, program, warnings
         return copy
+
+    @property
+    def warnings(self) -> list[str]:
+        """The compiler's warnings, and a warning if the race detector could not track every goroutine."""
+        return [*self._warnings, _UNTRACKED] if self._run.blind else self._warnings
 
     # -- running --------------------------------------------------------------------------------------
 
@@ -327,7 +333,7 @@ class Goroutines:
             If such a goroutine is not deterministic, and yields a different request in the replay.
         """
         new_seed = None if seed is None else seed_of(seed)
-        return self._of(self._run.fork(new_seed), self._program, self.warnings)
+        return self._of(self._run.fork(new_seed), self._program, self._warnings)
 
     def save(self, path: str | os.PathLike[str] | None = None) -> bytes:
         """Return the program and its current state as bytes, and write them to ``path`` if one is given."""
@@ -500,7 +506,7 @@ class Goroutines:
         """Return the program after replaying ``steps``, or only the ``first`` of them."""
         number = None if first is None else count(first, "steps", least=0)
         run, _ = self._run.after(steps, synchronous, number)
-        return self._of(run, self._program, self.warnings)
+        return self._of(run, self._program, self._warnings)
 
     def _source(self) -> dict[int, str]:
         """Return the program's source lines by number, without indentation."""

@@ -61,7 +61,7 @@ impl Machine {
     /// Ends the step after a `go` statement if there are several processors, because another processor may
     /// start the new goroutine before its parent continues.
     fn after_go(&self) -> Flow {
-        let several = self.mode == Mode::Runs && self.processors > 1;
+        let several = self.mode == Mode::Runs && self.processors > 1 && self.section.is_none();
         if several { Flow::Stop(Stop::Stepped) } else { Flow::Next }
     }
 

@@ -273,6 +273,10 @@ impl Machine {
             &cx.program.selects[index as usize]
         };
         let ready: smallvec::SmallVec<[usize; 8]> = self.ready_cases(regs, select).collect();
+        // A send races with a close even if its case is not chosen.
+        for case in select.cases.iter().filter(|it| it.sends) {
+            self.record_channel_access(cx, regs[case.channel], AccessKind::Read);
+        }
         if !ready.is_empty() {
             let number =
                 if ready.len() == 1 { ready[0] } else { ready[self.choose(ready.len() as u64) as usize] };

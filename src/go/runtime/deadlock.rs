@@ -308,6 +308,7 @@ impl Machine {
             | Waits::Reader(it)
             | Waits::Writer(it)
             | Waits::Group(it)
+            | Waits::Cond(it)
             | Waits::Once(it) => SmallVec::from_slice(&[it]),
             _ => goroutine.lines.clone(),
         }

@@ -20,7 +20,7 @@ impl Machine {
     /// nondeterministic.
     pub(super) fn is_visible(&self, program: &Program, regs: &Registers, instr: Instr) -> bool {
         use Instr::*;
-        let shared = |it: Reg| self.alive > 1 && self.is_shared(regs[it]);
+        let shared = |it: Reg| self.has_company() && self.is_shared(regs[it]);
         match instr {
             Load { from, .. } | LoadAt { from, .. } | LoadItem { from, .. } | Clone { from, .. } => {
                 shared(from)
@@ -60,10 +60,17 @@ impl Machine {
             | Atomic { .. }
             | StopTimer { .. }
             | ResetTimer { .. }
-            | Goroutines { .. } => self.alive > 1,
+            | Goroutines { .. } => self.has_company(),
             Native { op, .. } => self.is_native_visible(program, regs, op),
             _ => false,
         }
+    }
+
+    /// Returns `true` if something can happen between two instructions of the running goroutine: a step of
+    /// another goroutine or, in model checking, the firing of a timer.
+    #[inline]
+    pub(super) fn has_company(&self) -> bool {
+        self.alive > 1 || self.explores() && !self.timers.set.is_empty()
     }
 
     /// Executes an instruction that is not in the hot loop.

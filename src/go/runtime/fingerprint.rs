@@ -160,6 +160,7 @@ impl<'a> StateHasher<'a> {
                 Waits::Send(it)
                 | Waits::Receive(it)
                 | Waits::Group(it)
+                | Waits::Cond(it)
                 | Waits::Mutex(it)
                 | Waits::Reader(it)
                 | Waits::Writer(it)
@@ -208,11 +209,12 @@ impl<'a> StateHasher<'a> {
             self.reference(*word);
         }
         self.objects();
-        for (at, clock) in &self.machine.atomics {
-            if self.numbers[object(*at)] != 0 {
-                self.reference(*at);
-                self.clocks.push(clock);
-            }
+        let mut atomics: Vec<_> =
+            self.machine.atomics.iter().filter(|it| self.numbers[object(*it.0)] != 0).collect();
+        atomics.sort_by_key(|it| self.numbers[object(*it.0)]);
+        for (at, clock) in atomics {
+            self.reference(*at);
+            self.clocks.push(clock);
         }
     }
 
@@ -356,7 +358,7 @@ impl<'a> StateHasher<'a> {
 
     fn shadow(&mut self, it: &Shadow) {
         for (access, wrote) in it.open(&self.live_clocks) {
-            self.hash.write_u8(1 + u8::from(wrote));
+            self.hash.write_u8(access.atomic().map_or(1 + u8::from(wrote), |it| 3 + it as u8));
             self.open.push(access);
         }
         self.hash.write_u8(0);

@@ -95,7 +95,7 @@ pub(super) enum Status {
 }
 
 /// The reason why a goroutine is blocked (`waitReason` in Go's runtime). Where a variant holds a word, it is
-/// the reference to the channel, lock or wait group that the goroutine blocks on.
+/// the reference to the channel, lock, wait group or `sync.Cond` that the goroutine blocks on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs)] // `description` gives Go's name for each variant
 pub enum Waits {
@@ -114,6 +114,7 @@ pub enum Waits {
     Sleep,
     Network,
     SystemCall,
+    Cond(Word),
 }
 
 impl Waits {
@@ -130,6 +131,7 @@ impl Waits {
             Self::Reader(_) => "sync.RWMutex.RLock",
             Self::Writer(_) => "sync.RWMutex.Lock",
             Self::Group(_) => "sync.WaitGroup.Wait",
+            Self::Cond(_) => "sync.Cond.Wait",
             Self::Sleep => "sleep",
             Self::Network => "IO wait",
             Self::SystemCall => "syscall",

@@ -158,6 +158,10 @@ impl super::machine::Machine {
     }
 
     pub(super) fn awaited_names(&self, program: &Program, it: &Goroutine, what: Waits) -> Vec<String> {
+        if let Waits::Cond(cond) = what {
+            // A reference to a struct is also one to its first field.
+            return vec![self.name_of(program, cond).trim_end_matches(".L").to_owned()];
+        }
         self.awaited_objects(it, what).iter().map(|it| self.name_of(program, *it)).collect()
     }
 }

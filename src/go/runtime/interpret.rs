@@ -160,7 +160,7 @@ impl Machine {
             let found = match paused {
                 Paused::Stop(stop) => Some(stop),
                 Paused::NeedsGc => {
-                    let cancelled = self.heap.needs_audit() && !watch();
+                    let cancelled = self.heap.needs_audit() && self.section.is_none() && !watch();
                     self.collect_garbage(program, me, &mut stack, &mut frames)
                         .or(cancelled.then_some(Stop::OutOfFuel))
                 }
@@ -185,9 +185,16 @@ impl Machine {
                 break stop;
             }
         };
+        self.end_section(me); // only an exceeded limit stops a goroutine within one
         let goroutine = &mut self.goroutines[me as usize];
         (goroutine.stack, goroutine.frames) = (stack, frames);
         stop
+    }
+
+    /// Consumes one iteration or call, and returns `true` if the goroutine must stop for lack of fuel.
+    #[inline]
+    fn runs_out(&self, fuel: &mut Fuel) -> bool {
+        fuel.runs_out() && self.section.is_none()
     }
 
     /// Runs the goroutine's frames, and handles calls and returns.
@@ -266,7 +273,7 @@ impl Machine {
                 FrameExit::NeedsGc => return Paused::NeedsGc,
                 FrameExit::Failed(visible) => return Paused::Failed(visible),
             }
-            if fuel.runs_out() {
+            if self.runs_out(fuel) {
                 return Paused::Stop(Stop::OutOfFuel);
             }
             if self.heap.needs_audit() {
@@ -321,7 +328,7 @@ impl Machine {
         let mask = if function.library { 0 } else { u32::MAX };
         let exit = loop {
             let instr = code[pc];
-            let visible = STEPWISE && self.is_visible(cx.program, regs, instr);
+            let visible = STEPWISE && self.section.is_none() && self.is_visible(cx.program, regs, instr);
             if visible {
                 if fuel.steps == 0 {
                     break FrameExit::Stepped;
@@ -366,7 +373,7 @@ impl Machine {
             };
             let back = to <= pc;
             pc = to;
-            if back && fuel.runs_out() {
+            if back && self.runs_out(fuel) {
                 break FrameExit::OutOfFuel;
             }
         };

@@ -1,21 +1,18 @@
-//! Execution of operations on locks, wait groups, `sync.Once` and atomics, including their happens-before
-//! edges.
+//! Execution of operations on locks, wait groups and `sync.Once`, including their happens-before edges.
 //!
 //! During model checking, locks have no wait queues: a goroutine that is about to acquire a lock can take its
 //! step whenever the lock is free. This loses no behavior, because the program cannot observe the order of
 //! arrival at a lock.
 use smallvec::SmallVec;
 
-use super::channel_ops::put;
 use super::goroutine::Waits;
 use super::heap::Object;
-use super::instr::{Atomic, Instr, Reg};
+use super::instr::Reg;
 use super::interpret::{Flow, Stop};
 use super::lock::{Misuse, Wakeup};
 use super::machine::{Context, ExecResult, Failure, Machine, Mode, Registers};
-use super::program::Kind;
 use super::races::{AccessKind, access};
-use super::word::{NIL, Word, is_reference};
+use super::word::Word;
 
 /// The mode in which a lock is acquired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -249,46 +246,5 @@ impl Machine {
         self.tick(cx.me);
         let woken = woken.map_err(|text| self.fail(Failure::Fatal(text.into())))?;
         Ok(self.wake_all(woken.as_slice()))
-    }
-
-    // --- atomics --------------------------------------------------------------------------------------
-
-    /// Executes an atomic operation. All earlier atomic operations on the same variable happen before it.
-    pub(super) fn atomic(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult {
-        let Instr::Atomic { op, to, at, with } = instr else {
-            unreachable!("expected an atomic instruction")
-        };
-        let (at, operand) = (regs[at], regs[with]);
-        if let (true, Some(clock)) = (self.races.on, self.atomics.get(&at)) {
-            self.goroutines[cx.me as usize].clock.join(clock);
-        }
-        let old = self.load(cx, at, 0)?;
-        let (new, result) = match op {
-            Atomic::Load => (None, old),
-            Atomic::Store => (Some(operand), NIL),
-            Atomic::Add => {
-                let tagged =
-                    matches!(self.heap.get(at), Object::Cells(it) if cx.program.kind(it.of) == Kind::Tagged);
-                if tagged && (is_reference(old) || old == NIL) {
-                    return Err(self.panic("add requires a variable that holds an integer"));
-                }
-                let sum = if tagged { old.checked_add(operand) } else { Some(old.wrapping_add(operand)) };
-                let Some(new) = sum else { return Err(self.panic("the sum does not fit in 63 bits")) };
-                (Some(new), new)
-            }
-            Atomic::Swap => (Some(operand), old),
-            Atomic::CompareAndSwap if old == operand => (Some(regs[with + 1]), 1),
-            Atomic::CompareAndSwap => (None, 0),
-        };
-        if let Some(new) = new {
-            self.store(cx, at, 0, new)?;
-        }
-        put(regs, to, result);
-        if self.races.on {
-            let clock = self.goroutines[cx.me as usize].clock.clone();
-            self.atomics.insert(at, clock);
-            self.tick(cx.me);
-        }
-        Ok(())
     }
 }

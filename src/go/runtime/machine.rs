@@ -11,8 +11,9 @@ use super::budget::{MAX_WORDS, stack_words};
 use super::deadlock::{Deadlock, LockOrder};
 use super::foreign::Handle;
 use super::goroutine::{Frame, Goroutine, Status, Waits};
-use super::heap::Heap;
+use super::heap::{Heap, Object};
 use super::instr::Reg;
+use super::native::Section;
 use super::output::Output;
 use super::program::Program;
 use super::races::{Clock, Races};
@@ -40,7 +41,7 @@ pub(super) struct Machine {
     pub(super) polled: Vec<u32>,
     pub(super) now: Time,
     pub(super) timers: Timers,
-    /// For each atomically accessed address, the vector clock of the last atomic operation.
+    /// For each atomically accessed address, the vector clock of the last atomic write.
     pub(super) atomics: SortedMap<Word, Clock>,
     pub(super) races: Races,
     pub(super) order: LockOrder,
@@ -59,6 +60,9 @@ pub(super) struct Machine {
     pub(super) also: Word,
     /// Words to copy into the registers of the next function that is called.
     pub(super) handed: SmallVec<[Word; 4]>,
+    /// The indivisible section of library code that the running goroutine is in, if any.
+    #[serde(skip)]
+    pub(super) section: Option<Section>,
     /// The reason why the last instruction failed.
     #[serde(skip)]
     pub(super) trouble: Option<Failure>,
@@ -184,6 +188,7 @@ impl Machine {
             handles: SortedMap::new(),
             also: NIL,
             handed: SmallVec::new(),
+            section: None,
             trouble: None,
             omitted: None,
         };
@@ -336,8 +341,8 @@ impl Machine {
         }
         self.timers.references(&mut visit);
         self.handles.values().for_each(|it| visit(*it));
-        self.atomics.keys().for_each(|at| visit(*at));
         self.heap.collect(program, roots);
+        self.atomics.retain(|at, _| !matches!(self.heap.get(*at), Object::Free));
         if !self.heap.needs_audit() {
             return self.heap.words() as u64 <= MAX_WORDS;
         }

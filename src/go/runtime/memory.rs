@@ -78,7 +78,11 @@ impl Machine {
         while let Some(word) = worklist.pop() {
             match self.heap.get_mut(word) {
                 Object::Cells(it) if it.shared => continue,
-                Object::Cells(it) => it.shared = true,
+                Object::Cells(it) => {
+                    it.shared = true;
+                    // A copy of the struct or array that contains it accesses it too.
+                    worklist.push(it.name.within);
+                }
                 Object::Map(it) if it.shared => continue,
                 Object::Map(it) => it.shared = true,
                 Object::Slice(_) | Object::Closure(_) | Object::Any(..) => {}
@@ -106,7 +110,7 @@ impl Machine {
         let Object::Cells(cells) = self.heap.get_mut(from) else { return Err(self.nil_pointer()) };
         let at = place(from) + at;
         let word = cells.words[at];
-        if self.races.on && self.births.len() > 1 {
+        if self.tracks_accesses() {
             self.record_access(cx, from, at, AccessKind::Read)?;
         }
         Ok(word)
@@ -124,7 +128,7 @@ impl Machine {
                 self.share(cx.program, word);
             }
         }
-        if self.races.on && self.births.len() > 1 {
+        if self.tracks_accesses() {
             self.record_access(cx, into, at, AccessKind::Write)?;
         }
         Ok(())
@@ -155,9 +159,28 @@ impl Machine {
 
     // --- race detection -------------------------------------------------------------------------------
 
-    /// Records an access to a word, and reports a race if there is one.
+    /// Returns `true` if accesses must be recorded. While the main goroutine is the only one that has existed
+    /// and no timer can start another, its accesses happen before those of all others.
+    #[inline]
+    pub(super) fn tracks_accesses(&self) -> bool {
+        self.races.on && (self.births.len() > 1 || !self.timers.set.is_empty())
+    }
+
+    /// Records a plain access to a word, and reports a race if there is one.
     #[inline]
     pub(super) fn record_access(
+        &mut self,
+        cx: Context,
+        word: Word,
+        at: usize,
+        manner: AccessKind,
+    ) -> ExecResult {
+        self.record_access_as::<false>(cx, word, at, manner)
+    }
+
+    /// Records an atomic or plain access to a word, and reports a race if there is one.
+    #[inline]
+    pub(super) fn record_access_as<const ATOMIC: bool>(
         &mut self,
         cx: Context,
         word: Word,
@@ -168,10 +191,14 @@ impl Machine {
         let Some(place) = goroutine.place else { return Ok(()) };
         let Object::Cells(cells) = self.heap.get_mut(word) else { return Ok(()) };
         let Some(shadow) = cells.shadows.get_mut(at) else {
-            return self.record_first_access(cx, word, at, manner);
+            return self.record_first_access::<ATOMIC>(cx, word, at, manner);
         };
         let (now, before) = (access(&goroutine.clock, place, goroutine.number, cx.location), shadow.words());
-        let race = shadow.access(now, manner, &goroutine.clock);
+        let race = if ATOMIC {
+            shadow.atomic_access(now, manner, &goroutine.clock)
+        } else {
+            shadow.access(now, manner, &goroutine.clock)
+        };
         let grown = shadow.words() - before;
         self.heap.spend(grown);
         if let Some(earlier) = race {
@@ -183,7 +210,13 @@ impl Machine {
 
     /// Allocates the race detector's data for an object, and records the first access.
     #[inline(never)]
-    fn record_first_access(&mut self, cx: Context, word: Word, at: usize, manner: AccessKind) -> ExecResult {
+    fn record_first_access<const ATOMIC: bool>(
+        &mut self,
+        cx: Context,
+        word: Word,
+        at: usize,
+        manner: AccessKind,
+    ) -> ExecResult {
         let Object::Cells(cells) = self.heap.get(word) else { return Ok(()) };
         let count = cells.words.len();
         assert!(at < count, "an access is within its object");
@@ -192,7 +225,7 @@ impl Machine {
         if let Object::Cells(cells) = self.heap.get_mut(word) {
             cells.shadows.resize_with(count, Shadow::default);
         }
-        self.record_access(cx, word, at, manner)
+        self.record_access_as::<ATOMIC>(cx, word, at, manner)
     }
 
     /// Reports a race, unless one with the same allocation site and instructions is already known.

@@ -22,6 +22,7 @@
 //! | `state`, `fingerprint`, `spin`, `replay` | model checking |
 //! | `threads` | scheduling of tasks on cores, without a program |
 
+mod atomics;
 mod budget;
 mod bytes;
 mod calls;

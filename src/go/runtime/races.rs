@@ -62,14 +62,17 @@ impl Clock {
     /// Returns `true` if `access` happens before this clock.
     #[inline]
     pub fn covers(&self, access: &Access) -> bool {
-        access.time <= self.at(access.place)
+        access.time <= self.at(access.place.into())
     }
 }
 
 /// A memory access: its epoch (clock slot and time), goroutine and instruction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Access {
-    place: u32,
+    place: u16,
+    /// The kind of an atomic access; `None` for a plain one.
+    #[serde(default)]
+    atomic: Option<AccessKind>,
     time: u32,
     /// The number of the goroutine; 0 if there was no access.
     pub goroutine: u32,
@@ -77,10 +80,19 @@ pub struct Access {
     pub location: u32,
 }
 
+impl Access {
+    /// Returns the kind of an atomic access, or `None` for a plain one.
+    pub(super) fn atomic(&self) -> Option<AccessKind> {
+        self.atomic
+    }
+}
+
 /// The race detector's state for one variable (shadow memory).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shadow {
+    /// The last plain write.
     write: Access,
+    /// The plain reads and atomic accesses since then, except those that a later one makes redundant.
     reads: SmallVec<[Access; 1]>,
 }
 
@@ -106,7 +118,7 @@ impl Shadow {
     pub fn access(&mut self, now: Access, manner: AccessKind, clock: &Clock) -> Option<(Access, AccessKind)> {
         let again = |it: &Access| (it.place, it.time) == (now.place, now.time);
         let known = match (&self.reads[..], manner) {
-            ([last], AccessKind::Read) => again(last),
+            ([last], AccessKind::Read) => again(last) && last.atomic.is_none(),
             ([], AccessKind::Write) => again(&self.write),
             _ => false,
         };
@@ -121,18 +133,44 @@ impl Shadow {
     ) -> Option<(Access, AccessKind)> {
         let write = (!clock.covers(&self.write)).then_some((self.write, AccessKind::Write));
         if manner == AccessKind::Read {
-            self.reads.retain(|it| !clock.covers(it));
+            let mut store = None;
+            self.reads.retain(|it| {
+                let (stores, ordered) = (it.atomic == Some(AccessKind::Write), clock.covers(it));
+                if stores && !ordered {
+                    store = Some((*it, AccessKind::Write));
+                }
+                stores || !ordered
+            });
             self.reads.push(now);
-            return write;
+            return write.or(store);
         }
-        let read = self.reads.iter().find(|it| !clock.covers(it)).map(|it| (*it, AccessKind::Read));
+        let other = self.reads.iter().find(|it| !clock.covers(it));
+        let other = other.map(|it| (*it, it.atomic.unwrap_or(AccessKind::Read)));
         self.reads.clear();
         self.write = now;
-        write.or(read)
+        write.or(other)
+    }
+
+    /// Like [`Self::access`], for an atomic access. It can race only with plain accesses.
+    pub fn atomic_access(
+        &mut self,
+        now: Access,
+        manner: AccessKind,
+        clock: &Clock,
+    ) -> Option<(Access, AccessKind)> {
+        let write = (!clock.covers(&self.write)).then_some((self.write, AccessKind::Write));
+        let read = self
+            .reads
+            .iter()
+            .find(|it| manner == AccessKind::Write && it.atomic.is_none() && !clock.covers(it));
+        let race = write.or(read.map(|it| (*it, AccessKind::Read)));
+        self.reads.retain(|it| it.atomic.is_none_or(|kind| kind > manner) || !clock.covers(it));
+        self.reads.push(Access { atomic: Some(manner), ..now });
+        race
     }
 
     /// Returns the recorded accesses that do not happen before all of `clocks`, and that can therefore still
-    /// race. The flag is `true` for a write.
+    /// race. The flag is `true` for a plain write.
     pub fn open<'a>(&'a self, clocks: &'a [&Clock]) -> impl Iterator<Item = (Access, bool)> + 'a {
         let reads = self.reads.iter().map(|it| (*it, false));
         let all = std::iter::once((self.write, true)).chain(reads);
@@ -174,8 +212,11 @@ pub struct Races {
     /// The races, one for each allocation site and pair of instructions.
     pub found: Vec<Race>,
     known: SortedMap<(u32, u32, u32), ()>,
-    /// Whether some goroutine got no slot.
+    /// Whether the slots ran out, so that races may have been missed.
     pub overflowed: bool,
+    /// The slot at which the next search for one of an ended goroutine starts, once all are taken.
+    #[serde(default)]
+    cursor: u32,
 }
 
 /// Maximum number of distinct races that are reported.
@@ -195,16 +236,28 @@ impl Races {
             (*ended && clock.at(place as u32) >= *time).then_some(place as u32)
         };
         let place = self.places.iter().take(64).enumerate().find_map(free);
-        let place = place.unwrap_or(self.places.len() as u32);
-        if place as usize == self.places.len() {
-            if self.places.len() >= MAX_CLOCK_SLOTS {
-                self.overflowed = true;
-                return None;
+        let place = match place {
+            Some(place) => place,
+            None if self.places.len() >= MAX_CLOCK_SLOTS => self.take_over(clock)?,
+            None => {
+                self.places.push((0, false));
+                self.places.len() as u32 - 1
             }
-            self.places.push((0, false));
-        }
+        };
         self.places[place as usize].1 = false;
         clock.tick(place);
+        Some(place)
+    }
+
+    /// Returns the slot of some ended goroutine, and sets `clock` as if that end happened before it. This
+    /// hides races with the ended goroutine but invents none. Slots are taken in turn, so that goroutines that
+    /// start close together get different ones.
+    fn take_over(&mut self, clock: &mut Clock) -> Option<u32> {
+        self.overflowed = true;
+        let mut slots = (self.cursor..MAX_CLOCK_SLOTS as u32).chain(0..self.cursor);
+        let place = slots.find(|it| self.places[*it as usize].1)?;
+        self.cursor = place + 1;
+        clock.set(place, self.places[place as usize].0);
         Some(place)
     }
 
@@ -224,7 +277,7 @@ impl Races {
 /// Returns an access at the current time of the goroutine whose clock slot is `place`.
 #[inline]
 pub fn access(clock: &Clock, place: u32, goroutine: u32, location: u32) -> Access {
-    Access { place, time: clock.at(place), goroutine, location }
+    Access { place: place as u16, atomic: None, time: clock.at(place), goroutine, location }
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::foreign::Host;
 use super::instr::{Instr, Reg};
+use super::native::Native;
 use super::program::Program;
 use super::run::{Error, Run};
 use super::state::{State, Step};
@@ -106,6 +107,12 @@ impl State {
             Instr::Receive { channel, .. } => format!("receives from {}", at(channel, 0)),
             Instr::Close { channel } => format!("closes {}", at(channel, 0)),
             Instr::ChannelLength { channel, .. } => format!("reads the length of {}", at(channel, 0)),
+            Instr::Native { op: Native::Atomic(_), .. } => format!("accesses {} atomically", at(0, 0)),
+            Instr::Native { op: Native::Sync(_), .. } => {
+                let frames = goroutine.iter().flat_map(|it| it.frames.iter().rev());
+                let functions = frames.map(|it| &program.functions[it.function as usize]);
+                format!("calls {}", functions.take_while(|it| it.library).last().map_or("", |it| &it.name))
+            }
             Instr::Select { .. } => "selects".to_owned(),
             Instr::Print { .. } => "prints".to_owned(),
             Instr::Random { .. } => "draws a random number".to_owned(),

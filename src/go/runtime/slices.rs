@@ -184,7 +184,7 @@ impl Machine {
 
     /// Records an access to a map. The race detector treats the whole map as one variable.
     pub(super) fn record_map_access(&mut self, cx: Context, word: Word, manner: AccessKind) {
-        if !self.races.on || self.births.len() == 1 {
+        if !self.tracks_accesses() {
             return;
         }
         let goroutine = &self.goroutines[cx.me as usize];

@@ -111,7 +111,7 @@ impl Machine {
             return Err(self.fail(failure));
         }
         self.heap.spend(layout.work);
-        if !self.races.on || self.births.len() <= 1 {
+        if !self.tracks_accesses() {
             return Ok(());
         }
         for &(first, count) in &layout.reads {

@@ -61,7 +61,7 @@ impl Machine {
 
     pub(super) fn is_builtin_visible(&self, regs: &Registers, op: Op) -> bool {
         matches!(op, Op::BytesToString | Op::RunesToString | Op::CopyString)
-            && self.alive > 1
+            && self.has_company()
             && self.is_shared(regs[0])
     }
 

@@ -37,7 +37,7 @@ impl Machine {
 
     pub(super) fn is_errors_visible(&self, program: &Program, regs: &Registers, op: Op) -> bool {
         op == Op::Assign
-            && self.alive > 1
+            && self.has_company()
             && self.error_assignment(program, regs[0], regs[1]).is_some_and(|it| self.is_shared(it.1))
     }
 

@@ -56,7 +56,7 @@ impl Machine {
     }
 
     pub(super) fn is_fmt_visible(&self, program: &Program, regs: &Registers, op: Op) -> bool {
-        op == Op::Layout && self.alive > 1 && self.lay_out(program, regs).0.reads_shared
+        op == Op::Layout && self.has_company() && self.lay_out(program, regs).0.reads_shared
     }
 
     fn words_of_slice(&self, slice: Word) -> &[Word] {

@@ -2,8 +2,10 @@
 //!
 //! The compiler turns such a declaration into a function that consists of one `Instr::Native`. Arguments are
 //! in its first registers, starting with the receiver, and results go to the registers that follow them.
+mod atomic;
 mod bits;
 mod builtin;
+mod context;
 mod errors;
 mod fmt;
 mod math;
@@ -11,12 +13,14 @@ mod print;
 mod sort;
 mod strconv;
 mod strings;
+mod sync;
 pub(super) mod unicode;
 
 use distlab_data::{Deserialize, Serialize};
 use serde::de::IntoDeserializer;
 use serde::de::value::{Error, StringDeserializer};
 
+pub(super) use self::sync::Section;
 use super::interpret::Flow;
 use super::machine::{Context, ExecResult, Machine, Registers};
 use super::program::Program;
@@ -25,6 +29,7 @@ use super::program::Program;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs)] // the variants are named after the packages
 pub enum Native {
+    Atomic(atomic::Op),
     Builtin(builtin::Op),
     Bits(bits::Op),
     Math(math::Op),
@@ -32,9 +37,11 @@ pub enum Native {
     Strconv(strconv::Op),
     Strings(strings::Op),
     Unicode(unicode::Op),
+    Context(context::Op),
     Errors(errors::Op),
     Fmt(fmt::Op),
     Print(print::Op),
+    Sync(sync::Op),
 }
 
 impl Native {
@@ -49,6 +56,9 @@ impl Native {
                 let print = Deserialize::deserialize(name.clone()).ok().map(Self::Print);
                 print.or_else(|| Deserialize::deserialize(name).ok().map(Self::Builtin))
             }
+            "context" => Deserialize::deserialize(name).ok().map(Self::Context),
+            "sync" => Deserialize::deserialize(name).ok().map(Self::Sync),
+            "sync/atomic" => Deserialize::deserialize(name).ok().map(Self::Atomic),
             "errors" => Deserialize::deserialize(name).ok().map(Self::Errors),
             "fmt" => Deserialize::deserialize(name).ok().map(Self::Fmt),
             "math/bits" => Deserialize::deserialize(name).ok().map(Self::Bits),
@@ -71,6 +81,7 @@ impl Machine {
         op: Native,
     ) -> ExecResult<Flow> {
         match op {
+            Native::Atomic(op) => self.execute_atomic(cx, regs, op),
             Native::Builtin(op) => self.execute_builtin(cx, regs, op),
             Native::Bits(op) => Ok(op.execute(regs)),
             Native::Math(op) => Ok(op.execute(regs)),
@@ -78,6 +89,8 @@ impl Machine {
             Native::Sort(op) => self.execute_sort(cx, regs, op),
             Native::Strconv(op) => self.execute_strconv(cx, regs, op),
             Native::Strings(op) => self.execute_strings(cx, regs, op),
+            Native::Context(op) => self.execute_context(cx, regs, op),
+            Native::Sync(op) => self.execute_sync(cx, regs, op),
             Native::Errors(op) => self.execute_errors(cx, regs, op),
             Native::Fmt(op) => self.execute_fmt(cx, regs, op),
             Native::Print(op) => self.execute_print(cx, regs, op),
@@ -87,6 +100,7 @@ impl Machine {
     /// Returns `true` if a call of the native function counts as a step; see [`Self::is_visible`].
     pub(super) fn is_native_visible(&self, program: &Program, regs: &Registers, op: Native) -> bool {
         match op {
+            Native::Atomic(op) => self.is_atomic_visible(op),
             Native::Builtin(op) => self.is_builtin_visible(regs, op),
             Native::Sort(op) => self.is_sort_visible(regs, op),
             Native::Bits(_)
@@ -94,6 +108,8 @@ impl Machine {
             | Native::Strconv(_)
             | Native::Strings(_)
             | Native::Unicode(_) => false,
+            Native::Context(_) => false,
+            Native::Sync(op) => self.is_sync_visible(op),
             Native::Errors(op) => self.is_errors_visible(program, regs, op),
             Native::Fmt(op) => self.is_fmt_visible(program, regs, op),
             Native::Print(op) => op == print::Op::Write,

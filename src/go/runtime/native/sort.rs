@@ -40,7 +40,7 @@ impl Machine {
 
     pub(super) fn is_sort_visible(&self, regs: &Registers, op: Op) -> bool {
         let is_shared = || matches!(self.heap.get(regs[0]), Object::Any(_, slice) if self.is_shared(*slice));
-        op == Op::Swap && self.alive > 1 && is_shared()
+        op == Op::Swap && self.has_company() && is_shared()
     }
 
     /// Returns the slice in an interface value and the type of its elements, or `None` if it holds no slice.
