@@ -90,6 +90,8 @@ pub(super) enum Flow {
     EnterAgain(u32, u16),
     /// Replaces the current frame by a call of this function, with the words in `Machine::handed`.
     Replace(u32),
+    /// Completes the native function `builtin.caller`, which needs the call stack.
+    FindCaller,
 }
 
 /// The reason why [`Machine::interpret`] returned.
@@ -267,6 +269,10 @@ impl Machine {
                 }
                 FrameExit::Flow(Flow::Next) => {
                     unreachable!("`run_frame` continues with the next instruction")
+                }
+                FrameExit::Flow(Flow::FindCaller) => {
+                    frame.pc += 1;
+                    Self::find_caller(program, frames, &mut stack[cx.base as usize..]);
                 }
                 FrameExit::Stepped => return Paused::Stop(Stop::Stepped),
                 FrameExit::OutOfFuel => return Paused::Stop(Stop::OutOfFuel),

@@ -11,6 +11,10 @@ func printText(value any) string
 // panicValueText returns what an unrecovered panic writes for the value, without calling its methods.
 func panicValueText(value any) string
 
+// caller returns the function and line of the innermost call in the program's own code, after skipping skip such
+// calls. The line is 0 if there is none.
+func caller(skip int) (function, line int)
+
 func print(a ...any) {
 	text := ""
 	for _, value := range a {

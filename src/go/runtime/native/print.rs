@@ -3,6 +3,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use crate::runtime::formatter::address;
 use crate::runtime::formatter::float::float_text;
+use crate::runtime::goroutine::Frame;
 use crate::runtime::interpret::Flow;
 use crate::runtime::machine::{Context, ExecResult, Machine, Registers};
 use crate::runtime::program::{Program, Shape, Type};
@@ -14,6 +15,7 @@ pub enum Op {
     Write,
     PrintText,
     PanicValueText,
+    Caller,
 }
 
 impl Machine {
@@ -26,8 +28,18 @@ impl Machine {
             }
             Op::PrintText => self.new_text(self.print_text(cx.program, regs[0])),
             Op::PanicValueText => self.new_text(self.panic_value_text(cx.program, regs[0])),
+            Op::Caller => return Ok(Flow::FindCaller),
         };
         Ok(Flow::Next)
+    }
+
+    /// Completes a call of `builtin.caller`, whose registers are `regs`.
+    #[cold]
+    pub(in crate::runtime) fn find_caller(program: &Program, frames: &[Frame], regs: &mut [Word]) {
+        let line = |it: &Frame| program.functions[it.function as usize].line_at(it.pc.saturating_sub(1));
+        let mut calls = frames.iter().rev().map(|it| (it.function, line(it))).filter(|it| it.1 != 0);
+        let (function, line) = calls.nth(regs[0] as usize).unwrap_or_default();
+        (regs[1], regs[2]) = (function.into(), line.into());
     }
 
     fn print_text(&self, program: &Program, value: Word) -> Vec<u8> {
