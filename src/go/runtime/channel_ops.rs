@@ -206,8 +206,7 @@ impl Machine {
 
     /// Sends the current time on a timer's channel, with the vector clock of the goroutine that set the
     /// timer. The value is dropped if the buffer is full.
-    pub(super) fn send_time(&mut self, word: Word, clock: &Clock) {
-        let now = self.now as Word;
+    pub(super) fn send_time(&mut self, word: Word, now: Word, clock: &Clock) {
         let Some(channel) = self.channel(word) else { return };
         if let Some(receiver) = channel.receivers.pop_front() {
             self.goroutines[receiver.goroutine as usize].clock.join(clock);

@@ -278,7 +278,7 @@ impl Machine {
             Instr::AfterCall { timer, duration, function } => {
                 self.call_after(cx, regs[timer], regs[duration], regs[function])?;
             }
-            Instr::StopTimer { to, timer } => regs[to] = self.stop_timer(regs[timer])?.is_some().into(),
+            Instr::StopTimer { to, timer } => regs[to] = self.stop_timer(regs[timer])?.into(),
             Instr::ResetTimer { to, timer, duration } => {
                 regs[to] = self.reset_timer(cx, regs[timer], regs[duration])?.into();
             }

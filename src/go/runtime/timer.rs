@@ -6,10 +6,10 @@ use distlab_sim::Time;
 
 use super::budget::words_of;
 use super::goroutine::Waits;
-use super::heap::Object;
+use super::heap::{Name, Object};
 use super::interpret::{Flow, Stop};
 use super::machine::{Context, ExecResult, Machine, Mode};
-use super::program::Program;
+use super::program::{Kind, Program};
 use super::races::Clock;
 use super::word::{NIL, Word};
 
@@ -34,9 +34,15 @@ pub(super) enum Timer {
     Call { function: Word, parent: u32, location: u32, clock: Clock },
 }
 
-/// Offsets of the channel and of the timer number in a `time.Timer` or `time.Ticker` struct.
+/// Offsets of the fields in a `time.Timer` or `time.Ticker` struct. Only a timer has a function.
 const CHANNEL: usize = 0;
 const NUMBER: usize = 1;
+const FUNCTION: usize = 2;
+
+/// The Unix time at which programs start: 2009-11-10 23:00:00 UTC, as in the Go playground.
+pub(super) const START_UNIX_SECONDS: Word = 1_257_894_000;
+/// Seconds from the start of the year 1 to the start of 1970.
+const UNIX_EPOCH_SECONDS: Word = 62_135_596_800;
 
 impl Timer {
     /// Returns the timer's size in words. A sleep counts as part of its goroutine.
@@ -108,7 +114,7 @@ impl Machine {
         }
         let clock = self.goroutines[cx.me as usize].clock.clone();
         let every = every.then_some(duration as Time);
-        self.arm(timer, duration, Timer::Send { channel, every, clock })
+        self.arm(cx, timer, duration, Timer::Send { channel, every, clock })
     }
 
     pub(super) fn call_after(
@@ -124,10 +130,11 @@ impl Machine {
         self.share(cx.program, function);
         let goroutine = &self.goroutines[cx.me as usize];
         let (parent, clock) = (goroutine.number, goroutine.clock.clone());
-        self.arm(timer, duration, Timer::Call { function, parent, location: cx.location, clock })
+        self.arm(cx, timer, duration, Timer::Call { function, parent, location: cx.location, clock })
     }
 
-    fn arm(&mut self, timer: Word, duration: Word, what: Timer) -> ExecResult {
+    fn arm(&mut self, cx: Context, timer: Word, duration: Word, what: Timer) -> ExecResult {
+        self.tick(cx.me);
         let due = self.after(duration);
         self.heap.spend(what.words());
         let number = self.timers.add(due, what);
@@ -138,33 +145,73 @@ impl Machine {
         Ok(())
     }
 
-    /// Stops a timer, and discards any value still in its channel. Returns the timer if it was still pending.
-    pub(super) fn stop_timer(&mut self, timer: Word) -> ExecResult<Option<Timer>> {
-        let (channel, number) = (self.inner(timer, CHANNEL)?, self.inner(timer, NUMBER)?);
-        if let Object::Channel(it) = self.heap.get_mut(channel) {
-            it.buffer.clear();
-            it.sent.clear();
-        }
-        Ok(self.timers.remove(number as u64))
+    /// Stops a timer, and discards any value still in its channel. Returns `true` if it was pending or its value
+    /// had not been received, as in Go 1.23 and later.
+    pub(super) fn stop_timer(&mut self, timer: Word) -> ExecResult<bool> {
+        self.cancel(timer, "Stop").map(|(pending, unread)| pending.is_some() || unread)
     }
 
-    /// Restarts a timer with a new duration. Returns `true` if it was still pending.
+    /// Returns the timer if it was pending, and whether a value was discarded from its channel.
+    fn cancel(&mut self, timer: Word, method: &str) -> ExecResult<(Option<Timer>, bool)> {
+        let (channel, number) = (self.inner(timer, CHANNEL)?, self.inner(timer, NUMBER)?);
+        if number == 0 {
+            return match (self.inner_function(timer), method) {
+                (None, "Stop") => Ok((None, false)),
+                (None, _) => Err(self.panic("time: Reset called on uninitialized Ticker")),
+                (Some(_), _) => Err(self.panic(format!("time: {method} called on uninitialized Timer"))),
+            };
+        }
+        let mut unread = false;
+        if let Object::Channel(it) = self.heap.get_mut(channel) {
+            unread = it.buffer.pop_front().is_some();
+            it.sent.clear();
+        }
+        Ok((self.timers.remove(number as u64), unread))
+    }
+
+    /// Returns the function of a `time.Timer`, which is nil if it has a channel. Returns `None` for a ticker,
+    /// and in save format 2.
+    fn inner_function(&self, timer: Word) -> Option<Word> {
+        match self.heap.get(timer) {
+            Object::Cells(cells) => cells.words.get(FUNCTION).copied(),
+            _ => None,
+        }
+    }
+
+    /// Restarts a timer or ticker with a new duration. Returns the same as [`Self::stop_timer`].
     pub(super) fn reset_timer(&mut self, cx: Context, timer: Word, duration: Word) -> ExecResult<bool> {
         let channel = self.inner(timer, CHANNEL)?;
-        let stopped = self.stop_timer(timer)?;
-        let was_set = stopped.is_some();
-        let clock = self.goroutines[cx.me as usize].clock.clone();
-        let what = match stopped {
-            Some(Timer::Send { every: Some(_), .. }) if duration <= 0 => {
-                return Err(self.panic("non-positive interval for Ticker.Reset"));
-            }
-            Some(Timer::Send { every: Some(_), .. }) => {
-                Timer::Send { channel, every: Some(duration as Time), clock }
-            }
-            Some(timer) => timer,
-            None => Timer::Send { channel, every: None, clock },
+        let ticks = matches!(self.heap.get(timer), Object::Cells(it)
+            if &*cx.program.types[it.of as usize].name == "time.Ticker");
+        if ticks && duration <= 0 {
+            return Err(self.panic("non-positive interval for Ticker.Reset"));
+        }
+        let (pending, unread) = self.cancel(timer, "Reset")?;
+        let function = match pending {
+            Some(Timer::Call { function, .. }) => function,
+            _ => self.inner_function(timer).unwrap_or(NIL),
         };
-        self.arm(timer, duration, what).map(|()| was_set)
+        if function == NIL && channel != NIL {
+            self.set_timer(cx, timer, duration, ticks)?;
+        } else if function != NIL {
+            self.call_after(cx, timer, duration, function)?;
+        }
+        Ok(pending.is_some() || unread)
+    }
+
+    /// Returns the current time as an element of a timer's channel.
+    fn time_value(&mut self, program: &Program, channel: Word) -> Word {
+        let now = self.now as Word;
+        let Object::Channel(it) = self.heap.get(channel) else { return NIL };
+        if it.kind == Kind::Plain {
+            return now; // save format 2
+        }
+        let site = it.site;
+        let value = self.zero(program, program.sites[site as usize].of, Name { site, within: NIL });
+        if let Object::Cells(cells) = self.heap.get_mut(value) {
+            cells.words[..3].copy_from_slice(&[START_UNIX_SECONDS + UNIX_EPOCH_SECONDS, now, 1]);
+        }
+        value
     }
 
     /// Fires the timer with this key, which is its deadline and its number.
@@ -173,7 +220,8 @@ impl Machine {
         match timer {
             Timer::Wake(goroutine) => self.wake(goroutine),
             Timer::Send { channel, every, clock } => {
-                self.send_time(channel, &clock);
+                let value = self.time_value(program, channel);
+                self.send_time(channel, value, &clock);
                 self.timers.stoppable.remove(&key.1);
                 if let Some(period) = every {
                     // A ticker keeps its number, so that it can still be stopped.

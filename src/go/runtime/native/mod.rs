@@ -14,6 +14,7 @@ mod sort;
 mod strconv;
 mod strings;
 mod sync;
+pub(super) mod time;
 pub(super) mod unicode;
 
 use distlab_data::{Deserialize, Serialize};
@@ -33,6 +34,7 @@ pub enum Native {
     Builtin(builtin::Op),
     Bits(bits::Op),
     Math(math::Op),
+    Time(time::Op),
     Sort(sort::Op),
     Strconv(strconv::Op),
     Strings(strings::Op),
@@ -63,6 +65,7 @@ impl Native {
             "fmt" => Deserialize::deserialize(name).ok().map(Self::Fmt),
             "math/bits" => Deserialize::deserialize(name).ok().map(Self::Bits),
             "math" => Deserialize::deserialize(name).ok().map(Self::Math),
+            "time" | "math/rand" | "math/rand/v2" => Deserialize::deserialize(name).ok().map(Self::Time),
             "sort" => Deserialize::deserialize(name).ok().map(Self::Sort),
             "strconv" => Deserialize::deserialize(name).ok().map(Self::Strconv),
             "strings" => Deserialize::deserialize(name).ok().map(Self::Strings),
@@ -86,6 +89,7 @@ impl Machine {
             Native::Bits(op) => Ok(op.execute(regs)),
             Native::Math(op) => Ok(op.execute(regs)),
             Native::Unicode(op) => Ok(op.execute(regs)),
+            Native::Time(op) => Ok(self.execute_time(cx, regs, op)),
             Native::Sort(op) => self.execute_sort(cx, regs, op),
             Native::Strconv(op) => self.execute_strconv(cx, regs, op),
             Native::Strings(op) => self.execute_strings(cx, regs, op),
@@ -105,6 +109,7 @@ impl Machine {
             Native::Sort(op) => self.is_sort_visible(regs, op),
             Native::Bits(_)
             | Native::Math(_)
+            | Native::Time(_)
             | Native::Strconv(_)
             | Native::Strings(_)
             | Native::Unicode(_) => false,
