@@ -15,6 +15,9 @@ func panicValueText(value any) string
 // calls. The line is 0 if there is none.
 func caller(skip int) (function, line int)
 
+// isExiting reports whether runtime.Goexit is running the deferred calls of the goroutine.
+func isExiting() bool
+
 func print(a ...any) {
 	text := ""
 	for _, value := range a {

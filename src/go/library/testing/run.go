@@ -93,9 +93,11 @@ func (t *T) execute(f func(*T)) {
 	returned := false
 	defer func() {
 		if !returned && !t.read(&t.stopped) {
-			// The panic goes on after this call, and so keeps its line.
 			t.cleanUp(t.abort)
-			return
+			if builtin.isExiting() {
+				panic("test executed panic(nil) or runtime.Goexit")
+			}
+			return // the panic goes on, and keeps its line
 		}
 		if cause := recover(); cause != nil {
 			t.abort()

@@ -7,7 +7,7 @@ use crate::runtime::goroutine::Frame;
 use crate::runtime::interpret::Flow;
 use crate::runtime::machine::{Context, ExecResult, Machine, Registers};
 use crate::runtime::program::{Program, Shape, Type};
-use crate::runtime::word::Word;
+use crate::runtime::word::{NIL, Word};
 
 /// A native function for printing. Its Go declaration documents it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -16,6 +16,7 @@ pub enum Op {
     PrintText,
     PanicValueText,
     Caller,
+    IsExiting,
 }
 
 impl Machine {
@@ -28,6 +29,11 @@ impl Machine {
             }
             Op::PrintText => self.new_text(self.print_text(cx.program, regs[0])),
             Op::PanicValueText => self.new_text(self.panic_value_text(cx.program, regs[0])),
+            Op::IsExiting => {
+                regs[0] =
+                    self.goroutines[cx.me as usize].panic.as_ref().is_some_and(|it| it.value == NIL).into();
+                return Ok(Flow::Next);
+            }
             Op::Caller => return Ok(Flow::FindCaller),
         };
         Ok(Flow::Next)
