@@ -209,6 +209,10 @@ impl<'a> StateHasher<'a> {
             self.reference(*word);
         }
         self.objects();
+        let printed = self.machine.addresses.numbers.iter().map(|(at, it)| (self.numbers[object(*at)], *it));
+        let mut printed: Vec<_> = printed.filter(|it| it.0 != 0).collect();
+        printed.sort_unstable();
+        printed.iter().for_each(|it| it.hash(&mut self.hash));
         let mut atomics: Vec<_> =
             self.machine.atomics.iter().filter(|it| self.numbers[object(*it.0)] != 0).collect();
         atomics.sort_by_key(|it| self.numbers[object(*it.0)]);

@@ -10,6 +10,7 @@ use smallvec::SmallVec;
 use super::budget::{MAX_WORDS, stack_words};
 use super::deadlock::{Deadlock, LockOrder};
 use super::foreign::Handle;
+use super::formatter::Addresses;
 use super::goroutine::{Frame, Goroutine, Status, Waits};
 use super::heap::{Heap, Object};
 use super::instr::Reg;
@@ -47,6 +48,8 @@ pub(super) struct Machine {
     pub(super) order: LockOrder,
     pub(super) deadlocks: Vec<Deadlock>,
     pub(super) output: Output,
+    #[serde(default)]
+    pub(super) addresses: Addresses,
     pub(super) chance: ChoiceSource,
     pub(super) mode: Mode,
     /// Number of processors (`GOMAXPROCS`).
@@ -181,6 +184,7 @@ impl Machine {
             order: LockOrder::default(),
             deadlocks: Vec::new(),
             output: Output::default(),
+            addresses: Addresses::default(),
             chance,
             mode: Mode::Runs,
             processors: 1,
@@ -342,6 +346,7 @@ impl Machine {
         self.timers.references(&mut visit);
         self.handles.values().for_each(|it| visit(*it));
         self.heap.collect(program, roots);
+        self.addresses.forget_freed(&self.heap);
         self.atomics.retain(|at, _| !matches!(self.heap.get(*at), Object::Free));
         if !self.heap.needs_audit() {
             return self.heap.words() as u64 <= MAX_WORDS;

@@ -108,6 +108,9 @@ impl State {
             Instr::Close { channel } => format!("closes {}", at(channel, 0)),
             Instr::ChannelLength { channel, .. } => format!("reads the length of {}", at(channel, 0)),
             Instr::Native { op: Native::Atomic(_), .. } => format!("accesses {} atomically", at(0, 0)),
+            Instr::Native { op: Native::Print(_), .. } => "prints".to_owned(),
+            Instr::Native { op: Native::Fmt(_), .. } => "reads what it formats".to_owned(),
+            Instr::Native { op: Native::Errors(_), .. } => "writes the target of errors.As".to_owned(),
             Instr::Native { op: Native::Sync(_), .. } => {
                 let frames = goroutine.iter().flat_map(|it| it.frames.iter().rev());
                 let functions = frames.map(|it| &program.functions[it.function as usize]);

@@ -3,6 +3,7 @@
 //! A [`Printer`] only inspects the machine. Its [`Layout`] lists the memory that it read, for the race detector,
 //! and the places that a method such as `String` must fill. The Go text of `fmt` calls those methods, because
 //! they may block or panic.
+mod addresses;
 pub(super) mod float;
 mod locks;
 mod pieces;
@@ -11,9 +12,9 @@ pub(super) mod spec;
 pub(super) mod template;
 mod values;
 
+pub(super) use self::addresses::Addresses;
 pub use self::pieces::duration;
 use self::spec::Spec;
-pub(super) use self::values::address;
 use super::bytes::Bytes;
 use super::calls::MAX_OUTPUT_BYTES;
 use super::heap::Object;
@@ -36,6 +37,8 @@ pub(super) struct Layout {
     pub(super) reads_shared: bool,
     /// Words read or allocated. Values that share their parts can be exponentially larger than the heap.
     work: usize,
+    /// The objects whose addresses were printed for the first time.
+    addresses: Addresses,
     failure: Option<Failure>,
 }
 
@@ -97,6 +100,14 @@ impl<'a> Printer<'a> {
 pub(super) const OUTPUT_LIMIT: Failure = Failure::Limit("bytes of output", MAX_OUTPUT_BYTES as u64);
 
 impl Machine {
+    /// Returns the address that a reference is printed as.
+    pub(super) fn address(&mut self, word: Word) -> u64 {
+        let mut new = Addresses::default();
+        let address = new.address(&self.addresses, word);
+        self.addresses.add(&new);
+        address
+    }
+
     /// Returns a value as `%v` prints it, but without calling its methods, and cut off at the limits.
     pub(super) fn plain_text(&self, program: &Program, value: Value) -> String {
         let mut printer = Printer { skips_methods: true, ..Printer::new(self, program) };
@@ -104,13 +115,14 @@ impl Machine {
         String::from_utf8_lossy(&printer.layout.text).into_owned()
     }
 
-    /// Shows the reads of a layout to the race detector. Fails if formatting did.
+    /// Shows the reads of a layout to the race detector, and keeps its addresses. Fails if formatting did.
     pub(super) fn accept_layout(&mut self, cx: Context, layout: &mut Layout) -> ExecResult {
         let too_long = (layout.text.len() > MAX_OUTPUT_BYTES).then_some(OUTPUT_LIMIT);
         if let Some(failure) = layout.failure.take().or(too_long) {
             return Err(self.fail(failure));
         }
         self.heap.spend(layout.work);
+        self.addresses.add(&layout.addresses);
         if !self.tracks_accesses() {
             return Ok(());
         }

@@ -5,7 +5,7 @@ use super::{Call, Printer, Value};
 use crate::runtime::heap::{Key, Object};
 use crate::runtime::machine::Failure;
 use crate::runtime::program::{Field, Program, Shape, TypeId};
-use crate::runtime::word::{NIL, Word, object, place};
+use crate::runtime::word::{NIL, Word, place};
 
 /// Maximum nesting depth of a printed value. Go overflows its stack on a slice or map that contains itself.
 const MAX_DEPTH: u32 = 250;
@@ -61,11 +61,6 @@ impl Program {
             *selector.name == *name && *self.types[selector.of as usize].name == *signature
         })
     }
-}
-
-/// Returns the address that a reference is printed as.
-pub(in crate::runtime) const fn address(word: Word) -> u64 {
-    if word == NIL { 0 } else { 0xc0_0000_0000 + ((object(word) as u64) << 16) + place(word) as u64 * 8 }
 }
 
 impl<'a> Printer<'a> {
@@ -247,15 +242,17 @@ impl<'a> Printer<'a> {
 
     /// Prints the address in a value. Returns `false` if it has none, or if the verb does not apply.
     fn pointer(&mut self, (of, word): Value, spec: Spec) -> bool {
+        let (known, new) = (&self.machine.addresses, &mut self.layout.addresses);
         let address = match self.program.shape(of) {
-            Shape::Slice { .. } if word != NIL => address(self.machine.slice(word).array).max(address(1)),
+            Shape::Slice { .. } => match self.machine.slice(word).array {
+                NIL => new.address(known, word),
+                array => new.address(known, array),
+            },
             Shape::Function => match self.machine.heap.get(word) {
                 Object::Closure(closure) => 0x49_0000 + u64::from(closure.function) * 0x20,
                 _ => 0,
             },
-            Shape::Pointer { .. } | Shape::Channel { .. } | Shape::Map { .. } | Shape::Slice { .. } => {
-                address(word)
-            }
+            Shape::Pointer { .. } | Shape::Channel { .. } | Shape::Map { .. } => new.address(known, word),
             _ => return false,
         };
         let hexadecimal = Spec { letter: 'x', sharp: !spec.sharp, ..spec };

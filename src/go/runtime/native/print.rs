@@ -1,7 +1,6 @@
 //! The native functions of `library/builtin/print.go`.
 use distlab_data::{Deserialize, Serialize};
 
-use crate::runtime::formatter::address;
 use crate::runtime::formatter::float::float_text;
 use crate::runtime::goroutine::Frame;
 use crate::runtime::interpret::Flow;
@@ -27,8 +26,14 @@ impl Machine {
                 self.write_output(cx, &text)?;
                 text.len() as Word
             }
-            Op::PrintText => self.new_text(self.print_text(cx.program, regs[0])),
-            Op::PanicValueText => self.new_text(self.panic_value_text(cx.program, regs[0])),
+            Op::PrintText => {
+                let text = self.print_text(cx.program, regs[0]);
+                self.new_text(text)
+            }
+            Op::PanicValueText => {
+                let text = self.panic_value_text(cx.program, regs[0]);
+                self.new_text(text)
+            }
             Op::IsExiting => {
                 regs[0] =
                     self.goroutines[cx.me as usize].panic.as_ref().is_some_and(|it| it.value == NIL).into();
@@ -48,7 +53,7 @@ impl Machine {
         (regs[1], regs[2]) = (function.into(), line.into());
     }
 
-    fn print_text(&self, program: &Program, value: Word) -> Vec<u8> {
+    fn print_text(&mut self, program: &Program, value: Word) -> Vec<u8> {
         let Some((of, word)) = self.dynamic(value) else { return b"(0x0,0x0)".to_vec() };
         let text = match program.shape(of) {
             Shape::Text => return self.text(program, word).to_vec(),
@@ -59,14 +64,14 @@ impl Machine {
             Shape::Float32 => float_text(f64::from_bits(word as u64), 32, b'g', None),
             Shape::Slice { .. } => {
                 let slice = self.slice(word);
-                format!("[{}/{}]{:#x}", slice.length, slice.capacity, address(slice.array))
+                format!("[{}/{}]{:#x}", slice.length, slice.capacity, self.address(slice.array))
             }
-            _ => format!("{:#x}", address(word)),
+            _ => format!("{:#x}", self.address(word)),
         };
         text.into_bytes()
     }
 
-    fn panic_value_text(&self, program: &Program, value: Word) -> Vec<u8> {
+    fn panic_value_text(&mut self, program: &Program, value: Word) -> Vec<u8> {
         let Some((of, word)) = self.dynamic(value) else { return b"nil".to_vec() };
         let Type { name, shape } = &program.types[of as usize];
         let text = self.print_text(program, value);
@@ -74,7 +79,7 @@ impl Machine {
         let is_basic =
             matches!(shape, Shape::Text | Shape::Bool | Shape::Int { .. } | Shape::Float | Shape::Float32);
         match shape {
-            _ if !is_basic => format!("({name}) {:#x}", address(word)).into_bytes(),
+            _ if !is_basic => format!("({name}) {:#x}", self.address(word)).into_bytes(),
             _ if !name.contains('.') => text,
             Shape::Text => [name.as_bytes(), b"(\"", &text, b"\")"].concat(),
             _ => [name.as_bytes(), b"(", &text, b")"].concat(),
