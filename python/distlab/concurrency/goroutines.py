@@ -249,7 +249,10 @@ class Goroutines:
 
     @property
     def ended(self) -> str | None:
-        """How the program ended: ``"exit"``, ``"deadlock"``, ``"panic"`` or ``"fatal"``; None if it has not ended."""
+        """How the program ended: ``"exit"``, ``"deadlock"``, ``"panic"`` or ``"fatal"``; None if it has not ended.
+
+        It is ``"hang"`` if all goroutines are blocked and some wait for a socket, because Go then reports no deadlock.
+        """
         end = self._run.end
         return end[0] if end else None
 
@@ -588,7 +591,7 @@ def must_not_hang(program: Program, **options: Any) -> Interleavings:
     hangs = [
         (f"{ended} (output so far: {printed!r})", order)
         for (printed, ended), order in found.outcomes.items()
-        if ended in ("deadlock", "livelock")
+        if ended in ("deadlock", "livelock", "hang")
     ]
     hangs += [(str(it), order) for problems in (found.deadlocks, found.leaks) for it, order in problems.items()]
     if hangs:

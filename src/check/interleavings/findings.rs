@@ -18,6 +18,8 @@ impl Outcome {
     /// Returns the outcome of a terminal state.
     pub fn of(state: &State) -> Self {
         let ended = match &state.end {
+            None if state.polls_network() => "hang".to_owned(),
+            Some(End::Hang) => "hang".to_owned(),
             None | Some(End::Deadlock | End::DeadlockWithoutMain) => "deadlock".to_owned(),
             Some(End::Exit(0)) => "exit".to_owned(),
             Some(end) => end.message(),

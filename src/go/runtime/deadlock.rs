@@ -285,6 +285,8 @@ impl Machine {
                 }
             }
             if stuck.len() == before {
+                // A server that waits for a connection or a request is idle, and has not leaked.
+                stuck.retain(|(_, it)| !matches!(it.status, Status::Waits(Waits::Socket(_))));
                 return stuck.into_iter().map(|(_, it)| self.leak(program, it)).collect();
             }
         }
@@ -309,6 +311,7 @@ impl Machine {
             | Waits::Writer(it)
             | Waits::Group(it)
             | Waits::Cond(it)
+            | Waits::Socket(it)
             | Waits::Once(it) => SmallVec::from_slice(&[it]),
             _ => goroutine.lines.clone(),
         }

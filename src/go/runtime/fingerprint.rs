@@ -161,6 +161,7 @@ impl<'a> StateHasher<'a> {
                 | Waits::Receive(it)
                 | Waits::Group(it)
                 | Waits::Cond(it)
+                | Waits::Socket(it)
                 | Waits::Mutex(it)
                 | Waits::Reader(it)
                 | Waits::Writer(it)

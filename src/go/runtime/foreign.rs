@@ -325,6 +325,7 @@ impl Machine {
             ObjectKind::Variable(value) => {
                 let words = smallvec![self.word_of(value)];
                 Object::Cells(Cells {
+                    internal: false,
                     words,
                     shadows: vec![],
                     name,

@@ -115,6 +115,8 @@ pub enum Waits {
     Network,
     SystemCall,
     Cond(Word),
+    /// A socket of the package `net`, on which another goroutine may act.
+    Socket(Word),
 }
 
 impl Waits {
@@ -133,7 +135,7 @@ impl Waits {
             Self::Group(_) => "sync.WaitGroup.Wait",
             Self::Cond(_) => "sync.Cond.Wait",
             Self::Sleep => "sleep",
-            Self::Network => "IO wait",
+            Self::Network | Self::Socket(_) => "IO wait",
             Self::SystemCall => "syscall",
         }
     }

@@ -80,6 +80,9 @@ pub(super) struct Cells {
     pub(super) of: TypeId,
     /// Whether the object may be reachable from more than one goroutine.
     pub(super) shared: bool,
+    /// Whether it holds state of the network. Accesses to it are no steps, and cannot race.
+    #[serde(default)]
+    pub(super) internal: bool,
 }
 
 /// Tells whether a [`Cells`] object is a variable, a struct or an array.

@@ -35,6 +35,7 @@ impl End {
     pub fn message(&self) -> String {
         match self {
             Self::Exit(0) => String::new(),
+            Self::Hang => "all goroutines are blocked, some on the network: Go would wait forever".to_owned(),
             Self::Exit(status) => format!("exit status {status}"),
             Self::Deadlock => "fatal error: all goroutines are asleep - deadlock!".to_owned(),
             Self::DeadlockWithoutMain => {
@@ -45,11 +46,12 @@ impl End {
         }
     }
 
-    /// Returns `"exit"`, `"deadlock"`, `"panic"` or `"fatal"`.
+    /// Returns `"exit"`, `"deadlock"`, `"hang"`, `"panic"` or `"fatal"`.
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::Exit(_) => "exit",
             Self::Deadlock | Self::DeadlockWithoutMain => "deadlock",
+            Self::Hang => "hang",
             Self::Panic(_) => "panic",
             Self::Fatal(_) => "fatal",
         }

@@ -17,7 +17,11 @@ impl Machine {
 
     /// Allocates the zeroed variable, struct or array of an allocation site.
     pub(super) fn make(&mut self, program: &Program, site: u32) -> Word {
-        let (of, name) = (program.sites[site as usize].of, Name { site, within: NIL });
+        self.new_variable(program, program.sites[site as usize].of, Name { site, within: NIL })
+    }
+
+    /// Allocates a zeroed variable, struct or array, and returns a pointer to it.
+    pub(super) fn new_variable(&mut self, program: &Program, of: TypeId, name: Name) -> Word {
         if program.shape(of).is_box() {
             self.zero(program, of, name)
         } else {
@@ -27,7 +31,8 @@ impl Machine {
 
     fn cells(&mut self, form: Form, of: TypeId, words: usize, name: Name) -> Word {
         let words = SmallVec::from_elem(NIL, words);
-        self.heap.add(Object::Cells(Cells { words, shadows: Vec::new(), name, form, of, shared: false }))
+        let cells = Cells { words, shadows: Vec::new(), name, form, of, shared: false, internal: false };
+        self.heap.add(Object::Cells(cells))
     }
 
     /// Returns the zero value of a type. For a boxed type, this allocates a new object.
@@ -95,7 +100,7 @@ impl Machine {
     /// Returns `true` if more than one goroutine may be able to reach the object.
     pub(super) fn is_shared(&self, word: Word) -> bool {
         match self.heap.get(word) {
-            Object::Cells(it) => it.shared,
+            Object::Cells(it) => it.shared && !it.internal,
             Object::Map(it) => it.shared,
             Object::Slice(it) => self.is_shared(it.array),
             _ => false,
@@ -218,6 +223,9 @@ impl Machine {
         manner: AccessKind,
     ) -> ExecResult {
         let Object::Cells(cells) = self.heap.get(word) else { return Ok(()) };
+        if cells.internal {
+            return Ok(());
+        }
         let count = cells.words.len();
         assert!(at < count, "an access is within its object");
         self.check_allocation(words_of::<Shadow>(count) as u64)?;

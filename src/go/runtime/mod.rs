@@ -82,8 +82,8 @@ pub use old_names::*;
 pub use omission::Omission;
 pub use output::{Output, Printed};
 pub use program::{
-    Case, Field, Function, Growth, Kind, Method, Piece, Program, Select, Selector, Shape, Site, Type, TypeId,
-    Verb,
+    Case, Field, Function, Growth, Kind, Method, Piece, Program, RemoteMethod, RemoteVariable, Select,
+    Selector, Shape, Site, Type, TypeId, Verb,
 };
 pub use races::{AccessKind, Race, Side};
 pub use replay::{ReplayError, StepDescription};

@@ -47,6 +47,35 @@ pub struct Program {
     /// value's `Error` or `String` method. `None` if the program never calls `panic`.
     #[serde(default)]
     pub panic_printer: Option<u32>,
+    /// The methods that `net/rpc` may call by name. Empty if the program registers no service.
+    #[serde(default)]
+    pub remote_methods: Vec<RemoteMethod>,
+}
+
+/// An exported method of the form `func(A, *R) error`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemoteMethod {
+    /// The type of the value that is registered.
+    pub receiver: TypeId,
+    /// The method's name.
+    pub name: Arc<str>,
+    /// Like [`Method::function`]. `None` if only a pointer to the receiver has the method.
+    pub function: Option<u32>,
+    /// The variable that receives the argument.
+    pub argument: RemoteVariable,
+    /// Whether the method takes the value of that variable instead of a pointer to it.
+    pub by_value: bool,
+    /// The variable in which the method stores its reply.
+    pub reply: RemoteVariable,
+}
+
+/// A variable that an RPC server allocates for each request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemoteVariable {
+    /// Its allocation site.
+    pub site: u32,
+    /// The type of a pointer to it.
+    pub pointer: TypeId,
 }
 
 /// The name and signature of an interface method.

@@ -119,6 +119,7 @@ impl State {
             Instr::Select { .. } => "selects".to_owned(),
             Instr::Print { .. } => "prints".to_owned(),
             Instr::Random { .. } => "draws a random number".to_owned(),
+            Instr::Native { op: Native::Net(op), .. } => self.machine.describe_net(program, regs, op),
             Instr::Return => "returns".to_owned(),
             Instr::Exit { .. } => "exits".to_owned(),
             Instr::Panic { .. } => "panics".to_owned(),

@@ -120,6 +120,8 @@ pub enum End {
     Panic(Arc<str>),
     /// A fatal error of the Go runtime, with its message.
     Fatal(Arc<str>),
+    /// All goroutines are blocked, and some wait for a socket. Go reports nothing, and never ends.
+    Hang,
 }
 
 /// An error that stops the simulation of a program.
@@ -355,6 +357,7 @@ impl Run {
                         return Ok(Pause::Stopped);
                     }
                 }
+                (None, _) if self.machine.polls_network() => self.end = Some(End::Hang),
                 (None, _) => {
                     self.end =
                         Some(if self.machine.alive > 0 { End::Deadlock } else { End::DeadlockWithoutMain })
@@ -571,6 +574,10 @@ impl Run {
     /// occupant to the local queue.
     #[inline]
     pub(super) fn enqueue_woken(&mut self, index: u32) {
+        if !self.machine.polled.is_empty() {
+            // Goroutines whose sockets are ready, as if Go's monitor thread had polled the network.
+            self.global.extend(self.machine.polled.drain(..));
+        }
         if self.machine.woken.is_empty() {
             return;
         }

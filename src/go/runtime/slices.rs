@@ -55,6 +55,19 @@ impl Machine {
         Ok(self.heap.add(Object::Slice(Slice { array, length: length as u32, capacity: capacity as u32 })))
     }
 
+    /// Returns a new slice of zero values.
+    pub(super) fn new_slice(
+        &mut self,
+        program: &Program,
+        of: TypeId,
+        length: u32,
+        name: Name,
+    ) -> ExecResult<Word> {
+        self.check_array_allocation(program, of, length.into())?;
+        let array = self.array(program, of, length as usize, name);
+        Ok(self.heap.add(Object::Slice(Slice { array, length, capacity: length })))
+    }
+
     /// Evaluates a slice expression on an array (if `of_array`) or a slice. The argument area holds the three
     /// bounds; -1 means omitted.
     pub(super) fn part(
@@ -177,7 +190,10 @@ impl Machine {
         let Shape::Map { key, value } = *program.shape(program.sites[site as usize].of) else {
             unreachable!("the allocation site of a map has a map type");
         };
-        let name = Name { site, within: NIL };
+        self.new_map(key, value, Name { site, within: NIL })
+    }
+
+    pub(super) fn new_map(&mut self, key: TypeId, value: TypeId, name: Name) -> Word {
         let (entries, shadow) = (SortedMap::new(), Shadow::default());
         self.heap.add(Object::Map(Box::new(Map { entries, key, value, shadow, name, shared: false })))
     }

@@ -220,6 +220,11 @@ impl State {
         &self.machine.output.text
     }
 
+    /// Returns `true` if some goroutine waits for a socket. Go's runtime then reports no deadlock.
+    pub fn polls_network(&self) -> bool {
+        self.machine.polls_network()
+    }
+
     /// Returns the goroutines that are blocked forever.
     pub fn leaks(&self, program: &Program) -> Vec<Leak> {
         self.machine.leaks(program)

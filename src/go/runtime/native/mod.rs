@@ -8,8 +8,11 @@ mod builtin;
 mod context;
 mod errors;
 mod fmt;
+mod gob;
 mod math;
+mod net;
 mod print;
+mod rpc;
 mod sort;
 mod strconv;
 mod strings;
@@ -42,8 +45,11 @@ pub enum Native {
     Context(context::Op),
     Errors(errors::Op),
     Fmt(fmt::Op),
+    Gob(gob::Op),
+    Net(net::Op),
     Print(print::Op),
     Sync(sync::Op),
+    Rpc(rpc::Op),
 }
 
 impl Native {
@@ -61,6 +67,9 @@ impl Native {
             "context" => Deserialize::deserialize(name).ok().map(Self::Context),
             "sync" => Deserialize::deserialize(name).ok().map(Self::Sync),
             "sync/atomic" => Deserialize::deserialize(name).ok().map(Self::Atomic),
+            "encoding/gob" => Deserialize::deserialize(name).ok().map(Self::Gob),
+            "net" => Deserialize::deserialize(name).ok().map(Self::Net),
+            "net/rpc" => Deserialize::deserialize(name).ok().map(Self::Rpc),
             "errors" => Deserialize::deserialize(name).ok().map(Self::Errors),
             "fmt" => Deserialize::deserialize(name).ok().map(Self::Fmt),
             "math/bits" => Deserialize::deserialize(name).ok().map(Self::Bits),
@@ -97,6 +106,9 @@ impl Machine {
             Native::Sync(op) => self.execute_sync(cx, regs, op),
             Native::Errors(op) => self.execute_errors(cx, regs, op),
             Native::Fmt(op) => self.execute_fmt(cx, regs, op),
+            Native::Gob(op) => self.execute_gob(cx, regs, op).map(|()| Flow::Next),
+            Native::Net(op) => Ok(self.execute_net(cx, regs, op)),
+            Native::Rpc(op) => self.execute_rpc(cx, regs, op).map(|()| Flow::Next),
             Native::Print(op) => self.execute_print(cx, regs, op),
         }
     }
@@ -117,6 +129,9 @@ impl Machine {
             Native::Sync(op) => self.is_sync_visible(op),
             Native::Errors(op) => self.is_errors_visible(program, regs, op),
             Native::Fmt(op) => self.is_fmt_visible(program, regs, op),
+            Native::Gob(op) => self.is_gob_visible(program, regs, op),
+            Native::Net(op) => self.is_net_visible(regs, op),
+            Native::Rpc(_) => false,
             Native::Print(op) => op == print::Op::Write,
         }
     }
