@@ -90,6 +90,11 @@ impl Machine {
                 }
                 Object::Map(it) if it.shared => continue,
                 Object::Map(it) => it.shared = true,
+                // A struct in an interface never changes, so reading it need not be a step.
+                &mut Object::Any(of, value) if is_flat_struct(program, of) => {
+                    self.heap.get(value).references(program, &mut |it| worklist.push(it));
+                    continue;
+                }
                 Object::Slice(_) | Object::Closure(_) | Object::Any(..) => {}
                 _ => continue,
             }
@@ -368,6 +373,13 @@ impl Machine {
             _ => return None,
         })
     }
+}
+
+/// Returns `true` for a struct without interface fields. Only such a struct may stay unmarked in `share`,
+/// because a chain of unmarked objects could be traversed exponentially often.
+fn is_flat_struct(program: &Program, of: TypeId) -> bool {
+    let Shape::Struct(fields) = program.shape(of) else { return false };
+    fields.iter().all(|it| *program.shape(it.of) != Shape::Any)
 }
 
 /// Returns `false` for an unexported field of a library type, which the names in reports omit.

@@ -9,11 +9,11 @@ use super::word::{NIL, Word};
 
 /// The size classes of Go's allocator in bytes (`runtime/sizeclasses.go`). The capacity of a growing slice is
 /// rounded up to the next class.
-const SIZE_CLASSES: [usize; 68] = [
+const SIZE_CLASSES: [usize; 67] = [
     8, 16, 24, 32, 48, 64, 80, 96, 112, 128, 144, 160, 176, 192, 208, 224, 240, 256, 288, 320, 352, 384, 416,
     448, 480, 512, 576, 640, 704, 768, 896, 1024, 1152, 1280, 1408, 1536, 1792, 2048, 2304, 2688, 3072, 3200,
-    3456, 4096, 4864, 5120, 5376, 6144, 6528, 6784, 6912, 8192, 9472, 9728, 10240, 10880, 12288, 13568,
-    14336, 16384, 18432, 19072, 20480, 21760, 24576, 27264, 28672, 32768,
+    3456, 4096, 4864, 5376, 6144, 6528, 6784, 6912, 8192, 9472, 9728, 10240, 10880, 12288, 13568, 14336,
+    16384, 18432, 19072, 20480, 21760, 24576, 27264, 28672, 32768,
 ];
 const PAGE: usize = 8_192;
 /// Go panics instead of allocating an array of more bytes than this.
@@ -43,7 +43,7 @@ impl Machine {
         let (length, capacity) = (regs.0[cx.own], regs.0[cx.own + 1]);
         let capacity = if capacity == -1 { length } else { capacity };
         let (of, name) = (cx.program.sites[site as usize].of, Name { site, within: NIL });
-        let most = MAX_ALLOCATION_BYTES.checked_div(size_of(cx.program, of) as Word).unwrap_or(Word::MAX);
+        let most = MAX_ALLOCATION_BYTES.checked_div(layout(cx.program, of).size as Word).unwrap_or(Word::MAX);
         if !(0..=most).contains(&length) {
             return Err(self.panic("runtime error: makeslice: len out of range"));
         }
@@ -140,7 +140,7 @@ impl Machine {
         let mut grown = Slice { length, ..slice };
         if length > slice.capacity || slice.array == NIL {
             grown.capacity =
-                capacity(slice.capacity as usize, length as usize, size_of(cx.program, of)) as u32;
+                capacity(slice.capacity as usize, length as usize, layout(cx.program, of)) as u32;
             self.check_array_allocation(cx.program, of, grown.capacity.into())?;
             let name = match self.heap.get(slice.array).name() {
                 Some(name) => name,
@@ -289,8 +289,8 @@ impl Machine {
     }
 }
 
-/// Returns the capacity that Go gives a slice that must grow to `needed` elements of `size` bytes each.
-fn capacity(old: usize, needed: usize, size: usize) -> usize {
+/// Returns the capacity that Go gives a slice that must grow to `needed` elements.
+fn capacity(old: usize, needed: usize, Layout { size, has_pointers, .. }: Layout) -> usize {
     let mut new = old;
     if needed > 2 * old {
         new = needed;
@@ -301,32 +301,49 @@ fn capacity(old: usize, needed: usize, size: usize) -> usize {
             new += (new + 3 * 256) / 4;
         }
     }
-    let bytes = new * size;
+    // Go's allocator adds a header to objects of medium size that hold pointers.
+    let header = if has_pointers && (513..=32_760).contains(&(new * size)) { 8 } else { 0 };
+    let bytes = new * size + header;
     let bytes = SIZE_CLASSES.iter().find(|it| **it >= bytes).copied().unwrap_or(bytes.div_ceil(PAGE) * PAGE);
-    bytes.checked_div(size).unwrap_or(needed)
+    (bytes - header).checked_div(size).unwrap_or(needed)
 }
 
-/// Returns the size in bytes of a value of this type in Go on a 64-bit machine.
-fn size_of(program: &Program, of: TypeId) -> usize {
-    match program.shape(of) {
-        Shape::Int { bytes, .. } => usize::from(*bytes),
-        Shape::Bool => 1,
-        Shape::Float32 => 4,
-        Shape::Text | Shape::Error | Shape::Any => 16,
-        Shape::Slice { .. } | Shape::Time | Shape::RwMutex => 24,
-        Shape::Array { length, of } => *length as usize * size_of(program, *of),
-        Shape::Struct(fields) => {
-            let (mut size, mut widest) = (0_usize, 1);
-            for field in fields {
-                let own = size_of(program, field.of);
-                let aligned = own.clamp(1, 8).next_power_of_two();
-                size = size.next_multiple_of(aligned) + own;
-                widest = widest.max(aligned);
-            }
-            size.next_multiple_of(widest)
+/// The layout of a type in Go on a 64-bit machine. Size and alignment are in bytes.
+#[derive(Clone, Copy)]
+struct Layout {
+    size: usize,
+    alignment: usize,
+    has_pointers: bool,
+}
+
+fn layout(program: &Program, of: TypeId) -> Layout {
+    let (size, alignment, has_pointers) = match program.shape(of) {
+        Shape::Int { bytes, .. } => (usize::from(*bytes), usize::from(*bytes), false),
+        Shape::Bool => (1, 1, false),
+        Shape::Float32 => (4, 4, false),
+        Shape::Float | Shape::Duration | Shape::Atomic { .. } => (8, 8, false),
+        Shape::Mutex => (8, 4, false),
+        Shape::Once => (12, 4, false),
+        Shape::WaitGroup => (16, 8, false),
+        Shape::RwMutex => (24, 4, false),
+        Shape::Text | Shape::Error | Shape::Any => (16, 8, true),
+        Shape::Slice { .. } | Shape::Time => (24, 8, true),
+        Shape::Array { length, of } => {
+            let element = layout(program, *of);
+            return Layout { size: element.size.saturating_mul(*length as usize), ..element };
         }
-        _ => 8,
-    }
+        Shape::Struct(fields) => {
+            let (mut size, mut alignment, mut has_pointers) = (0_usize, 1, false);
+            for field in fields.iter().map(|it| layout(program, it.of)) {
+                size = size.next_multiple_of(field.alignment) + field.size;
+                alignment = alignment.max(field.alignment);
+                has_pointers |= field.has_pointers;
+            }
+            (size.next_multiple_of(alignment), alignment, has_pointers)
+        }
+        _ => (8, 8, true),
+    };
+    Layout { size, alignment, has_pointers }
 }
 
 #[cfg(test)]
@@ -335,16 +352,18 @@ mod tests {
 
     #[test]
     fn capacities_match_go() {
+        let int = Layout { size: 8, alignment: 8, has_pointers: false };
         let mut seen = vec![];
         let mut now = 0;
         for needed in 1..=2_000 {
             if needed > now {
-                now = capacity(now, needed, 8);
+                now = capacity(now, needed, int);
                 seen.push(now);
             }
         }
         assert_eq!(seen, [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 848, 1280, 1792, 2560]);
-        assert_eq!(capacity(5, 8, 8), 10);
-        assert_eq!(capacity(0, 5, 8), 6);
+        assert_eq!(capacity(5, 8, int), 10);
+        assert_eq!(capacity(0, 5, int), 6);
+        assert_eq!(capacity(32, 33, Layout { size: 16, has_pointers: true, ..int }), 71);
     }
 }

@@ -3,6 +3,8 @@ package main
 
 import "fmt"
 
+var kept any
+
 func try(f func()) {
 	defer func() { fmt.Println(recover()) }()
 	f()
@@ -31,6 +33,23 @@ func main() {
 	fmt.Println(append(s[:2], s[1:4]...))
 	s = []int{1, 2, 3, 4, 5}
 	fmt.Println(append(s[:1], s[2:]...), s)
+
+	var names []string
+	var records []struct {
+		flags [3]byte
+		code  int16
+	}
+	for i := range 600 {
+		if i == cap(names) && i > 8 {
+			fmt.Print(cap(names), " ", cap(records), " ")
+		}
+		names = append(names, "")
+		records = append(records, struct {
+			flags [3]byte
+			code  int16
+		}{})
+	}
+	kept = records
 
 	var empty []struct{}
 	for range 5 {
