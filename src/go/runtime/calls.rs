@@ -11,6 +11,7 @@ use super::interpret::{Flow, Stop};
 use super::machine::{ChoiceSource, Context, ExecResult, Failure, Machine, Mode, Registers};
 use super::output::Printed;
 use super::program::Program;
+use super::races::Clock;
 use super::word::Word;
 
 /// The initial register contents of a call: arguments, then captured variables.
@@ -82,9 +83,9 @@ impl Machine {
     }
 
     /// Starts a goroutine without a parent that calls the function value `word`. Returns its index.
-    pub(super) fn start_closure(&mut self, program: &Program, word: Word) -> ExecResult<u32> {
+    pub(super) fn start_closure(&mut self, program: &Program, word: Word, clock: Clock) -> ExecResult<u32> {
         let (function, words) = self.bind_arguments(program, word, &[])?;
-        self.start(program, None, function, &words)
+        self.start_after(program, (None, clock), function, &words)
     }
 
     // --- deferred calls -------------------------------------------------------------------------------

@@ -9,7 +9,7 @@ use super::instr::{NO_REG, Reg};
 use super::interpret::{Flow, Stop};
 use super::machine::{Context, ExecResult, Machine, Registers};
 use super::program::{Case, Kind, Program, Select};
-use super::races::{AccessKind, Clock, access};
+use super::races::{AccessKind, Clock};
 use super::word::{NIL, Word};
 
 impl Machine {
@@ -240,7 +240,7 @@ impl Machine {
         let goroutine = &self.goroutines[cx.me as usize];
         let (true, Some(place)) = (self.races.on, goroutine.place) else { return };
         let Object::Channel(channel) = self.heap.get_mut(word) else { return };
-        let now = access(&goroutine.clock, place, goroutine.number, cx.location);
+        let now = self.races.access(&goroutine.clock, place, goroutine.number, cx.location);
         if let Some(earlier) = channel.shadow.access(now, manner, &goroutine.clock) {
             self.report_race(cx.program, word, earlier, (now, manner));
         }

@@ -11,7 +11,7 @@ use super::instr::Reg;
 use super::interpret::{Flow, Stop};
 use super::lock::{Misuse, Wakeup};
 use super::machine::{Context, ExecResult, Failure, Machine, Mode, Registers};
-use super::races::{AccessKind, access};
+use super::races::AccessKind;
 use super::word::Word;
 
 /// The mode in which a lock is acquired.
@@ -196,7 +196,7 @@ impl Machine {
         let goroutine = &self.goroutines[cx.me as usize];
         let (true, Some(place)) = (self.races.on, goroutine.place) else { return };
         let Object::WaitGroup(it) = self.heap.get_mut(word) else { return };
-        let now = access(&goroutine.clock, place, goroutine.number, cx.location);
+        let now = self.races.access(&goroutine.clock, place, goroutine.number, cx.location);
         if let Some(earlier) = it.1.shadow.access(now, manner, &goroutine.clock) {
             self.report_race(cx.program, word, earlier, (now, manner));
         }
@@ -231,7 +231,9 @@ impl Machine {
         goroutine.clock.join(&it.mutex.clock);
         regs[to] = (!it.done).into();
         if it.done && it.mutex.owner == me + 1 {
-            return self.finish_once(cx, word);
+            // It waited for the goroutine that called the function. Waiters are not ordered with each other.
+            let woken = it.mutex.unlock().expect("this goroutine holds the mutex");
+            return Ok(self.wake_all(woken.as_slice()));
         }
         Ok(Flow::Next)
     }

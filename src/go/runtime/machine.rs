@@ -215,6 +215,18 @@ impl Machine {
         function: u32,
         arguments: &[Word],
     ) -> ExecResult<u32> {
+        let clock = by.map_or_else(Clock::default, |it| self.goroutines[it.me as usize].clock.clone());
+        self.start_after(program, (by, clock), function, arguments)
+    }
+
+    /// Like [`Self::start`], with the vector clock that the goroutine inherits.
+    pub(super) fn start_after(
+        &mut self,
+        program: &Program,
+        (by, mut clock): (Option<Context>, Clock),
+        function: u32,
+        arguments: &[Word],
+    ) -> ExecResult<u32> {
         if self.alive >= MAX_GOROUTINES {
             return Err(self.fail(Failure::Limit("goroutines", MAX_GOROUTINES.into())));
         }
@@ -223,9 +235,7 @@ impl Machine {
             self.goroutines.push(Goroutine::default());
         }
         self.alive += 1;
-        let starter = by.map(|it| &self.goroutines[it.me as usize]);
-        let mut clock = starter.map_or_else(Clock::default, |it| it.clock.clone());
-        let parent = starter.map_or(0, |it| it.number);
+        let parent = by.map_or(0, |it| self.goroutines[it.me as usize].number);
         self.births.push(CreationSite { parent, function, location: by.map_or(0, |it| it.location) });
         let place = if self.races.on { self.races.enter(&mut clock) } else { None };
         if let Some(by) = by {

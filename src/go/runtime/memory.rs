@@ -9,7 +9,7 @@ use super::heap::{Cells, Form, Name, Object};
 use super::lock::{Mutex, Once, RwMutex, WaitGroup};
 use super::machine::{Context, ExecResult, Machine};
 use super::program::{Kind, Program, Shape, TypeId};
-use super::races::{Access, AccessKind, Race, Shadow, Side, access};
+use super::races::{Access, AccessKind, Race, Shadow, Side};
 use super::word::{NIL, Word, object, place, reference};
 
 impl Machine {
@@ -203,7 +203,8 @@ impl Machine {
         let Some(shadow) = cells.shadows.get_mut(at) else {
             return self.record_first_access::<ATOMIC>(cx, word, at, manner);
         };
-        let (now, before) = (access(&goroutine.clock, place, goroutine.number, cx.location), shadow.words());
+        let (now, before) =
+            (self.races.access(&goroutine.clock, place, goroutine.number, cx.location), shadow.words());
         let race = if ATOMIC {
             shadow.atomic_access(now, manner, &goroutine.clock)
         } else {

@@ -6,8 +6,8 @@
 //! mutually concurrent reads since then. That is usually a single read, as in FastTrack (Flanagan and Freund
 //! 2009).
 //!
-//! A vector clock has one slot per goroutine. A new goroutine reuses the slot of an ended goroutine whose end
-//! happens before its start, so programs that wait for their goroutines need few slots.
+//! A vector clock has one slot per goroutine. A new goroutine reuses the slot of an ended goroutine whose
+//! accesses happen before its start, so programs that wait for their goroutines need few slots.
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::SortedMap;
@@ -217,6 +217,9 @@ pub struct Races {
     /// The slot at which the next search for one of an ended goroutine starts, once all are taken.
     #[serde(default)]
     cursor: u32,
+    /// For each slot, the time of its latest access. Unknown times are missing or `u32::MAX`.
+    #[serde(default)]
+    accessed: Vec<u32>,
 }
 
 /// Maximum number of distinct races that are reported.
@@ -230,35 +233,44 @@ impl Races {
     /// Assigns a slot to a new goroutine that inherits `clock`. Returns `None` if no slot is left, and the
     /// goroutine is then not tracked.
     pub fn enter(&mut self, clock: &mut Clock) -> Option<u32> {
-        // Only the first 64 slots are tried: a program that waits for its goroutines finds a reusable one
-        // there.
-        let free = |(place, (time, ended)): (usize, &(u32, bool))| {
-            (*ended && clock.at(place as u32) >= *time).then_some(place as u32)
-        };
-        let place = self.places.iter().take(64).enumerate().find_map(free);
+        self.accessed.resize(self.places.len(), u32::MAX);
+        let mut slots = self.places.iter().zip(&self.accessed).zip(0..);
+        let place = slots.find_map(|((&(end, ended), &accessed), place)| {
+            (ended && clock.at(place) >= accessed.min(end)).then_some(place)
+        });
         let place = match place {
             Some(place) => place,
-            None if self.places.len() >= MAX_CLOCK_SLOTS => self.take_over(clock)?,
+            None if self.places.len() >= MAX_CLOCK_SLOTS => self.take_over()?,
             None => {
                 self.places.push((0, false));
+                self.accessed.push(0);
                 self.places.len() as u32 - 1
             }
         };
-        self.places[place as usize].1 = false;
-        clock.tick(place);
+        let (end, ended) = &mut self.places[place as usize];
+        *ended = false;
+        clock.set(place, end.saturating_add(1));
         Some(place)
     }
 
-    /// Returns the slot of some ended goroutine, and sets `clock` as if that end happened before it. This
-    /// hides races with the ended goroutine but invents none. Slots are taken in turn, so that goroutines that
-    /// start close together get different ones.
-    fn take_over(&mut self, clock: &mut Clock) -> Option<u32> {
+    /// Returns the slot of any ended goroutine. Reusing it hides races with that goroutine but invents none.
+    /// Slots are taken in turn, so that goroutines that start close together get different ones.
+    fn take_over(&mut self) -> Option<u32> {
         self.overflowed = true;
         let mut slots = (self.cursor..MAX_CLOCK_SLOTS as u32).chain(0..self.cursor);
         let place = slots.find(|it| self.places[*it as usize].1)?;
         self.cursor = place + 1;
-        clock.set(place, self.places[place as usize].0);
         Some(place)
+    }
+
+    /// Returns a plain access at the current time of the goroutine whose slot is `place`, and notes that time.
+    #[inline]
+    pub fn access(&mut self, clock: &Clock, place: u32, goroutine: u32, location: u32) -> Access {
+        let now = access(clock, place, goroutine, location);
+        if let Some(latest) = self.accessed.get_mut(place as usize) {
+            *latest = now.time;
+        }
+        now
     }
 
     /// Records that the goroutine with this slot has ended.
@@ -274,9 +286,9 @@ impl Races {
     }
 }
 
-/// Returns an access at the current time of the goroutine whose clock slot is `place`.
+/// Returns a plain access at the current time of the goroutine whose clock slot is `place`.
 #[inline]
-pub fn access(clock: &Clock, place: u32, goroutine: u32, location: u32) -> Access {
+fn access(clock: &Clock, place: u32, goroutine: u32, location: u32) -> Access {
     Access { place: place as u16, atomic: None, time: clock.at(place), goroutine, location }
 }
 
@@ -321,9 +333,26 @@ mod tests {
         assert_eq!(races.enter(&mut main), Some(0));
         let mut first = main.clone();
         assert_eq!(races.enter(&mut first), Some(1));
+        races.access(&first, 1, 2, 0);
+        let done = first.clone();
+        first.tick(1);
         races.leave(1, &first);
         assert_eq!(races.enter(&mut main.clone()), Some(2));
-        main.join(&first); // main has waited for it
-        assert_eq!(races.enter(&mut main.clone()), Some(1));
+        main.join(&done); // main has waited for it
+        let mut second = main.clone();
+        assert_eq!(races.enter(&mut second), Some(1));
+        assert!(!first.covers(&races.access(&second, 1, 4, 0)));
+    }
+
+    #[test]
+    fn slots_of_ended_goroutines_are_taken_in_turn_when_none_is_left() {
+        let mut races = Races::default();
+        for number in 0..MAX_CLOCK_SLOTS as u32 + 3 {
+            let mut clock = Clock::default();
+            assert_eq!(races.enter(&mut clock), Some(number % MAX_CLOCK_SLOTS as u32));
+            assert_eq!(races.overflowed, number >= MAX_CLOCK_SLOTS as u32);
+            races.access(&clock, number % MAX_CLOCK_SLOTS as u32, number + 1, 0);
+            races.leave(number % MAX_CLOCK_SLOTS as u32, &clock);
+        }
     }
 }

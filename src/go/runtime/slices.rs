@@ -4,7 +4,7 @@ use distlab_sim::SortedMap;
 use super::heap::{Cells, Form, Key, Map, Name, Object, Slice};
 use super::machine::{Context, ExecResult, Machine, Registers};
 use super::program::{Growth, Kind, Program, Shape, TypeId};
-use super::races::{AccessKind, Shadow, access};
+use super::races::{AccessKind, Shadow};
 use super::word::{NIL, Word};
 
 /// The size classes of Go's allocator in bytes (`runtime/sizeclasses.go`). The capacity of a growing slice is
@@ -206,7 +206,7 @@ impl Machine {
         let goroutine = &self.goroutines[cx.me as usize];
         let Some(place) = goroutine.place else { return };
         let Object::Map(map) = self.heap.get_mut(word) else { return };
-        let now = access(&goroutine.clock, place, goroutine.number, cx.location);
+        let now = self.races.access(&goroutine.clock, place, goroutine.number, cx.location);
         if let Some(earlier) = map.shadow.access(now, manner, &goroutine.clock) {
             self.report_race(cx.program, word, earlier, (now, manner));
         }

@@ -160,6 +160,9 @@ impl State {
             let me = self.machine.live_goroutines().find(|(_, it)| it.number == number).map(|it| it.0);
             me.into_iter().for_each(|it| self.machine.detect_deadlock(program, it));
         }
+        if self.machine.races.overflowed {
+            self.machine.omit("the race detector tracks only 4,096 goroutines at a time");
+        }
         let races = std::mem::take(&mut self.machine.races.found);
         let omitted = self.machine.omitted.take().map(|reason| Omission { line, reason });
         Ok(Found { races, deadlocks: std::mem::take(&mut self.machine.deadlocks), omitted })

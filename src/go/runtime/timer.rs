@@ -232,9 +232,7 @@ impl Machine {
             }
             Timer::Call { function, parent, location, clock } => {
                 self.timers.stoppable.remove(&key.1);
-                let me = self.start_closure(program, function)?;
-                let goroutine = &mut self.goroutines[me as usize];
-                goroutine.clock.join(&clock);
+                self.start_closure(program, function, clock)?;
                 let birth = self.births.last_mut().expect("the goroutine has just been started");
                 (birth.parent, birth.location) = (parent, location);
             }
