@@ -12,7 +12,7 @@ from .._core import Go, GoRun, nanoseconds
 from .._expect import CALLABLE, FLAG, INTEGER, NONE, TEXT, expect
 from .._process import cores
 from .._saved import savable, sealed, unsealed, write_whole
-from ..errors import BudgetExceeded, ConcurrencyError, ParameterError, ParameterTypeError
+from ..errors import ConcurrencyError, ParameterError, ParameterTypeError
 from ..errors.vacuous import warn_vacuous
 from ..units import Duration, choice, count, flag, positive, seconds, size, text
 from ..units import path as path_of
@@ -286,7 +286,7 @@ class Goroutines:
 
     @property
     def leaks(self) -> list[Leak]:
-        """The goroutines that are blocked forever."""
+        """The goroutines that are blocked forever, or that would block forever if they went on after the exit."""
         return [findings.leak(it) for it in self._run.leaks()]
 
     @property
@@ -451,6 +451,8 @@ class Goroutines:
         }
         found = base._run.explore(options, progress)
         more = {name: found[name] for name in ("distinct", "generated", "depth", "stopped")}
+        omitted = tuple(f"line {line}: {reason}" if line else reason for line, reason in found["omitted"])
+        more |= {"omitted": omitted, "preemptions": options["interruptions"]}
         return Interleavings(**_Findings._read(base, found, synchronous), **more)._reported()
 
     def sample(
@@ -563,10 +565,10 @@ def must_not_hang(program: Program, **options: Any) -> Interleavings:
     Raises
     ------
     ConcurrencyError
-        If a deadlock, a livelock or a goroutine leak is possible. The error shows the shortest interleaving that leads
-        to it.
+        If a deadlock, a goroutine leak or a livelock is possible. In a livelock the program runs on and can no longer
+        end, as does a server that is meant to run forever. The error shows the shortest interleaving that leads to it.
     BudgetExceeded
-        If a limit was reached before every interleaving was explored.
+        If the exploration is incomplete, or if no interleaving within the bound on preemptions ends.
 
     Examples
     --------
@@ -596,9 +598,8 @@ def must_not_hang(program: Program, **options: Any) -> Interleavings:
     hangs += [(str(it), order) for problems in (found.deadlocks, found.leaks) for it, order in problems.items()]
     if hangs:
         problem, order = min(hangs, key=lambda it: len(it[1]._found))
-        raise ConcurrencyError(problem, str(order), [it for it, _ in hangs])
-    if found.stopped is not None:
-        raise BudgetExceeded(found.stopped, f"{found!r}: the exploration is incomplete, so the program may still hang")
+        raise ConcurrencyError(problem, order._explanation(problem), [it for it, _ in hangs])
+    found._raise_if_incomplete()
     return found
 
 

@@ -106,6 +106,13 @@ class Interleaving(Savable):
             shown.append(f"  ... and {len(self) - _MAX_SHOWN_STEPS:,} more")
         return "\n".join(shown)
 
+    def _explanation(self, problem: str) -> str:
+        """Return the steps as text. For a livelock, add the goroutines after them."""
+        if not problem.startswith("livelock"):
+            return str(self)
+        goroutines = [f"  {it}" for it in self.replay().goroutines[:_MAX_SHOWN_STEPS]]
+        return "\n".join([*str(self).splitlines(), "from here the program runs forever:", *goroutines])
+
     def __repr__(self) -> str:
         return f"<Interleaving of {len(self):,} steps>"
 
@@ -118,13 +125,13 @@ class _Findings(Savable):
     ----------
     outcomes : dict of (str, str) to Interleaving
         Each outcome is a pair of the program's output and the way it ended: ``"exit"``, ``"deadlock"``, ``"livelock"``,
-        or Go's error message. In a livelock, goroutines busy-wait for a change that never comes.
+        or Go's error message. In a livelock, goroutines keep running but the program can no longer end.
     races : dict of Race to Interleaving
         Data races.
     deadlocks : dict of Deadlock to Interleaving
         Cycles of goroutines that wait for each other's locks, even if other goroutines keep running.
     leaks : dict of Leak to Interleaving
-        Goroutines that are still blocked when the program ends.
+        Goroutines that are blocked forever, while the program exits or runs on. The main goroutine can be one.
     vacuous : str or None
         If no bug was found only because there was nothing to check, the reason: the program has ended or does nothing,
         or every sampled interleaving was abandoned. A :class:`distlab.VacuousWarning` is issued in that case.
@@ -191,7 +198,7 @@ class _Findings(Savable):
         bad = sorted(self._problems(races), key=lambda it: len(it[1]._found))
         if bad:
             problem, order = bad[0]
-            raise ConcurrencyError(problem, str(order), [it for it, _ in bad])
+            raise ConcurrencyError(problem, order._explanation(problem), [it for it, _ in bad])
         self._raise_if_incomplete()
         return self
 
@@ -210,14 +217,21 @@ class Interleavings(_Findings):
     depth : int
         The greatest distance of a state from the initial state, in steps.
     stopped : str or None
-        The reason why the exploration is incomplete: ``depth``, ``states``, ``memory``, ``time`` or ``cancelled``. None
-        if it is complete.
+        The reason why the exploration is incomplete: ``depth``, ``states``, ``memory``, ``time``, ``cancelled`` or
+        ``omission``. None if it is complete. After ``states`` or ``memory``, random interleavings add to the findings.
+    omitted : tuple of str
+        The behavior that the exploration left out whatever its limits, with the source line: for example the outputs of
+        a loop that can print any number of times.
+    preemptions : int or None
+        The preemption bound, if there was one. The result then covers only the interleavings within it.
     """
 
     distinct: int
     generated: int
     depth: int
     stopped: str | None
+    omitted: tuple[str, ...] = ()
+    preemptions: int | None = None
 
     @property
     def complete(self) -> bool:
@@ -225,16 +239,26 @@ class Interleavings(_Findings):
         return self.stopped is None
 
     def _raise_if_incomplete(self) -> None:
-        if self.stopped is not None:
-            limits = "max_depth=, max_states=, memory= or time_limit=, or use sample()"
-            raise BudgetExceeded(self.stopped, f"{self!r}: raise the limit with {limits}")
+        if self.stopped is None and not self.outcomes:
+            advice = "raise preemptions= or omit it, or use sample()"
+            raise BudgetExceeded("preemptions", f"{self!r}: no interleaving ends, so the program may hang: {advice}")
+        if self.stopped is None:
+            return
+        advice = "raise the limit with max_depth=, max_states=, memory= or time_limit=, or use sample()"
+        if self.stopped == "omission":
+            advice = "change that part of the program, or use sample()"
+        elif not self.outcomes:
+            advice = f"no interleaving has ended, so look for a loop that never ends; otherwise {advice}"
+        reasons = "".join(f"{it}; " for it in self.omitted)
+        raise BudgetExceeded(self.stopped, f"{self!r}: the program may still hang or fail: {reasons}{advice}")
 
     def _vacuity(self) -> str | None:
-        return _WITHOUT_STEPS.get(self.distinct - 1) if self.complete else None
+        return _WITHOUT_STEPS.get(self.distinct - 1) if self.complete and self.outcomes else None
 
     def __repr__(self) -> str:
         end = "complete" if self.complete else f"incomplete: stopped by {self.stopped}"
-        return f"<Interleavings: {_summary(self)}; {self.distinct:,} states, {end}>"
+        bound = "" if self.preemptions is None else f" with preemptions={self.preemptions}"
+        return f"<Interleavings: {_summary(self)}; {self.distinct:,} states{bound}, {end}>"
 
 
 @dataclass(frozen=True, repr=False, eq=False)
@@ -291,4 +315,7 @@ def _summary(found: _Findings) -> str:
         return f"vacuous: {found.vacuous}"
     names = ("outcomes", "races", "deadlocks", "leaks")
     counts = ((len(getattr(found, name)), name) for name in names)
-    return ", ".join(f"{count:,} {name.removesuffix('s') if count == 1 else name}" for count, name in counts)
+    listed = [f"{count:,} {name.removesuffix('s') if count == 1 else name}" for count, name in counts]
+    if livelocks := sum(ended == "livelock" for _, ended in found.outcomes):
+        listed[0] += f" ({livelocks:,} in a livelock)"
+    return ", ".join(listed)

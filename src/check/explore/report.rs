@@ -31,6 +31,8 @@ pub enum Stopped {
     Cancelled,
     /// All random walks have finished. They never cover the state space exhaustively.
     Walks,
+    /// No limit was reached, but the model left out some of its behavior.
+    Omitted,
 }
 
 /// The state counts of one depth.

@@ -1,6 +1,6 @@
 //! The outcomes, races, deadlocks and leaks that a search has found, each with the shortest schedule for it.
 
-use distlab_go::runtime::{AccessKind, Deadlock, End, Found, Leak, Program, Race, State, Step};
+use distlab_go::runtime::{AccessKind, Deadlock, End, Found, Host, Leak, Program, Race, State, Step};
 use distlab_sim::SortedMap;
 
 use super::schedule::Schedule;
@@ -41,6 +41,8 @@ pub struct Findings {
     outcomes: SortedMap<Outcome, Schedule>,
     races: SortedMap<RaceKey, (Schedule, Race)>,
     deadlocks: SortedMap<Vec<WaitKey>, (Schedule, Deadlock)>,
+    /// Cycles that another goroutine may still dissolve with an unlock; see [`Self::confirm_deadlocks`].
+    suspected: SortedMap<Vec<WaitKey>, (Schedule, Deadlock)>,
     leaks: SortedMap<WaitKey, (Schedule, Leak)>,
 }
 
@@ -53,7 +55,7 @@ pub struct FindingLists {
     pub races: Vec<(Race, Vec<Step>)>,
     /// The cycles of goroutines that wait for each other's locks.
     pub deadlocks: Vec<(Deadlock, Vec<Step>)>,
-    /// The leaked goroutines, which are still blocked when the program exits.
+    /// The leaked goroutines, which are blocked forever while the program exits or runs on.
     pub leaks: Vec<(Leak, Vec<Step>)>,
 }
 
@@ -69,6 +71,13 @@ fn keep_shortest<K: Ord, V>(
     }
 }
 
+fn cycle_key(deadlock: &Deadlock) -> Vec<WaitKey> {
+    let mut key: Vec<_> =
+        deadlock.members.iter().map(|it| (it.wants.clone(), it.function.clone(), it.line)).collect();
+    key.sort();
+    key
+}
+
 impl Findings {
     /// Records the races and deadlocks that the last step of `schedule` revealed.
     pub fn note(&mut self, found: Found, schedule: &Schedule) {
@@ -78,36 +87,60 @@ impl Findings {
             keep_shortest(&mut self.races, (race.variable.clone(), sides), schedule, race);
         }
         for deadlock in found.deadlocks {
-            let mut key: Vec<_> =
-                deadlock.members.iter().map(|it| (it.wants.clone(), it.function.clone(), it.line)).collect();
-            key.sort();
-            keep_shortest(&mut self.deadlocks, key, schedule, deadlock);
+            keep_shortest(&mut self.suspected, cycle_key(&deadlock), schedule, deadlock);
         }
     }
 
     /// Records a terminal state and its leaked goroutines, and returns its outcome.
     pub fn end(&mut self, program: &Program, state: &State, schedule: &Schedule) -> Outcome {
         let outcome = Outcome::of(state);
-        if outcome.ended == "exit" {
-            for leak in state.leaks(program) {
-                keep_shortest(
-                    &mut self.leaks,
-                    (leak.waits.clone(), leak.function.clone(), leak.line),
-                    schedule,
-                    leak,
-                );
-            }
+        match &*outcome.ended {
+            "exit" => self.leaked(program, state, state.leaks(program), schedule),
+            "deadlock" | "hang" => state.goroutines().for_each(|it| self.stuck(program, state, it, schedule)),
+            _ => {}
         }
         self.record_outcome(outcome, schedule)
     }
 
-    /// Records a livelock, in which goroutines loop forever without changing the state, and returns its
-    /// outcome.
+    /// Records goroutines that are blocked forever after `schedule`, which leads to `state`.
+    pub fn leaked(&mut self, program: &Program, state: &State, leaks: Vec<Leak>, schedule: &Schedule) {
+        for leak in leaks {
+            self.stuck(program, state, leak.goroutine, schedule);
+            let key = (leak.waits.clone(), leak.function.clone(), leak.line);
+            keep_shortest(&mut self.leaks, key, schedule, leak);
+        }
+    }
+
+    /// Records the cycle, if any, of a goroutine that is blocked forever.
+    fn stuck(&mut self, program: &Program, state: &State, goroutine: u32, schedule: &Schedule) {
+        if !self.suspected.is_empty()
+            && let Some(deadlock) = state.deadlock_of(program, goroutine)
+        {
+            keep_shortest(&mut self.deadlocks, cycle_key(&deadlock), schedule, deadlock);
+        }
+    }
+
+    /// Records the suspected cycles as deadlocks unless they can dissolve. This checks the shortest schedule
+    /// for each; a cycle that lasts only after another schedule is found where the program stops or hangs.
+    pub fn confirm_deadlocks(&mut self, program: &Program, start: &State, host: &mut dyn Host) {
+        for (key, (schedule, deadlock)) in std::mem::take(&mut self.suspected) {
+            if schedule.follow(program, start, host).is_ok_and(|it| it.confirms(program, host, &deadlock)) {
+                keep_shortest(&mut self.deadlocks, key, &schedule, deadlock);
+            }
+        }
+    }
+
+    /// Records a livelock, in which the program runs on and can never end, and returns its outcome.
     pub fn spin(&mut self, state: &State, schedule: &Schedule) -> Outcome {
         self.record_outcome(
             Outcome { printed: state.output().to_owned(), ended: "livelock".to_owned() },
             schedule,
         )
+    }
+
+    /// Returns `true` if a data race or a fatal error has been found.
+    pub(super) fn has_race_or_fatal_error(&self) -> bool {
+        !self.races.is_empty() || self.outcomes.keys().any(|it| it.ended.starts_with("fatal"))
     }
 
     fn record_outcome(&mut self, outcome: Outcome, schedule: &Schedule) -> Outcome {
@@ -127,8 +160,11 @@ impl Findings {
         self.outcomes.contains_key(outcome)
     }
 
-    /// Converts the findings to lists with their schedules.
-    pub fn show(self) -> FindingLists {
+    /// Converts the findings to lists with their schedules. Cycles that were not checked count as deadlocks.
+    pub fn show(mut self) -> FindingLists {
+        for (key, (schedule, deadlock)) in self.suspected {
+            keep_shortest(&mut self.deadlocks, key, &schedule, deadlock);
+        }
         fn list<K, V>(findings: SortedMap<K, (Schedule, V)>) -> Vec<(V, Vec<Step>)> {
             findings.into_values().map(|(schedule, it)| (it, schedule.steps())).collect()
         }

@@ -6,18 +6,21 @@
 //! too many states. [`simplify()`] removes the preemptions that do not affect the outcome of a schedule.
 
 mod findings;
+mod graph;
 mod model;
 mod sample;
 mod schedule;
+mod search;
 mod simplify;
 #[cfg(test)]
 mod tests;
+mod walk;
 
 #[doc(hidden)]
 pub use self::FindingLists as Shown;
 pub use findings::{FindingLists, Findings, Outcome};
-pub use model::{Explored, Failure, explore};
 #[doc(hidden)]
 pub use sample::Scheduler as Lots;
 pub use sample::{Sampled, Scheduler, sample};
+pub use search::{Explored, Failure, explore};
 pub use simplify::simplify;

@@ -1,107 +1,156 @@
 //! A Go program as a [`Model`].
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use distlab_go::runtime::{Error, Found, Host, NoHost, Program, State, Step};
+use distlab_go::runtime::{End, Error, Found, Host, NoHost, Omission, Program, Reduction, State, Step};
+use distlab_sim::{Fingerprint, SortedSet};
 
-use super::findings::{FindingLists, Findings, Outcome};
+use super::findings::Findings;
+use super::graph::{Graph, Mark, Node};
 use super::schedule::Schedule;
-use crate::explore::{Model, Options, Progress, Property, Stopped};
+use crate::explore::{Model, Property};
 
 /// Maximum number of distinct outcomes.
 const MAX_OUTCOMES: usize = 1_000_000;
+/// Maximum number of independent steps that are merged into one transition. The state after them is expanded
+/// fully, so a goroutine that spins cannot postpone the others forever.
+const MAX_MERGED_STEPS: usize = 32;
+/// The omission in a program whose output can grow without bound.
+pub(super) const PRINTING_LOOP: &str =
+    "a loop can print any number of times, so only some of the possible outputs were tried";
+
+/// The settings of one pass over the state space.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Pass {
+    /// Maximum number of preemptions in a schedule; `None` for no bound.
+    pub(super) interruptions: Option<u32>,
+    pub(super) reduction: Option<Reduction>,
+    /// Whether states that differ only in their output count as one.
+    pub(super) ignores_output: bool,
+}
+
+/// The results that passes accumulate.
+#[derive(Clone, Default)]
+pub(super) struct Results {
+    pub(super) findings: Findings,
+    pub(super) omitted: SortedSet<Omission>,
+}
 
 /// The model: a program, its initial state, and the findings so far.
-struct Goroutines<'a> {
-    program: &'a Program,
-    start: State,
+pub(super) struct Goroutines<'a> {
+    pub(super) program: &'a Program,
+    pub(super) start: &'a State,
     /// Executes the goroutines that are written in another language, such as Python.
-    host: Option<Mutex<&'a mut (dyn Host + Send + 'a)>>,
-    /// Maximum number of preemptions in a schedule; `None` for no bound.
-    interruptions: Option<u32>,
-    found: Mutex<Findings>,
+    pub(super) host: Option<Mutex<&'a mut (dyn Host + Send + 'a)>>,
+    pub(super) pass: Pass,
+    pub(super) results: Mutex<Results>,
+    pub(super) graph: Mutex<Graph>,
+    /// Set when a finding shows that the reduction is not sound for this program.
+    pub(super) refuted: AtomicBool,
+    /// Set when a loop that prints has been found.
+    pub(super) prints_forever: AtomicBool,
 }
 
 /// A program state, and the schedule that reached it.
 #[derive(Clone)]
-struct Reached {
+pub(super) struct Reached {
     state: State,
-    schedule: Schedule,
+    pub(super) schedule: Schedule,
+    /// The hash of the state without its output.
+    key: u64,
+    /// Whether the schedule has already passed through this state, with less output.
+    repeats: bool,
     /// The goroutine that took the last step, and the number of preemptions so far. Both are 0 unless
     /// preemptions are bounded.
     last: u32,
     interrupted: u32,
 }
 
-/// The result of exploring a program.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Explored {
-    /// The outcomes, races, deadlocks and leaks that were found.
-    pub shown: FindingLists,
-    /// Number of distinct states.
-    pub distinct: u64,
-    /// Number of generated states, including duplicates.
-    pub generated: u64,
-    /// Length in states of the longest path by which a state was first reached.
-    pub depth: u32,
-    /// The reason for stopping early; `None` if every interleaving was tried.
-    pub stopped: Option<Stopped>,
-}
-
-/// A runtime error that aborted the search.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
-    /// The error that the Go runtime returned.
-    pub error: Error,
-    /// The schedule that leads to the error.
-    pub steps: Vec<Step>,
-}
-
-/// Visits every state that `program` can reach from `start`, with at most `interruptions` preemptions if
-/// given.
-///
-/// # Errors
-/// Fails if a goroutine loops forever without reaching a scheduling point, or if a resource limit is
-/// exceeded.
-pub fn explore<'a>(
-    program: &'a Program,
-    start: State,
-    host: Option<&'a mut (dyn Host + Send + 'a)>,
-    options: &Options,
-    interruptions: Option<u32>,
-    watch: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Explored, Failure> {
-    let model =
-        Goroutines { program, start, host: host.map(Mutex::new), interruptions, found: Mutex::default() };
-    match crate::explore::explore(&model, options, watch) {
-        Ok(report) => Ok(Explored {
-            shown: model.found.into_inner().unwrap_or_else(PoisonError::into_inner).show(),
-            distinct: report.distinct,
-            generated: report.generated,
-            depth: report.depth,
-            stopped: report.stopped,
-        }),
-        Err(failed) => Err(Failure { error: failed.error, steps: failed.actions }),
+impl Reached {
+    fn with_preemptions(&self, key: u64) -> u64 {
+        let extra = u64::from(self.last) << 32 | u64::from(self.interrupted);
+        key ^ extra.wrapping_mul(0x9E37_79B9_7F4A_7C15)
     }
 }
 
-impl Goroutines<'_> {
-    fn found(&self) -> MutexGuard<'_, Findings> {
-        self.found.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn go(&self, state: &mut State, step: Step) -> Result<Found, Error> {
-        match &self.host {
-            None => state.apply(self.program, &mut NoHost, step),
-            Some(host) => {
-                state.apply(self.program, *host.lock().unwrap_or_else(PoisonError::into_inner), step)
-            }
-        }
-    }
+pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Returns the number of the goroutine that takes `step`, or 0 for a timer.
 fn goroutine(step: Step) -> u32 {
     if let Step::Go(number, _) = step { number } else { 0 }
+}
+
+impl Goroutines<'_> {
+    /// Calls `body` with the host of the foreign goroutines.
+    pub(super) fn with_host<R>(&self, body: impl FnOnce(&mut dyn Host) -> R) -> R {
+        match &self.host {
+            None => body(&mut NoHost),
+            Some(host) => body(*locked(host)),
+        }
+    }
+
+    /// Takes `first` from `it`, and then up to `most` independent steps. Returns the new state, and all steps
+    /// with what they revealed.
+    fn advance(&self, it: &Reached, first: Step, most: usize) -> Result<(State, Vec<(Step, Found)>), Error> {
+        let mut state = it.state.clone();
+        let mut taken = vec![(first, self.with_host(|host| state.apply(self.program, host, first))?)];
+        while taken.len() <= most
+            && let Some(step) = self.pass.reduction.and_then(|it| it.independent_step(self.program, &state))
+        {
+            match state.apply(self.program, &mut NoHost, step) {
+                Ok(found) if state.end.is_none() => taken.push((step, found)),
+                // Other goroutines may act before the step that ends the program.
+                _ => return self.advance(it, first, taken.len() - 1),
+            }
+        }
+        Ok((state, taken))
+    }
+
+    /// Records what the last step of `schedule`, which is taken from the state `from`, has revealed.
+    fn note(&self, from: u64, mut found: Found, schedule: &Schedule) {
+        if let Some(omission) = found.omitted.take() {
+            locked(&self.graph).marks.push((from, Mark::Partial));
+            locked(&self.results).omitted.insert(omission);
+        }
+        if !found.races.is_empty() {
+            self.refuted.store(true, Ordering::Relaxed);
+        }
+        if !found.races.is_empty() || !found.deadlocks.is_empty() {
+            locked(&self.results).findings.note(found, schedule);
+        }
+    }
+
+    fn end(&self, it: &Reached) -> Result<(), Error> {
+        if matches!(it.state.end, Some(End::Fatal(_))) {
+            self.refuted.store(true, Ordering::Relaxed);
+        }
+        // Otherwise the other goroutines can always go on before the exit, and the search tries that.
+        let is_cut_short = self.pass.interruptions.is_some() || it.state.is_synchronous();
+        if is_cut_short && it.state.end == Some(End::Exit(0)) && it.state.goroutines().next().is_some() {
+            locked(&self.graph).exits.push(it.schedule.clone());
+        }
+        let findings = &mut locked(&self.results).findings;
+        findings.end(self.program, &it.state, &it.schedule);
+        if findings.outcomes() > MAX_OUTCOMES {
+            return Err(Error::Limit { what: "outcomes", most: MAX_OUTCOMES as u64 });
+        }
+        Ok(())
+    }
+
+    /// Returns the last goroutine and the number of preemptions after `step`.
+    fn preemptions(&self, it: &Reached, step: Step) -> (u32, u32) {
+        if self.pass.interruptions.is_none() {
+            return (0, 0);
+        }
+        let was_runnable = || {
+            let steps = it.state.steps(self.program);
+            steps.is_ok_and(|steps| steps.iter().any(|step| goroutine(*step) == it.last))
+        };
+        let last = goroutine(step);
+        (last, it.interrupted + u32::from(it.last != 0 && last != it.last && was_runnable()))
+    }
 }
 
 impl Model for Goroutines<'_> {
@@ -110,56 +159,69 @@ impl Model for Goroutines<'_> {
     type Error = Error;
 
     fn initial(&self) -> Result<Vec<Reached>, Error> {
-        Ok(vec![Reached {
-            state: self.start.clone(),
-            schedule: Schedule::default(),
-            last: 0,
-            interrupted: 0,
-        }])
+        let (state, schedule) = (self.start.clone(), Schedule::default());
+        let key = state.control_fingerprint(self.program, 0, &[]);
+        Ok(vec![Reached { state, schedule, key, repeats: false, last: 0, interrupted: 0 }])
     }
 
     fn actions(&self, it: &Reached, actions: &mut Vec<Step>) -> Result<(), Error> {
+        if it.repeats {
+            return Ok(());
+        }
         let mut steps = it.state.steps(self.program)?;
         if steps.is_empty() {
-            let mut found = self.found();
-            found.end(self.program, &it.state, &it.schedule);
-            if found.outcomes() > MAX_OUTCOMES {
-                return Err(Error::Limit { what: "outcomes", most: MAX_OUTCOMES as u64 });
-            }
-        } else if it.state.spins(self.program, &steps)? {
-            self.found().spin(&it.state, &it.schedule);
+            return self.end(it);
         }
-        if self.interruptions == Some(it.interrupted) && steps.iter().any(|step| goroutine(*step) == it.last)
+        let node =
+            Node { key: it.key, output: it.state.output_fingerprint(0), schedule: it.schedule.clone() };
+        let mut graph = locked(&self.graph);
+        graph.nodes.push(node);
+        let is_last = |step: &Step| goroutine(*step) == it.last;
+        if self.pass.interruptions == Some(it.interrupted)
+            && steps.iter().any(is_last)
+            && !steps.iter().all(is_last)
         {
-            steps.retain(|step| goroutine(*step) == it.last);
+            steps.retain(is_last);
+            graph.marks.push((it.key, Mark::Partial));
         }
         actions.extend(steps);
         Ok(())
     }
 
     fn next(&self, it: &Reached, step: &Step) -> Result<Option<Reached>, Error> {
-        let mut state = it.state.clone();
-        let found = self.go(&mut state, *step)?;
-        let schedule = it.schedule.and(*step);
-        if !found.races.is_empty() || !found.deadlocks.is_empty() {
-            self.found().note(found, &schedule);
+        let (state, taken) = self.advance(it, *step, MAX_MERGED_STEPS)?;
+        let (last, interrupted) = self.preemptions(it, *step);
+        let key = state.control_fingerprint(self.program, 0, &[]);
+        let prints = state.output().len() > it.state.output().len();
+        let mut next =
+            Reached { state, schedule: it.schedule.clone(), key, repeats: false, last, interrupted };
+        let printed_into = if prints { next.with_preemptions(key) } else { 0 };
+        if prints && it.schedule.has_printed_into(printed_into) {
+            next.repeats = true;
+            self.prints_forever.store(true, Ordering::Relaxed);
+            let (_, line) = it.state.source_location(self.program, goroutine(*step));
+            locked(&self.results).omitted.insert(Omission { line, reason: PRINTING_LOOP });
         }
-        let (mut last, mut interrupted) = (0, 0);
-        if self.interruptions.is_some() {
-            last = goroutine(*step);
-            let was_runnable = || {
-                it.state
-                    .steps(self.program)
-                    .is_ok_and(|steps| steps.iter().any(|step| goroutine(*step) == it.last))
-            };
-            interrupted = it.interrupted + u32::from(it.last != 0 && last != it.last && was_runnable());
+        let merged = taken.len() as u64 - 1;
+        for (step, found) in taken {
+            next.schedule = next.schedule.and_printing(step, printed_into);
+            self.note(it.key, found, &next.schedule);
         }
-        Ok(Some(Reached { state, schedule, last, interrupted }))
+        let mut graph = locked(&self.graph);
+        graph.merged += merged;
+        if goroutine(*step) == 1 && matches!(next.state.end, Some(End::Exit(_))) {
+            graph.marks.push((it.key, Mark::Exits));
+        } else {
+            graph.edges.push((it.key, key));
+            graph.marks.extend(prints.then_some((it.key, Mark::Prints)));
+        }
+        Ok(Some(next))
     }
 
     fn fingerprint(&self, it: &Reached, lane: u64) -> u64 {
-        let extra = u64::from(it.last) << 32 | u64::from(it.interrupted);
-        it.state.fingerprint(self.program, lane) ^ extra.wrapping_mul(0x9E37_79B9_7F4A_7C15)
+        let key = if lane == 0 { it.key } else { it.state.control_fingerprint(self.program, lane, &[]) };
+        let output = if self.pass.ignores_output { 0 } else { it.state.output_fingerprint(lane) };
+        Fingerprint::of(&(it.with_preemptions(key), output, it.repeats))
     }
 
     fn kind(&self, step: &Step) -> u32 {
@@ -181,9 +243,4 @@ impl Model for Goroutines<'_> {
     fn heap_bytes(&self, it: &Reached) -> usize {
         it.state.heap_bytes() + 48
     }
-}
-
-/// Returns the outcome of `state` if it is terminal.
-pub(super) fn outcome_of(program: &Program, state: &State) -> Result<Option<Outcome>, Error> {
-    Ok(state.steps(program)?.is_empty().then(|| Outcome::of(state)))
 }

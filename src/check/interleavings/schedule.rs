@@ -2,7 +2,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use distlab_go::runtime::Step;
+use distlab_go::runtime::{Error, Host, Program, State, Step};
 
 /// An immutable list of steps with cheap cloning and appending.
 #[derive(Clone, Debug, Default)]
@@ -13,6 +13,8 @@ struct Link {
     step: Step,
     before: Schedule,
     length: u32,
+    /// The hash of the state after this step if the step prints; otherwise 0.
+    printed_into: u64,
 }
 
 impl Schedule {
@@ -23,7 +25,27 @@ impl Schedule {
 
     /// Returns this schedule extended by `step`.
     pub fn and(&self, step: Step) -> Self {
-        Self(Some(Arc::new(Link { step, before: self.clone(), length: self.len() + 1 })))
+        self.and_printing(step, 0)
+    }
+
+    /// Like [`Self::and`], for a step that prints and leads to a state with the hash `printed_into`.
+    pub fn and_printing(&self, step: Step, printed_into: u64) -> Self {
+        Self(Some(Arc::new(Link { step, before: self.clone(), length: self.len() + 1, printed_into })))
+    }
+
+    /// Returns `true` if one of the last thousand steps printed and led to a state with the hash `key`.
+    pub fn has_printed_into(&self, key: u64) -> bool {
+        let links = std::iter::successors(self.0.as_deref(), |it| it.before.0.as_deref());
+        links.take(1_000).any(|it| it.printed_into == key)
+    }
+
+    /// Returns the state to which this schedule leads from `start`.
+    pub fn follow(&self, program: &Program, start: &State, host: &mut dyn Host) -> Result<State, Error> {
+        let mut state = start.clone();
+        for step in self.steps() {
+            state.apply(program, host, step)?;
+        }
+        Ok(state)
     }
 
     /// Returns the steps in execution order.

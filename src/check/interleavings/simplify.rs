@@ -8,7 +8,6 @@ use distlab_go::runtime::{Error, Host, Program, State, Step};
 use distlab_sim::SortedMap;
 
 use super::findings::Outcome;
-use super::model::outcome_of;
 
 /// The deviations from the default schedule. The key is the goroutine that ran last and its number of steps
 /// so far; the value is the step to take at that point.
@@ -18,6 +17,23 @@ type Deviations = SortedMap<(u32, u32), Step>;
 const MAX_TRIES: u32 = 500;
 /// Maximum length of a schedule that is simplified, in steps.
 const MAX_STEPS: usize = 5_000;
+
+/// The outcome of a terminal state, and the numbers and lines of the goroutines that an exit leaves blocked.
+#[derive(PartialEq)]
+struct Ending {
+    outcome: Outcome,
+    leaks: Vec<(u32, u32)>,
+}
+
+impl Ending {
+    fn of(program: &Program, state: &State) -> Self {
+        let outcome = Outcome::of(state);
+        let leaks = if outcome.ended == "exit" { state.leaks(program) } else { Vec::new() };
+        let mut leaks: Vec<_> = leaks.iter().map(|it| (it.goroutine, it.line)).collect();
+        leaks.sort_unstable();
+        Self { outcome, leaks }
+    }
+}
 
 /// Returns a schedule with the same outcome as `steps` and without unnecessary preemptions.
 ///
@@ -33,10 +49,10 @@ pub fn simplify(
     for step in steps {
         state.apply(program, host, *step)?;
     }
-    let Some(wanted) = outcome_of(program, &state)? else { return Ok(steps.to_vec()) };
-    if steps.len() > MAX_STEPS {
+    if steps.len() > MAX_STEPS || !state.steps(program)?.is_empty() {
         return Ok(steps.to_vec());
     }
+    let wanted = Ending::of(program, &state);
     let mut best = steps.to_vec();
     let mut left = deviations(program, start, host, steps)?;
     let mut tries = 0;
@@ -103,15 +119,15 @@ fn follow(
     start: &State,
     host: &mut dyn Host,
     deviations: &Deviations,
-    wanted: &Outcome,
+    wanted: &Ending,
 ) -> Result<Option<Vec<Step>>, Error> {
     let (mut state, mut counts, mut schedule) = (start.clone(), StepCounts::default(), Vec::new());
     loop {
         let steps = state.steps(program)?;
         if steps.is_empty() {
-            return Ok((Outcome::of(&state) == *wanted).then_some(schedule));
+            return Ok((Ending::of(program, &state) == *wanted).then_some(schedule));
         }
-        if schedule.len() > MAX_STEPS || !wanted.printed.starts_with(state.output()) {
+        if schedule.len() > MAX_STEPS || !wanted.outcome.printed.starts_with(state.output()) {
             return Ok(None);
         }
         let deviation = deviations.get(&counts.key()).filter(|it| steps.contains(it));

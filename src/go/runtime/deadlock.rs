@@ -4,6 +4,9 @@
 //! the step that closes the cycle, even if other goroutines keep running. The order in which locks are
 //! acquired is also recorded, because inconsistent orders may deadlock in another run. A goroutine has leaked
 //! if it blocks on objects that are unreachable from every goroutine that can still run.
+//!
+//! Go lets any goroutine unlock a mutex, so a cycle can dissolve again. `lookahead.rs` checks that, and finds
+//! the leaks that reachability cannot show.
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
@@ -15,6 +18,7 @@ use super::heap::Object;
 use super::lock_ops::LockMode;
 use super::machine::{Context, Machine};
 use super::program::{Kind, Program};
+use super::state::State;
 use super::timer::Timer;
 use super::word::{NIL, Word, is_reference, object, reference};
 
@@ -94,31 +98,49 @@ impl Machine {
     /// mode.
     fn holders(&self, (lock, how): (Word, LockMode)) -> SmallVec<[u32; 4]> {
         let owner = |owner: u32| (owner > 0).then(|| owner - 1);
-        match self.heap.get(lock) {
+        let mut holders: SmallVec<[u32; 4]> = match self.heap.get(lock) {
             Object::Mutex(it) => owner(it.1.owner).into_iter().collect(),
-            Object::Once(it) => owner(it.1.mutex.owner).into_iter().collect(),
+            Object::Once(it) => return owner(it.1.mutex.owner).into_iter().collect(),
             Object::RwMutex(it) if how == LockMode::Reader => owner(it.1.writers.owner).into_iter().collect(),
             Object::RwMutex(it) => it.1.inside.iter().copied().chain(owner(it.1.writers.owner)).collect(),
             _ => SmallVec::new(),
-        }
+        };
+        // The owner may have ended, and an unrelated goroutine may have taken its slot.
+        holders.retain(|it| {
+            let it = &self.goroutines[*it as usize];
+            it.holds.contains(&lock) || it.attempt.announced
+        });
+        holders
     }
 
     /// Records a deadlock if goroutine `me`, which has just blocked on a lock, closes a cycle.
     pub(super) fn detect_deadlock(&mut self, program: &Program, me: u32) {
-        if let Some(path) = self.cycle_from(program, me) {
-            let members: Vec<Member> = path
-                .iter()
-                .enumerate()
-                .map(|(at, (goroutine, wants))| {
-                    // Each goroutine holds the lock that its predecessor waits for.
-                    let holds = path[(at + path.len() - 1) % path.len()].1;
-                    self.member(program, *goroutine, holds, *wants)
-                })
-                .collect();
-            if !self.deadlocks.iter().any(|it| it.members == members) {
-                self.deadlocks.push(Deadlock { time: self.now, members });
-            }
+        if let Some(deadlock) = self.deadlock_of(program, me)
+            && !self.deadlocks.iter().any(|it| it.members == deadlock.members)
+        {
+            self.deadlocks.push(deadlock);
         }
+    }
+
+    /// Returns the cycle that goroutine `me` is a member of, if any.
+    pub(super) fn deadlock_of(&self, program: &Program, me: u32) -> Option<Deadlock> {
+        let path = self.cycle_from(program, me)?;
+        let members = path.iter().enumerate().map(|(at, (goroutine, wants))| {
+            // Each goroutine holds the lock that its predecessor waits for.
+            let holds = path[(at + path.len() - 1) % path.len()].1;
+            self.member(program, *goroutine, holds, *wants)
+        });
+        Some(Deadlock { time: self.now, members: members.collect() })
+    }
+
+    /// Returns those of `deadlocks` whose members all still wait in a cycle.
+    pub(super) fn lasting(&self, program: &Program, mut deadlocks: Vec<Deadlock>) -> Vec<Deadlock> {
+        let in_cycle = |member: &Member| {
+            let found = self.live_goroutines().find(|(_, it)| it.number == member.goroutine);
+            found.and_then(|it| self.cycle_from(program, it.0)).is_some()
+        };
+        deadlocks.retain(|it| it.members.iter().all(in_cycle));
+        deadlocks
     }
 
     /// Returns a cycle of blocked goroutines that starts at `me`, each with the lock that it waits for, or
@@ -256,26 +278,11 @@ impl Machine {
     pub(super) fn leaks(&self, program: &Program) -> Vec<Leak> {
         let mut reached = vec![false; self.heap.len()];
         let mut worklist: Vec<Word> = Vec::new();
-        let mut can_run = vec![false; self.goroutines.len()];
         let mut stuck: Vec<(u32, &Goroutine)> = self.live_goroutines().collect();
-        for timer in self.timers.set.values() {
-            match timer {
-                Timer::Wake(_) => {}
-                Timer::Send { channel, .. } => worklist.push(*channel),
-                Timer::Call { function, .. } => worklist.push(*function),
-            }
-        }
+        self.timers.references(&mut |it| worklist.push(it));
+        let mut runs = self.timers.set.values().any(|it| matches!(it, Timer::Call { .. }));
         loop {
-            let before = stuck.len();
-            stuck.retain(|(index, goroutine)| {
-                let free = self.can_be_woken(program, goroutine, &reached);
-                if free {
-                    can_run[*index as usize] = true;
-                    goroutine.references(program, &mut |it| worklist.push(it));
-                }
-                !free
-            });
-            if can_run.iter().any(|it| *it) {
+            if runs {
                 worklist.extend((1..=program.globals.len() as u32).map(|it| reference(it, 0)));
                 worklist.extend(self.handles.values());
             }
@@ -284,6 +291,15 @@ impl Machine {
                     self.heap.get(word).references(program, &mut |it| worklist.push(it));
                 }
             }
+            let before = stuck.len();
+            stuck.retain(|(_, goroutine)| {
+                let free = self.can_be_woken(program, goroutine, &reached);
+                if free {
+                    runs = true;
+                    goroutine.references(program, &mut |it| worklist.push(it));
+                }
+                !free
+            });
             if stuck.len() == before {
                 // A server that waits for a connection or a request is idle, and has not leaked.
                 stuck.retain(|(_, it)| !matches!(it.status, Status::Waits(Waits::Socket(_))));
@@ -317,7 +333,7 @@ impl Machine {
         }
     }
 
-    fn leak(&self, program: &Program, goroutine: &Goroutine) -> Leak {
+    pub(super) fn leak(&self, program: &Program, goroutine: &Goroutine) -> Leak {
         let (function, line) = self.source_location(program, goroutine);
         let wants = self.awaited_lock(program, goroutine);
         let what = match (goroutine.status, wants) {
@@ -329,6 +345,19 @@ impl Machine {
         let at = self.awaited_names(program, goroutine, what);
         let (waits, since) = (what.description().to_owned(), goroutine.since);
         Leak { goroutine: goroutine.number, waits, at, function, line, since }
+    }
+}
+
+impl State {
+    /// Returns the cycle that the goroutine with this number is a member of, if any.
+    pub fn deadlock_of(&self, program: &Program, number: u32) -> Option<Deadlock> {
+        let (me, _) = self.machine.live_goroutines().find(|(_, it)| it.number == number)?;
+        self.machine.deadlock_of(program, me)
+    }
+
+    /// Returns the numbers of the live goroutines.
+    pub fn goroutines(&self) -> impl Iterator<Item = u32> {
+        self.machine.live_goroutines().map(|(_, it)| it.number)
     }
 }
 

@@ -30,9 +30,12 @@ impl State {
     /// Returns a hash that is equal for states that differ only in the numbering of goroutines and objects.
     /// `lane` is the seed: different values give independent hashes.
     pub fn fingerprint(&self, program: &Program, lane: u64) -> u64 {
-        let mut hash = Fingerprint::new(self.control_fingerprint(program, lane, &[]));
-        (self.output(), &self.machine.output.unfinished).hash(&mut hash);
-        hash.finish()
+        Fingerprint::of(&(self.control_fingerprint(program, lane, &[]), self.output_fingerprint(lane)))
+    }
+
+    /// Returns a hash of the output.
+    pub fn output_fingerprint(&self, lane: u64) -> u64 {
+        Fingerprint::of(&(lane, self.output(), &self.machine.output.unfinished))
     }
 
     /// Like [`Self::fingerprint`], but ignores the output, which cannot affect the future. The goroutines
@@ -385,7 +388,7 @@ impl<'a> StateHasher<'a> {
 }
 
 /// Returns a hash of a goroutine's control state and non-reference registers.
-fn control_state_hash(program: &Program, it: &Goroutine, lane: u64) -> u64 {
+pub(super) fn control_state_hash(program: &Program, it: &Goroutine, lane: u64) -> u64 {
     let mut hash = Fingerprint::new(lane);
     for frame in &it.frames {
         hash.write_u64(

@@ -2,7 +2,7 @@
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
-use super::deadlock::{Deadlock, Leak, Member};
+use super::deadlock::{Deadlock, Member};
 use super::goroutine::{Goroutine, Status, Waits};
 use super::machine::CreationSite;
 use super::output::Output;
@@ -104,7 +104,8 @@ impl Run {
         self.machine.races.overflowed
     }
 
-    /// Returns the cycles of goroutines that wait for each other's locks.
+    /// Returns the cycles of goroutines that wait for each other's locks at present. Another goroutine may
+    /// still unlock one of the locks; [`Self::confirmed_deadlocks`] leaves such cycles out.
     pub fn deadlocks(&self) -> &[Deadlock] {
         &self.machine.deadlocks
     }
@@ -113,11 +114,6 @@ impl Run {
     /// schedule.
     pub fn lock_order(&self) -> Vec<Vec<Member>> {
         self.machine.lock_order()
-    }
-
-    /// Returns the goroutines that are blocked forever.
-    pub fn leaks(&self) -> Vec<Leak> {
-        self.machine.leaks(&self.program)
     }
 
     /// Returns all live goroutines, sorted by number.

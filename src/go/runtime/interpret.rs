@@ -7,6 +7,7 @@ use std::sync::Arc;
 use distlab_sim::Time;
 
 use super::budget::{MAX_WORDS, MEMORY};
+use super::counters::Abstracted;
 use super::foreign::Host;
 use super::goroutine::{Frame, Goroutine};
 use super::instr::{Binary, Instr, Unary};
@@ -340,6 +341,16 @@ impl Machine {
                     break FrameExit::Stepped;
                 }
                 fuel.steps -= 1;
+            }
+            if STEPWISE && self.counters.is_some() {
+                match self.abstract_counters(Context { location: first + pc as u32, ..cx }, regs, instr) {
+                    Abstracted::No => {}
+                    Abstracted::Done => {
+                        pc += 1;
+                        continue;
+                    }
+                    Abstracted::Refuted => break FrameExit::OutOfFuel,
+                }
             }
             let to = match instr {
                 Instr::Jump { to } => to as usize,

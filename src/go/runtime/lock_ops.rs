@@ -112,9 +112,15 @@ impl Machine {
         };
         let woken = woken.map_err(|text| self.fail(Failure::Fatal(text.into())))?;
         self.tick(me);
+        let dissolves = !self.deadlocks.is_empty() && !self.goroutines[me as usize].holds.contains(&word);
         self.record_release(owner, word);
         debug_assert!(woken.is_empty() || !explores, "locks have no wait queues during model checking");
-        Ok(self.wake_all(&woken))
+        let flow = self.wake_all(&woken);
+        if dissolves {
+            let deadlocks = std::mem::take(&mut self.deadlocks);
+            self.deadlocks = self.lasting(cx.program, deadlocks);
+        }
+        Ok(flow)
     }
 
     fn wake_all(&mut self, woken: &[Wakeup]) -> Flow {

@@ -8,6 +8,7 @@ use distlab_sim::{Rng, Time};
 use smallvec::SmallVec;
 
 use super::budget::{MAX_WORDS, stack_words};
+use super::counters::Counters;
 use super::deadlock::{Deadlock, LockOrder};
 use super::foreign::Handle;
 use super::formatter::Addresses;
@@ -72,6 +73,9 @@ pub(super) struct Machine {
     /// The reason why the current step leaves out some behavior; see [`Self::omit`].
     #[serde(skip)]
     pub(super) omitted: Option<&'static str>,
+    /// Set during a step of a search that ignores counters; see `counters.rs`.
+    #[serde(skip)]
+    pub(super) counters: Option<Box<Counters>>,
 }
 
 /// The creation site of a goroutine.
@@ -195,6 +199,7 @@ impl Machine {
             section: None,
             trouble: None,
             omitted: None,
+            counters: None,
         };
         for site in &program.globals {
             let global = machine.make(program, *site);

@@ -19,7 +19,8 @@
 //! | `channel`, `channel_ops`; `lock`, `lock_ops`; `timer` | channels; locks; timers |
 //! | `races`, `deadlock` | detection of data races, deadlocks and goroutine leaks |
 //! | `run`, `time`, `kernel`, `timeline`, `inspect` | the scheduler and the record of one run |
-//! | `state`, `fingerprint`, `spin`, `replay` | model checking |
+//! | `state`, `fingerprint`, `spin`, `omission`, `reduction`, `replay` | model checking |
+//! | `lookahead`, `counters` | bounded searches that prove hangs and leaks |
 //! | `threads` | scheduling of tasks on cores, without a program |
 
 mod atomics;
@@ -28,6 +29,7 @@ mod bytes;
 mod calls;
 mod channel;
 mod channel_ops;
+mod counters;
 mod deadlock;
 mod equality;
 mod execute;
@@ -43,6 +45,7 @@ mod interpret;
 mod kernel;
 mod lock;
 mod lock_ops;
+mod lookahead;
 mod machine;
 mod memory;
 mod native;
@@ -52,6 +55,7 @@ mod output;
 mod panics;
 mod program;
 mod races;
+mod reduction;
 mod replay;
 mod run;
 mod slices;
@@ -75,6 +79,7 @@ pub use foreign::{
 pub use formatter::duration;
 pub use inspect::GoroutineInfo;
 pub use instr::{Atomic, Binary, Instr, NO_REG, Reg, Texts, Unary};
+pub use lookahead::Future;
 pub use machine::CreationSite;
 pub use native::Native;
 #[doc(hidden)]
@@ -86,6 +91,7 @@ pub use program::{
     Selector, Shape, Site, Type, TypeId, Verb,
 };
 pub use races::{AccessKind, Race, Side};
+pub use reduction::Reduction;
 pub use replay::{ReplayError, StepDescription};
 pub use run::{Costs, End, Error, Order, Pause, Run, Settings};
 pub use state::{Found, State, Step};

@@ -439,7 +439,7 @@ impl Program {
     }
 
     /// Calls `visit` for every register that an instruction uses, with `true` if the instruction writes it.
-    fn registers(&self, instr: Instr, visit: &mut dyn FnMut(Reg, bool)) {
+    pub(super) fn registers(&self, instr: Instr, visit: &mut dyn FnMut(Reg, bool)) {
         instr.registers(visit);
         match instr {
             Instr::Print { index } | Instr::Format { index, .. } => {

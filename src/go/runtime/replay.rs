@@ -159,6 +159,7 @@ impl Run {
             let found = state.apply(&self.program, host, *step)?;
             races.extend(found.races);
             deadlocks.extend(found.deadlocks);
+            deadlocks = state.machine.lasting(&self.program, deadlocks);
             let (at, end, line) = (index as u64, state.machine.now, before.line);
             match turns.last_mut() {
                 Some(last) if last.goroutine == before.goroutine => {

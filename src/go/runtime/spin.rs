@@ -1,106 +1,89 @@
-//! Detection of endless spinning: goroutines that busy-wait for a change that can no longer happen.
+//! Detection of a goroutine that loops forever without reaching a step, such as the last one that is left
+//! when it polls a variable.
 //!
-//! No schedule ends such a program, but it is not deadlocked either, because the remaining goroutines can
-//! always take another step.
+//! Model checking ends the step of such a goroutine early, so that the loop becomes a cycle of states.
 
-use distlab_sim::SortedSet;
-
-use super::foreign::NoHost;
-use super::goroutine::Goroutine;
-use super::heap::Object;
-use super::instr::{Atomic, Instr, Reg};
-use super::machine::{Machine, Registers};
+use super::counters::Counters;
+use super::fingerprint::control_state_hash;
+use super::foreign::{Host, NoHost};
+use super::interpret::{Fuel, Stop};
 use super::program::Program;
-use super::run::Error;
-use super::state::{State, Step};
-use super::word::{Word, place};
+use super::state::State;
 
-/// Maximum number of states searched to decide whether anything can still change.
-const MAX_STATES: usize = 1_000;
+/// Number of times that the goroutine is paused and compared with an earlier pause.
+const MAX_PAUSES: u32 = 64;
+/// Number of loop iterations and calls after which a step is first checked for an endless loop.
+const FIRST_CHECK_ROUNDS: u64 = 1 << 10;
+/// Maximum number of memory audits (see `budget.rs`) within one step. This stops a loop of expensive
+/// instructions after it has allocated or copied 2^29 words.
+const MAX_AUDITS_PER_STEP: u32 = 64;
 
 impl State {
-    /// Returns `true` if `steps`, which must be all enabled steps, and all steps that can follow them are
-    /// read-only. The program then spins forever. Returns `false` for foreign goroutines, whose code cannot
-    /// be inspected.
-    ///
-    /// # Errors
-    /// If one of the searched steps stops the simulation with an error.
-    pub fn spins(&self, program: &Program, steps: &[Step]) -> Result<bool, Error> {
-        if steps.is_empty() || !self.are_read_only(program, steps) {
-            return Ok(false);
+    /// Lets goroutine `me` take `steps` steps and run up to the next one, or into an endless loop.
+    pub(super) fn resume_until_step(
+        &mut self,
+        program: &Program,
+        host: &mut dyn Host,
+        me: u32,
+        steps: u32,
+    ) -> Stop {
+        let number = self.machine.goroutines[me as usize].number;
+        if self.spinning.contains(&number) {
+            return Stop::Stepped;
         }
-        let mut known = SortedSet::from([self.fingerprint(program, 0)]);
-        let mut worklist = vec![(self.clone(), steps.to_vec())];
-        while let Some((state, steps)) = worklist.pop() {
-            for step in steps {
-                let mut next = state.clone();
-                next.apply(program, &mut NoHost, step)?;
-                if !known.insert(next.fingerprint(program, 0)) {
-                    continue;
-                }
-                let steps = next.steps(program)?;
-                if steps.is_empty() || !next.are_read_only(program, &steps) || known.len() > MAX_STATES {
-                    return Ok(false);
-                }
-                worklist.push((next, steps));
+        let (mut fuel, mut used, mut audits) = (Fuel { steps, rounds: 0 }, 0, 0);
+        loop {
+            let left = self.max_rounds - used;
+            fuel.rounds = if program.is_foreign() { left } else { left.min(FIRST_CHECK_ROUNDS + 15 * used) };
+            used += fuel.rounds;
+            let stop = self.machine.resume::<true>(program, host, me, &mut fuel, &mut || {
+                audits += 1;
+                audits <= MAX_AUDITS_PER_STEP
+            });
+            // Rounds are left if the goroutine was stopped for another reason.
+            if stop != Stop::OutOfFuel || fuel.rounds > 0 || used == self.max_rounds {
+                return stop;
+            }
+            if self.loops_locally(program, me) {
+                self.spinning.push(number);
+                return Stop::Stepped;
             }
         }
-        Ok(true)
     }
 
-    fn are_read_only(&self, program: &Program, steps: &[Step]) -> bool {
-        steps.iter().all(|step| match step {
-            Step::Go(number, _) => {
-                let mut living = self.machine.live_goroutines();
-                living.any(|(_, it)| it.number == *number && self.machine.is_read_only(program, it))
-            }
-            Step::Timer(_) => false,
+    /// Returns `true` if goroutine `me` returns to an earlier state before its next step, apart from counters
+    /// that decide nothing.
+    fn loops_locally(&self, program: &Program, me: u32) -> bool {
+        if self.machine.counters.is_some() {
+            return self.clone().repeats(program, me);
+        }
+        Counters::refine(|counters| {
+            let mut state = self.clone();
+            state.machine.counters = counters.take();
+            let repeats = state.repeats(program, me);
+            *counters = state.machine.counters.take();
+            repeats
         })
     }
-}
 
-impl Machine {
-    /// Returns `true` if the goroutine's next step changes no shared state.
-    fn is_read_only(&self, program: &Program, goroutine: &Goroutine) -> bool {
-        let Some((instr, regs)) = self.next_instr(program, goroutine) else { return false };
-        if goroutine.foreign.is_some() {
-            return false;
-        }
-        let at = |it: Reg| regs[usize::from(it)];
-        match instr {
-            Instr::Load { .. }
-            | Instr::LoadAt { .. }
-            | Instr::LoadItem { .. }
-            | Instr::MapGet { .. }
-            | Instr::MapLength { .. }
-            | Instr::ChannelLength { .. }
-            | Instr::Goroutines { .. }
-            | Instr::Random { .. }
-            | Instr::Atomic { op: Atomic::Load, .. } => true,
-            Instr::Atomic { op: Atomic::CompareAndSwap, at: it, with, .. } => {
-                self.peek(at(it)).is_some_and(|old| old != at(with))
+    fn repeats(&mut self, program: &Program, me: u32) -> bool {
+        let mut earlier = None;
+        for pause in 0..MAX_PAUSES {
+            // One round would stop before a call without making it.
+            let mut fuel = Fuel { steps: 0, rounds: 2 };
+            let stop = self.machine.resume::<true>(program, &mut NoHost, me, &mut fuel, &mut || true);
+            if stop != Stop::OutOfFuel || self.machine.counters.as_ref().is_some_and(|it| it.is_refuted()) {
+                return false;
             }
-            Instr::TryLock { mutex: it, .. }
-            | Instr::TryReadLock { lock: it, .. }
-            | Instr::TryWriteLock { lock: it, .. } => match self.heap.get(at(it)) {
-                Object::Mutex(it) => it.1.owner != 0,
-                Object::RwMutex(it) if matches!(instr, Instr::TryReadLock { .. }) => it.1.announced,
-                Object::RwMutex(it) => it.1.announced || !it.1.inside.is_empty(),
-                _ => false,
-            },
-            Instr::Select { index, .. } => {
-                let select = &program.selects[index as usize];
-                let mut regs = regs.to_vec();
-                select.default && self.ready_cases(&Registers(&mut regs), select).next().is_none()
+            let control = control_state_hash(program, &self.machine.goroutines[me as usize], 0);
+            let whole = || self.control_fingerprint(program, 0, &[]);
+            if earlier.is_some_and(|it: (u64, u64)| it.0 == control && it.1 == whole()) {
+                return true;
             }
-            _ => false,
+            if pause == MAX_PAUSES / 4 {
+                earlier = Some((control, whole()));
+            }
         }
-    }
-
-    fn peek(&self, word: Word) -> Option<Word> {
-        match self.heap.get(word) {
-            Object::Cells(cells) => cells.words.get(place(word)).copied(),
-            _ => None,
-        }
+        false
     }
 }

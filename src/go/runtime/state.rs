@@ -11,7 +11,7 @@ use super::foreign::Host;
 use super::goroutine::{Goroutine, Status, Waits};
 use super::heap::Object;
 use super::instr::Instr;
-use super::interpret::{Fuel, Stop};
+use super::interpret::Stop;
 use super::lock_ops::LockMode;
 use super::machine::{ChoiceSource, Machine, Mode, Registers};
 use super::omission::Omission;
@@ -23,9 +23,6 @@ use super::word::Word;
 
 /// Maximum number of loop iterations and calls that a goroutine may execute within one step.
 const MAX_ROUNDS_PER_STEP: u64 = 10_000_000;
-/// Maximum number of memory audits (see `budget.rs`) within one step. This stops a loop of expensive
-/// instructions after it has allocated or copied 2^29 words.
-const MAX_AUDITS_PER_STEP: u32 = 64;
 /// Heap size, in words, at or above which `heap_bytes` measures a state instead of estimating its size.
 const LARGE_HEAP_WORDS: usize = 1 << 12;
 /// Maximum number of nondeterministic choices in one step.
@@ -37,6 +34,10 @@ pub struct State {
     pub(super) machine: Machine,
     /// How the program ended; `None` while it is running.
     pub end: Option<End>,
+    /// Maximum number of loop iterations and calls in one step.
+    pub(super) max_rounds: u64,
+    /// The numbers of the goroutines that loop forever without affecting others. Their steps do nothing.
+    pub(super) spinning: Vec<u32>,
 }
 
 /// A transition between two states.
@@ -67,16 +68,21 @@ impl State {
     /// # Errors
     /// If a goroutine loops forever without reaching a step.
     pub fn of(run: &Run, host: &mut dyn Host, synchronous: bool) -> Result<Self, Error> {
+        let mut state = Self::unsettled(run, synchronous);
+        if state.end.is_none() {
+            state.settle(&run.program, host)?;
+        }
+        Ok(state)
+    }
+
+    /// Like [`Self::of`], but does not yet run the goroutines up to their next steps.
+    pub(super) fn unsettled(run: &Run, synchronous: bool) -> Self {
         let mut machine = run.machine.clone();
         machine.mode = Mode::Explores { synchronous };
         machine.chance = ChoiceSource::Given(0);
         machine.woken.clear();
         machine.enter_exploration(&run.program, synchronous);
-        let mut state = Self { machine, end: run.end.clone() };
-        if state.end.is_none() {
-            state.settle(&run.program, host)?;
-        }
-        Ok(state)
+        Self { machine, end: run.end.clone(), max_rounds: MAX_ROUNDS_PER_STEP, spinning: Vec::new() }
     }
 
     /// Returns a run that continues from this state, with the program and settings of `run`.
@@ -169,7 +175,7 @@ impl State {
     }
 
     /// Runs each new or woken goroutine up to its next step.
-    fn settle(&mut self, program: &Program, host: &mut dyn Host) -> Result<(), Error> {
+    pub(super) fn settle(&mut self, program: &Program, host: &mut dyn Host) -> Result<(), Error> {
         while self.end.is_none()
             && let Some(me) = self.machine.woken.pop()
         {
@@ -188,12 +194,7 @@ impl State {
         me: u32,
         steps: u32,
     ) -> Result<(), Error> {
-        let (mut fuel, mut audits) = (Fuel { steps, rounds: MAX_ROUNDS_PER_STEP }, 0);
-        let mut has_time = || {
-            audits += 1;
-            audits <= MAX_AUDITS_PER_STEP
-        };
-        match self.machine.resume::<true>(program, host, me, &mut fuel, &mut has_time) {
+        match self.resume_until_step(program, host, me, steps) {
             Stop::Stepped
             | Stop::Blocked
             | Stop::Yields
@@ -226,6 +227,11 @@ impl State {
     /// Returns `true` if some goroutine waits for a socket. Go's runtime then reports no deadlock.
     pub fn polls_network(&self) -> bool {
         self.machine.polls_network()
+    }
+
+    /// Returns `true` if time advances only when no goroutine can run.
+    pub fn is_synchronous(&self) -> bool {
+        self.machine.mode == (Mode::Explores { synchronous: true })
     }
 
     /// Returns the goroutines that are blocked forever.
@@ -322,7 +328,7 @@ impl Machine {
 
     /// Prepares the machine of a run for model checking. Goroutines queued at a lock become runnable and
     /// retry. Unless `synchronous`, sleeping goroutines are woken too.
-    fn enter_exploration(&mut self, program: &Program, synchronous: bool) {
+    pub(super) fn enter_exploration(&mut self, program: &Program, synchronous: bool) {
         self.heap.clear_wait_queues();
         for index in 0..self.goroutines.len() {
             let goroutine = &self.goroutines[index];

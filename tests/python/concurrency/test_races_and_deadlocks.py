@@ -249,7 +249,7 @@ def test_spinning_on_state_that_never_changes_is_a_livelock(spin):
     }
 
 
-def test_endless_program_that_makes_progress_is_not_a_livelock():
+def test_program_that_cannot_end_is_a_livelock_even_if_it_changes_variables():
     text = """
     func main() {
         var mu sync.Mutex
@@ -258,7 +258,7 @@ def test_endless_program_that_makes_progress_is_not_a_livelock():
         go work()
         work()
     }"""
-    assert dl.Goroutines(text).explore(threads=1).outcomes == {}
+    assert dl.Goroutines(text).explore(threads=1).outcomes.keys() == {("", "livelock")}
 
 
 def test_busy_wait_in_python_is_reported_with_its_line():

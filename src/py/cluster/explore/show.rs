@@ -94,6 +94,7 @@ fn stop_reason(stopped: Stopped) -> &'static str {
         Stopped::Memory => "memory",
         Stopped::Cancelled => "cancelled",
         Stopped::Walks => "walks",
+        Stopped::Omitted => "omitted",
     }
 }
 

@@ -18,8 +18,6 @@ use super::steps::packed;
 
 /// The interval between two checks for Ctrl-C.
 const SIGNAL_CHECK_INTERVAL: Duration = Duration::from_millis(20);
-/// Number of states that a single thread explores before the search restarts with several threads.
-const SINGLE_THREAD_STATES: u64 = 2_000;
 /// Maximum number of outcomes of a Python program that are verified by a replay.
 const MAX_VERIFIED_OUTCOMES: usize = 20;
 
@@ -116,27 +114,9 @@ impl Inner {
                 guarded(None, || {
                     let start =
                         State::of(&self.run, &mut NoHost, request.synchronous).map_err(|it| (it, vec![]))?;
-                    let mut all = |options: &Options| {
-                        let explored = explore(
-                            program,
-                            start.clone(),
-                            None,
-                            options,
-                            interruptions,
-                            &mut should_continue,
-                        );
-                        explored.map_err(|it| (it.error, it.steps))
-                    };
-                    // Most programs have few states, and one thread finishes them faster than several threads
-                    // can start.
-                    if threads > 1 && limits.states.is_none_or(|it| it > SINGLE_THREAD_STATES) {
-                        let few = Limits { states: Some(SINGLE_THREAD_STATES), ..limits };
-                        let found = all(&Options { limits: few, threads: 1, ..options })?;
-                        if found.stopped != Some(Stopped::States) {
-                            return Ok(found);
-                        }
-                    }
-                    all(&options)
+                    let explored =
+                        explore(program, start, None, &options, interruptions, &mut should_continue);
+                    explored.map_err(|it| (it.error, it.steps))
                 })
             }),
             Some(host) => guarded(None, || {
@@ -157,6 +137,8 @@ impl Inner {
         found.set_item("distinct", explored.distinct)?;
         found.set_item("generated", explored.generated)?;
         found.set_item("depth", explored.depth)?;
+        let omitted: Vec<_> = explored.omitted.iter().map(|it| (it.line, it.reason)).collect();
+        found.set_item("omitted", omitted)?;
         found.set_item("stopped", explored.stopped.map(|it| name(it, watchdog.timed_out)))?;
         Ok(found)
     }
@@ -242,7 +224,9 @@ impl Inner {
     /// Replays some outcomes of a Python program from the start. The exploration ran its functions in
     /// fragments, and a replay must give the same result.
     fn verify_by_replay(&self, py: Python<'_>, shown: &FindingLists, synchronous: bool) -> PyResult<()> {
-        for (outcome, steps) in shown.outcomes.iter().take(MAX_VERIFIED_OUTCOMES) {
+        for (outcome, steps) in
+            shown.outcomes.iter().filter(|it| it.0.ended != "livelock").take(MAX_VERIFIED_OUTCOMES)
+        {
             let (run, _) = self.replay(py, steps, synchronous)?;
             let end = State::of(&run.run, &mut NoHost, synchronous).map_err(|it| to_exception(&it))?;
             if Outcome::of(&end) != *outcome {
@@ -260,6 +244,7 @@ fn name(why: Stopped, timed_out: bool) -> &'static str {
         Stopped::Depth => "depth",
         Stopped::States => "states",
         Stopped::Memory => "memory",
+        Stopped::Omitted => "omission",
         Stopped::Cancelled if timed_out => "time",
         _ => "cancelled",
     }

@@ -256,7 +256,7 @@ impl PyRun {
     }
 
     fn deadlocks<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        self.read_to_python(py, |it| it.deadlocks().to_vec())
+        self.read_to_python(py, Run::confirmed_deadlocks)
     }
 
     fn lock_order<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {

@@ -1,0 +1,28 @@
+// The loop counts forever, but the count decides nothing.
+package main
+
+import (
+	"fmt"
+	"sync"
+	"time"
+)
+
+func main() {
+	var mu sync.Mutex
+	finished := 0
+	go func() {
+		mu.Lock()
+		finished = 2
+		mu.Unlock()
+	}()
+	for attempt := 1; ; attempt++ {
+		mu.Lock()
+		n := finished
+		mu.Unlock()
+		if n == 1 {
+			break
+		}
+		fmt.Println("attempt", attempt)
+		time.Sleep(time.Millisecond)
+	}
+}
