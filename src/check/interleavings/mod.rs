@@ -8,6 +8,8 @@
 mod findings;
 mod graph;
 mod model;
+#[cfg(test)]
+mod reduction_tests;
 mod sample;
 mod schedule;
 mod search;

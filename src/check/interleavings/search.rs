@@ -72,6 +72,19 @@ pub fn explore<'a>(
     interruptions: Option<u32>,
     watch: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Explored, Failure> {
+    explore_in_passes(program, start, host, options, interruptions, FIRST_PASS_STATES, watch)
+}
+
+/// Like [`explore`], with a first pass of at most `first_states` states.
+pub(super) fn explore_in_passes<'a>(
+    program: &'a Program,
+    start: State,
+    host: Option<&'a mut (dyn Host + Send + 'a)>,
+    options: &Options,
+    interruptions: Option<u32>,
+    first_states: u64,
+    watch: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Explored, Failure> {
     let model = Goroutines {
         program,
         start: &start,
@@ -83,7 +96,7 @@ pub fn explore<'a>(
         prints_forever: AtomicBool::new(false),
     };
     let mut search = Search { model, watch, progress: Progress::default(), deepest: Vec::new() };
-    let mut stopped = search.all_passes(options)?;
+    let mut stopped = search.all_passes(options, first_states)?;
     let Search { model, progress, .. } = search;
     let mut results = std::mem::take(&mut *locked(&model.results));
     model.with_host(|host| results.findings.confirm_deadlocks(program, &start, host));
@@ -105,7 +118,7 @@ struct Search<'a, 'w> {
 }
 
 impl Search<'_, '_> {
-    fn all_passes(&mut self, options: &Options) -> Result<Option<Stopped>, Failure> {
+    fn all_passes(&mut self, options: &Options, first_states: u64) -> Result<Option<Stopped>, Failure> {
         if self.model.host.is_some() {
             return self.pass(options, false);
         }
@@ -113,7 +126,7 @@ impl Search<'_, '_> {
             states: Some(options.limits.states.map_or(most, |it| it.min(most))),
             ..options.limits
         };
-        let first = Options { limits: up_to(FIRST_PASS_STATES), threads: 1, ..*options };
+        let first = Options { limits: up_to(first_states), threads: 1, ..*options };
         let mut stopped = self.pass(&first, false)?;
         if !matches!(stopped, Some(Stopped::States | Stopped::Memory)) {
             return Ok(stopped);
