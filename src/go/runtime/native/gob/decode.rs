@@ -106,7 +106,7 @@ impl Decoder<'_> {
             (Shape::Struct(sent), Shape::Struct(wanted)) => {
                 for (field, item) in sent.iter().zip(items).filter(|it| !matches!(it.1, Value::Omitted)) {
                     let Some(at) = wanted.iter().position(|it| it.name == field.name) else { continue };
-                    let pointer = self.machine.address(program, wanted[at].of, place.pointer, at)?;
+                    let pointer = self.machine.part_address(program, wanted[at].of, place.pointer, at)?;
                     match item {
                         Value::Number(word) if is_time(program, place.local) => {
                             self.machine.store(cx, pointer, 0, *word)?;
@@ -152,7 +152,7 @@ impl Decoder<'_> {
     /// Stores consecutive elements. `first` has the types of one element, and a reference to their array.
     fn store_elements(&mut self, first: Place, items: &[Value]) -> Coded {
         for (at, item) in items.iter().enumerate() {
-            let pointer = self.machine.address(self.cx.program, first.local, first.pointer, at)?;
+            let pointer = self.machine.part_address(self.cx.program, first.local, first.pointer, at)?;
             self.store(Place { pointer, ..first }, item)?;
         }
         Ok(())

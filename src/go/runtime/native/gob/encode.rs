@@ -85,7 +85,7 @@ impl Encoder<'_> {
 
     /// Reads the field or element at offset `at`.
     fn read(&mut self, of: TypeId, within: Word, at: usize) -> Coded<Word> {
-        let pointer = self.machine.address(self.cx.program, of, within, at)?;
+        let pointer = self.machine.part_address(self.cx.program, of, within, at)?;
         Ok(self.machine.target(self.cx, of, pointer)?)
     }
 

@@ -122,7 +122,7 @@ impl Machine {
     }
 
     /// Returns a pointer to the field or element at offset `at`, which has type `of`.
-    fn address(&mut self, program: &Program, of: TypeId, within: Word, at: usize) -> ExecResult<Word> {
+    fn part_address(&mut self, program: &Program, of: TypeId, within: Word, at: usize) -> ExecResult<Word> {
         if program.shape(of).is_box() { self.inner(within, at) } else { self.point(within, at) }
     }
 
