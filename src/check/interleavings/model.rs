@@ -16,8 +16,12 @@ const MAX_OUTCOMES: usize = 1_000_000;
 /// fully, so a goroutine that spins cannot postpone the others forever.
 const MAX_MERGED_STEPS: usize = 32;
 /// The omission in a program whose output can grow without bound.
-pub(super) const PRINTING_LOOP: &str =
+const PRINTING_LOOP: &str =
     "a loop can print any number of times, so only some of the possible outputs were tried";
+/// Maximum number of steps of a schedule that print. Each state holds all of its output, so a loop that
+/// prints a counter would otherwise take quadratic time and memory.
+const MAX_PRINTS: u32 = 2_000;
+const LONG_OUTPUT: &str = "interleavings were not followed beyond 2,000 prints";
 
 /// The settings of one pass over the state space.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,8 +62,10 @@ pub(super) struct Reached {
     pub(super) schedule: Schedule,
     /// The hash of the state without its output.
     key: u64,
-    /// Whether the schedule has already passed through this state, with less output.
-    repeats: bool,
+    /// Number of steps of the schedule that print.
+    prints: u32,
+    /// Whether the state is not expanded because of its output.
+    is_cut: bool,
     /// The goroutine that took the last step, and the number of preemptions so far. Both are 0 unless
     /// preemptions are bounded.
     last: u32,
@@ -139,6 +145,19 @@ impl Goroutines<'_> {
         Ok(())
     }
 
+    /// Cuts the search off at `next`, which a printing step leads to, if the output may grow without bound.
+    fn check_output(&self, from: &Reached, step: Step, next: &mut Reached) {
+        let repeats = from.schedule.has_printed_into(next.with_preemptions(next.key));
+        next.prints += 1;
+        next.is_cut = repeats || next.prints > MAX_PRINTS;
+        if next.is_cut {
+            self.prints_forever.fetch_or(repeats, Ordering::Relaxed);
+            let (_, line) = from.state.source_location(self.program, goroutine(step));
+            let reason = if repeats { PRINTING_LOOP } else { LONG_OUTPUT };
+            locked(&self.results).omitted.insert(Omission { line, reason });
+        }
+    }
+
     /// Returns the last goroutine and the number of preemptions after `step`.
     fn preemptions(&self, it: &Reached, step: Step) -> (u32, u32) {
         if self.pass.interruptions.is_none() {
@@ -161,11 +180,11 @@ impl Model for Goroutines<'_> {
     fn initial(&self) -> Result<Vec<Reached>, Error> {
         let (state, schedule) = (self.start.clone(), Schedule::default());
         let key = state.control_fingerprint(self.program, 0, &[]);
-        Ok(vec![Reached { state, schedule, key, repeats: false, last: 0, interrupted: 0 }])
+        Ok(vec![Reached { state, schedule, key, prints: 0, is_cut: false, last: 0, interrupted: 0 }])
     }
 
     fn actions(&self, it: &Reached, actions: &mut Vec<Step>) -> Result<(), Error> {
-        if it.repeats {
+        if it.is_cut {
             return Ok(());
         }
         let mut steps = it.state.steps(self.program)?;
@@ -193,14 +212,18 @@ impl Model for Goroutines<'_> {
         let (last, interrupted) = self.preemptions(it, *step);
         let key = state.control_fingerprint(self.program, 0, &[]);
         let prints = state.output().len() > it.state.output().len();
-        let mut next =
-            Reached { state, schedule: it.schedule.clone(), key, repeats: false, last, interrupted };
+        let mut next = Reached {
+            state,
+            schedule: it.schedule.clone(),
+            key,
+            prints: it.prints,
+            is_cut: false,
+            last,
+            interrupted,
+        };
         let printed_into = if prints { next.with_preemptions(key) } else { 0 };
-        if prints && it.schedule.has_printed_into(printed_into) {
-            next.repeats = true;
-            self.prints_forever.store(true, Ordering::Relaxed);
-            let (_, line) = it.state.source_location(self.program, goroutine(*step));
-            locked(&self.results).omitted.insert(Omission { line, reason: PRINTING_LOOP });
+        if prints {
+            self.check_output(it, *step, &mut next);
         }
         let merged = taken.len() as u64 - 1;
         for (step, found) in taken {
@@ -221,7 +244,7 @@ impl Model for Goroutines<'_> {
     fn fingerprint(&self, it: &Reached, lane: u64) -> u64 {
         let key = if lane == 0 { it.key } else { it.state.control_fingerprint(self.program, lane, &[]) };
         let output = if self.pass.ignores_output { 0 } else { it.state.output_fingerprint(lane) };
-        Fingerprint::of(&(it.with_preemptions(key), output, it.repeats))
+        Fingerprint::of(&(it.with_preemptions(key), output, it.is_cut))
     }
 
     fn kind(&self, step: &Step) -> u32 {

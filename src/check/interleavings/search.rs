@@ -19,8 +19,6 @@ use crate::explore::{Limits, Options, Progress, Stopped};
 
 /// Maximum number of states of the first pass. One thread finishes them faster than several can start.
 const FIRST_PASS_STATES: u64 = 2_000;
-/// Maximum number of states of a search that is known to have no end.
-const ENDLESS_STATES: u64 = 5_000;
 /// Number of random schedules that look for a hang with infinitely many states, and their length.
 const SCOUTS: u64 = 6;
 const SCOUT_STEPS: u64 = 256;
@@ -122,11 +120,8 @@ impl Search<'_, '_> {
         if self.model.host.is_some() {
             return self.pass(options, false);
         }
-        let up_to = |most: u64| Limits {
-            states: Some(options.limits.states.map_or(most, |it| it.min(most))),
-            ..options.limits
-        };
-        let first = Options { limits: up_to(first_states), threads: 1, ..*options };
+        let states = Some(options.limits.states.map_or(first_states, |it| it.min(first_states)));
+        let first = Options { limits: Limits { states, ..options.limits }, threads: 1, ..*options };
         let mut stopped = self.pass(&first, false)?;
         if !matches!(stopped, Some(Stopped::States | Stopped::Memory)) {
             return Ok(stopped);
@@ -134,17 +129,16 @@ impl Search<'_, '_> {
         // Other schedules than those of the search would exceed a bound on depth or preemptions.
         let is_bounded = options.limits.depth.is_some() || self.model.pass.interruptions.is_some();
         let is_endless = options.limits.depth.is_none() && self.scout();
-        if stopped == Some(Stopped::States) && first.limits != options.limits {
+        if !is_endless && stopped == Some(Stopped::States) && first.limits != options.limits {
             if !is_bounded && !locked(&self.model.results).findings.has_race_or_fatal_error() {
                 self.model.pass.reduction = Reduction::of(self.model.program, self.model.start);
             }
-            let limits = if is_endless { up_to(ENDLESS_STATES) } else { options.limits };
-            stopped = self.sound_pass(&Options { limits, ..*options })?;
+            stopped = self.sound_pass(options)?;
         }
-        if !is_bounded && !is_endless && matches!(stopped, Some(Stopped::States | Stopped::Memory)) {
+        if !is_bounded && matches!(stopped, Some(Stopped::States | Stopped::Memory)) {
             self.sample();
         }
-        Ok(if is_endless && stopped == Some(Stopped::States) { Some(Stopped::Omitted) } else { stopped })
+        Ok(if is_endless { Some(Stopped::Omitted) } else { stopped })
     }
 
     /// Repeats a pass until its settings suit the program.

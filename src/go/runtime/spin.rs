@@ -13,7 +13,7 @@ use super::state::State;
 /// Number of times that the goroutine is paused and compared with an earlier pause.
 const MAX_PAUSES: u32 = 64;
 /// Number of loop iterations and calls after which a step is first checked for an endless loop.
-const FIRST_CHECK_ROUNDS: u64 = 1 << 10;
+const FIRST_CHECK_ROUNDS: u64 = 1 << 8;
 /// Maximum number of memory audits (see `budget.rs`) within one step. This stops a loop of expensive
 /// instructions after it has allocated or copied 2^29 words.
 const MAX_AUDITS_PER_STEP: u32 = 64;
