@@ -138,9 +138,9 @@ impl Findings {
         )
     }
 
-    /// Returns `true` if a data race or a fatal error has been found.
-    pub(super) fn has_race_or_fatal_error(&self) -> bool {
-        !self.races.is_empty() || self.outcomes.keys().any(|it| it.ended.starts_with("fatal"))
+    /// Returns `true` if some outcome is a livelock.
+    pub(super) fn has_livelock(&self) -> bool {
+        self.outcomes.keys().any(|it| it.ended == "livelock")
     }
 
     fn record_outcome(&mut self, outcome: Outcome, schedule: &Schedule) -> Outcome {

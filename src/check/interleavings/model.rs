@@ -129,7 +129,7 @@ impl Goroutines<'_> {
     }
 
     fn end(&self, it: &Reached) -> Result<(), Error> {
-        if matches!(it.state.end, Some(End::Fatal(_))) {
+        if it.state.end.as_ref().is_some_and(|it| Reduction::is_refuted_by(&it.message())) {
             self.refuted.store(true, Ordering::Relaxed);
         }
         // Otherwise the other goroutines can always go on before the exit, and the search tries that.

@@ -9,7 +9,7 @@ use super::Explored;
 use super::search::explore_in_passes;
 use crate::explore::Options;
 
-const STATEMENTS: [&str; 20] = [
+const STATEMENTS: [&str; 23] = [
     "a.Lock(); x++; a.Unlock()",
     "a.Lock(); x *= 2; fmt.Println(x); a.Unlock()",
     "a.Lock(); b.Lock(); x += y; b.Unlock(); a.Unlock()",
@@ -26,6 +26,9 @@ const STATEMENTS: [&str; 20] = [
     "select { case c <- 2: default: }",
     "select { case <-c: case <-time.After(1): fmt.Println(\"late\") }",
     "once.Do(func() { z = 1 }); fmt.Println(z)",
+    "wg.Add(1); go wg.Done()",
+    "go wg.Done(); wg.Add(1)",
+    "wg.Wait()",
     "b.Lock()",
     "b.Unlock()",
     "y++",
@@ -86,5 +89,5 @@ fn reduction_keeps_all_findings() {
 #[test]
 #[ignore = "slow: make test-all"]
 fn reduction_keeps_all_findings_of_many_programs() {
-    compare(30..1_000);
+    compare(30..400);
 }

@@ -28,7 +28,7 @@ const MAX_WALKS: u64 = 1_000;
 /// Maximum number of exits after which the remaining goroutines are checked for leaks.
 const MAX_CHECKED_EXITS: usize = 500;
 const ENDLESS: Omission =
-    Omission { line: 0, reason: "the program hangs in a loop that keeps reaching new states" };
+    Omission { line: 0, reason: "the search stopped at a hang, because a loop keeps reaching new states" };
 
 /// The result of exploring a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -130,7 +130,7 @@ impl Search<'_, '_> {
         let is_bounded = options.limits.depth.is_some() || self.model.pass.interruptions.is_some();
         let is_endless = options.limits.depth.is_none() && self.scout();
         if !is_endless && stopped == Some(Stopped::States) && first.limits != options.limits {
-            if !is_bounded && !locked(&self.model.results).findings.has_race_or_fatal_error() {
+            if !is_bounded && !*self.model.refuted.get_mut() {
                 self.model.pass.reduction = Reduction::of(self.model.program, self.model.start);
             }
             stopped = self.sound_pass(options)?;
@@ -195,6 +195,11 @@ impl Search<'_, '_> {
     /// if there is one.
     fn scout(&mut self) -> bool {
         let Goroutines { program, start, .. } = self.model;
+        let hangs = locked(&self.model.results).findings.has_livelock();
+        if hangs && start.counts(program, FIRST_PASS_STATES as usize) {
+            locked(&self.model.results).omitted.insert(ENDLESS);
+            return true;
+        }
         for number in (0..SCOUTS).rev() {
             let schedule = self.deepest.get(number as usize).cloned().unwrap_or_default();
             let Ok(state) = schedule.follow(program, start, &mut NoHost) else { continue };

@@ -143,6 +143,11 @@ impl State {
         self.search(program, host, blocked, budget, &|it| it.can_end && it.blocked.is_empty())
     }
 
+    /// Returns `true` if at most `budget` states can follow this one only when counters are ignored.
+    pub fn counts(&self, program: &Program, budget: usize) -> bool {
+        self.search(program, &mut NoHost, Vec::new(), budget, &|_| false).counts
+    }
+
     fn search(
         &self,
         program: &Program,

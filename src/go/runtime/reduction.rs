@@ -1,10 +1,11 @@
 //! Partial-order reduction: the steps that model checking may take at once, without trying other orders.
 //!
 //! In a program without data races, it is enough to switch goroutines at synchronizing operations, and if a
-//! program has a race, one is found in this way too (Musuvathi and Qadeer 2007). An unlock by the holder can
-//! be moved before any step of another goroutine (Lipton 1975). The caller must search again without the
-//! reduction if it finds a race, or a fatal error such as an unlock by two goroutines.
+//! program has a race, one is found in this way too (Musuvathi and Qadeer 2007). An unlock by the holder, and
+//! `WaitGroup.Done`, can be moved before any step of another goroutine (Lipton 1975). The caller must search
+//! again without the reduction if it finds a race or a misuse, such as an unlock by two goroutines.
 
+use super::heap::Object;
 use super::instr::Instr;
 use super::program::Program;
 use super::state::{State, Step};
@@ -28,6 +29,11 @@ impl Reduction {
         (races.on && races.found.is_empty() && !observes && !program.is_foreign()).then_some(Self { unlocks })
     }
 
+    /// Returns `true` if a program that can end with this message must be searched without the reduction.
+    pub fn is_refuted_by(message: &str) -> bool {
+        message.starts_with("fatal error: sync:") || message.starts_with("panic: sync:")
+    }
+
     /// Returns an enabled step that commutes with all steps that other goroutines can take before it,
     /// provided that it does not end the program.
     pub fn independent_step(self, program: &Program, state: &State) -> Option<Step> {
@@ -48,6 +54,10 @@ impl Reduction {
             Some((Unlock { mutex: it } | ReadUnlock { lock: it } | WriteUnlock { lock: it }, regs)) => {
                 self.unlocks && machine.has_company() && goroutine.holds.contains(&regs[usize::from(it)])
             }
+            Some((GroupAdd { group, by }, regs)) => match machine.heap.get(regs[usize::from(group)]) {
+                Object::WaitGroup(it) => regs[usize::from(by)] == -1 && it.1.count > 0,
+                _ => false,
+            },
             _ => false,
         });
         found.map(|it| Step::Go(it.number, 0))
