@@ -5,6 +5,9 @@
 //! stored, sent, computed with and printed. If one reaches a branch or any other instruction that depends on
 //! its value, that addition is made exact and the search starts again (counterexample-guided abstraction
 //! refinement). A search in which this never happens has the same control flow as the real program.
+//!
+//! If that fails, a search may instead take both ways at the branches on one counter, as in
+//! `if attempts%10 == 0`. It then covers all behavior of the real program, and more.
 
 use distlab_sim::SortedSet;
 
@@ -19,6 +22,8 @@ use super::word::{Word, object, place};
 const MARKER: Word = 0x7EED_C0DE << 32;
 /// Maximum number of additions that are made exact before the abstraction is given up.
 const MAX_REFINEMENTS: usize = 32;
+/// Maximum number of branches in one step that are taken both ways.
+const MAX_GUESSES: u32 = 3;
 /// The library functions whose arguments only become output.
 const PRINTS: [&str; 3] = ["fmt.Print", "log.Print", "builtin.print"];
 
@@ -29,6 +34,11 @@ pub(super) struct Counters {
     exact: SortedSet<Word>,
     /// The marker whose value an instruction needed.
     needed: Option<Word>,
+    /// The marker at whose branches both ways are taken.
+    guessed: Option<Word>,
+    /// The ways that the current step takes at those branches, one bit each, and the number of bits used.
+    guesses: u32,
+    used: u32,
 }
 
 /// The treatment of one instruction.
@@ -37,21 +47,64 @@ pub(super) enum Abstracted {
     No,
     /// The instruction has been executed on markers.
     Done,
+    /// The instruction is a branch that is taken, to this instruction.
+    Jumps(usize),
     /// The instruction needs the value of a marker, so the goroutine must stop.
     Refuted,
 }
 
 impl Counters {
-    /// Calls `search` with ever more exact abstractions. Returns `true` if it succeeds with one of them.
-    pub(super) fn refine(mut search: impl FnMut(&mut Option<Box<Self>>) -> bool) -> bool {
-        let mut counters = Some(Box::<Self>::default());
+    /// Calls `search` with ever more exact abstractions, starting with this one. Returns `true` if it succeeds
+    /// with one of them.
+    pub(super) fn refine(&mut self, mut search: impl FnMut(&mut Option<Box<Self>>) -> bool) -> bool {
         for _ in 0..MAX_REFINEMENTS {
-            let succeeded = search(&mut counters);
-            let Some(it) = &mut counters else { break };
-            let Some(needed) = it.needed.take() else { return succeeded };
-            it.exact.insert(needed);
+            let mut lent = Some(Box::new(std::mem::take(self)));
+            let succeeded = search(&mut lent);
+            *self = *lent.expect("the search returns the abstraction");
+            (self.guesses, self.used) = (0, 0);
+            match self.needed.take() {
+                None => return succeeded,
+                needed if needed == self.guessed => return false,
+                needed => self.exact.extend(needed),
+            }
         }
         false
+    }
+
+    /// Returns the abstractions in which one of the exact additions is guessed instead.
+    pub(super) fn with_guesses(&self) -> impl Iterator<Item = Self> {
+        self.exact.iter().map(|guessed| {
+            let exact = self.exact.iter().copied().filter(|it| it != guessed).collect();
+            Self { exact, guessed: Some(*guessed), ..Self::default() }
+        })
+    }
+
+    /// Selects the next combination of guesses for the step that was just taken. Returns `false` if there is
+    /// none, and is then ready for another step.
+    pub(super) fn next_guess(&mut self) -> bool {
+        // The last guess that was "no" becomes "yes", and later ones are forgotten.
+        let last = (0..std::mem::take(&mut self.used)).rev().find(|bit| self.guesses >> bit & 1 == 0);
+        self.guesses = last.map_or(0, |bit| self.guesses & ((1 << bit) - 1) | 1 << bit);
+        last.is_some()
+    }
+
+    /// Decides a branch on `marker` by a guess, or records that the marker is needed.
+    fn meet(&mut self, marker: Word, instr: Instr) -> Abstracted {
+        let to = match instr {
+            Instr::JumpIf { to, .. } | Instr::JumpUnless { to, .. } => Some(to as usize),
+            Instr::JumpIfLess { to, .. } | Instr::JumpUnlessLess { to, .. } => Some(to.into()),
+            _ => None,
+        };
+        let Some(to) = to.filter(|_| self.guessed == Some(marker) && self.used < MAX_GUESSES) else {
+            self.needed = Some(marker);
+            return Abstracted::Refuted;
+        };
+        self.used += 1;
+        if self.guesses >> (self.used - 1) & 1 == 1 { Abstracted::Jumps(to) } else { Abstracted::Done }
+    }
+
+    pub(super) fn guesses(&self) -> bool {
+        self.guessed.is_some()
     }
 
     pub(super) fn is_refuted(&self) -> bool {
@@ -88,12 +141,8 @@ impl Machine {
         if let Instr::Call { function } = instr {
             self.print_zeros(cx, regs, &cx.program.functions[function as usize]);
         }
-        let needed = self.needed_marker(cx, regs, instr);
-        match &mut self.counters {
-            Some(counters) if needed.is_some() => {
-                counters.needed = needed;
-                Abstracted::Refuted
-            }
+        match (self.needed_marker(cx, regs, instr), &mut self.counters) {
+            (Some(marker), Some(counters)) => counters.meet(marker, instr),
             _ => Abstracted::No,
         }
     }

@@ -349,6 +349,10 @@ impl Machine {
                         pc += 1;
                         continue;
                     }
+                    Abstracted::Jumps(to) => {
+                        pc = to;
+                        continue;
+                    }
                     Abstracted::Refuted => break FrameExit::OutOfFuel,
                 }
             }

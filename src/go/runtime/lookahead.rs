@@ -24,6 +24,8 @@ const STEPS_AFTER_EXIT: usize = 5_000;
 const MAX_BYTES: usize = 256 << 20;
 /// Maximum number of loop iterations and calls in one step of a search.
 const MAX_ROUNDS_PER_STEP: u64 = 20_000;
+/// Maximum number of counters for which a search tries both ways at each branch.
+const MAX_GUESSED_COUNTERS: usize = 4;
 /// The value of `Goroutine::since` for a blocked goroutine that is being watched. Blocking again changes it.
 const WATCHED: u64 = u64::MAX;
 
@@ -32,7 +34,7 @@ const WATCHED: u64 = u64::MAX;
 pub struct Future {
     /// Whether the search covered every reachable state. Otherwise it proves nothing about what cannot happen.
     pub exhaustive: bool,
-    /// Whether a way to an end of the program was found.
+    /// Whether a way to an end of the program was found. If `counts`, the real program may not have it.
     pub can_end: bool,
     /// The numbers of the blocked goroutines that continued in no searched state.
     pub blocked: Vec<u32>,
@@ -99,22 +101,41 @@ impl Search<'_> {
         while let Some(state) = worklist.pop() {
             let Ok(steps) = self.steps(&state) else { return false };
             for step in steps {
-                if known.len() >= budget || self.omits || (self.is_decided)(&self.future) {
-                    return false;
-                }
-                let mut next = state.clone();
-                next.machine.counters = counters.take();
-                let result = self.apply(&mut next, step);
-                *counters = next.machine.counters.take();
-                if result.is_err() {
-                    return false;
-                }
-                if known.insert(next.control_fingerprint(self.program, 0, &self.future.blocked)) {
-                    worklist.push(next);
+                loop {
+                    if known.len() >= budget || self.omits || (self.is_decided)(&self.future) {
+                        return false;
+                    }
+                    let mut next = state.clone();
+                    next.machine.counters = counters.take();
+                    let result = self.apply(&mut next, step);
+                    *counters = next.machine.counters.take();
+                    if result.is_err() {
+                        return false;
+                    }
+                    if known.insert(next.control_fingerprint(self.program, 0, &self.future.blocked)) {
+                        worklist.push(next);
+                    }
+                    if !counters.as_mut().is_some_and(|it| it.next_guess()) {
+                        break;
+                    }
                 }
             }
         }
         !self.omits
+    }
+
+    fn visit_all_without_counters(&mut self, budget: usize) -> bool {
+        let mut exact = Counters::default();
+        exact.refine(|it| self.visit_all(it, budget))
+            || exact.with_guesses().take(MAX_GUESSED_COUNTERS).any(|mut counters| {
+                // Guesses can lead where the program cannot, so only a finished search counts.
+                let before = self.future.clone();
+                let is_finished = counters.refine(|it| self.visit_all(it, budget));
+                if !is_finished {
+                    self.future = before;
+                }
+                is_finished
+            })
     }
 
     fn run(mut self, budget: usize) -> Future {
@@ -122,7 +143,7 @@ impl Search<'_> {
             self.future.exhaustive = self.visit_all(&mut None, budget);
         }
         if !self.future.exhaustive && !self.program.is_foreign() {
-            self.future.counts = Counters::refine(|counters| self.visit_all(counters, budget));
+            self.future.counts = self.visit_all_without_counters(budget);
             self.future.exhaustive = self.future.counts;
         }
         self.future

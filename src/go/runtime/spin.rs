@@ -54,10 +54,10 @@ impl State {
     /// Returns `true` if goroutine `me` returns to an earlier state before its next step, apart from counters
     /// that decide nothing.
     fn loops_locally(&self, program: &Program, me: u32) -> bool {
-        if self.machine.counters.is_some() {
-            return self.clone().repeats(program, me);
+        if let Some(counters) = &self.machine.counters {
+            return !counters.guesses() && self.clone().repeats(program, me);
         }
-        Counters::refine(|counters| {
+        Counters::default().refine(|counters| {
             let mut state = self.clone();
             state.machine.counters = counters.take();
             let repeats = state.repeats(program, me);
