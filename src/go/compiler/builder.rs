@@ -4,6 +4,7 @@ use std::sync::Arc;
 use distlab_sim::SortedMap;
 
 use super::diagnostic::{CompileResult, error};
+use super::labels::Labels;
 use super::types::Ty;
 use crate::runtime::{Binary, Function, Instr, Kind, Reg};
 
@@ -14,6 +15,8 @@ pub(crate) const ARGUMENT_AREA: Reg = 50_000;
 /// Maximum number of registers in one function. `MAX_INSTRUCTIONS` likewise limits its instructions.
 const MAX_REGISTERS: usize = 40_000;
 const MAX_INSTRUCTIONS: usize = 60_000;
+/// Maximum size of the argument area, in words.
+const MAX_ARGUMENTS: usize = 5_000;
 
 /// A local variable.
 #[derive(Clone, Copy, Debug)]
@@ -52,6 +55,7 @@ pub(crate) struct Builder {
     /// The variables that hold the results until the function returns. Used if the results are named or the
     /// function defers calls.
     pub(crate) result_variables: Vec<Local>,
+    pub(crate) named_results: bool,
     pub(crate) break_targets: Vec<BreakTarget>,
     /// Unpatched jumps to the function's epilogue.
     pub(crate) returns: Vec<Jump>,
@@ -63,6 +67,7 @@ pub(crate) struct Builder {
     barrier: usize,
     /// Number of function literals so far, used to name them.
     pub(crate) inner: u32,
+    pub(crate) labels: Labels,
 }
 
 impl Builder {
@@ -125,7 +130,7 @@ impl Builder {
 
     /// Reserves the word at offset `place` of the argument area, and returns its provisional register number.
     pub(crate) fn argument_slot(&mut self, place: usize) -> Reg {
-        let room = &mut self.function.room;
+        let (room, place) = (&mut self.function.room, place.min(MAX_ARGUMENTS));
         *room = (*room).max(place as u16 + 1);
         ARGUMENT_AREA + place as Reg
     }
@@ -140,6 +145,18 @@ impl Builder {
     pub(crate) fn here(&mut self) -> usize {
         self.barrier = self.function.code.len();
         self.barrier
+    }
+
+    /// Returns the number of instructions so far.
+    pub(crate) fn len(&self) -> usize {
+        self.function.code.len()
+    }
+
+    /// Discards the instructions from index `from` on, for an operand that Go does not evaluate.
+    pub(crate) fn truncate(&mut self, from: usize) {
+        self.function.code.truncate(from);
+        self.function.lines.truncate(from);
+        self.barrier = from;
     }
 
     /// Emits a jump whose target will be patched later.
@@ -214,6 +231,10 @@ impl Builder {
 
     /// Relocates the argument area, and returns the finished function.
     pub(crate) fn finish(mut self) -> CompileResult<Function> {
+        self.labels.finish()?;
+        if usize::from(self.function.room) > MAX_ARGUMENTS {
+            return error(self.at, format!("a call has more than {MAX_ARGUMENTS} arguments or results"));
+        }
         if self.function.code.len() > MAX_INSTRUCTIONS {
             return error(self.at, format!("the function has more than {MAX_INSTRUCTIONS} instructions"));
         }
@@ -262,7 +283,6 @@ fn target(instr: &mut Instr) -> Option<&mut Reg> {
         | Instr::LoadAt { to, .. }
         | Instr::LoadItem { to, .. }
         | Instr::Join { to, .. }
-        | Instr::Format { to, .. }
         | Instr::New { to, .. }
         | Instr::Global { to, .. }
         | Instr::Closure { to, .. } => Some(to),

@@ -1,36 +1,39 @@
-//! Built-in functions and type conversions.
+//! Built-in functions.
 use super::calls::Argument;
 use super::compile::Compiler;
+use super::constant::Constant;
 use super::diagnostic::{CompileResult, error};
-use super::syntax::{Call, Expr};
-use super::types::{ANY, Form, INT, INT32, NIL, TEXT, Ty, UNTYPED_TEXT};
-use super::value::{Constant, Operand, Value, show};
-use crate::runtime::{Binary, Growth, Instr, Unary, Verb};
+use super::library::BUILTIN;
+use super::scope::Symbol;
+use super::syntax::{Call, Expr, show};
+use super::types::{ANY, Form, INT, TEXT, Ty, UINT8, default_type};
+use super::value::Value;
+use crate::runtime::{Growth, Instr, Reg};
 
-impl Compiler {
+/// The names of the built-in functions, other than `print` and `println`, which are library functions.
+pub(crate) const BUILT_IN: [&str; 13] = [
+    "append", "cap", "clear", "close", "copy", "delete", "len", "make", "max", "min", "new", "panic",
+    "recover",
+];
+
+impl Compiler<'_> {
     pub(crate) fn built_in(&mut self, name: &'static str, call: &Call, it: &Expr) -> CompileResult<Value> {
-        match name {
-            "make" => return self.make(call, it),
-            "new" => {
-                let [of] = &call.arguments[..] else {
-                    return error(it.at, "new takes exactly one type argument");
-                };
-                let of = self.type_of(of)?;
-                let pointer = self.types.of(Form::Pointer(of));
-                let name = self.name_for(of);
-                let site = self.site(&name, it.at, of)?;
-                let to = self.temporary(pointer)?;
-                self.emit(Instr::New { to, site });
-                return Ok(Value::fresh(pointer, to));
+        if call.spreads && name != "append" {
+            return error(it.at, format!("invalid operation: invalid use of ... with built-in {name}"));
+        }
+        match (name, &call.arguments[..]) {
+            ("make", [of, sizes @ ..]) => self.make(of, sizes, it),
+            ("new", [one]) => self.new_variable(one),
+            ("len" | "cap", [one]) => self.size(name, one),
+            _ => {
+                let arguments = self.plain_arguments(call)?;
+                match (name, &arguments[..], call.spreads) {
+                    ("append", [first, other], true) => self.append_all(first, other),
+                    ("append", _, true) => error(it.at, "can only use ... with final argument in list"),
+                    _ => self.built_in_with(name, &arguments, it),
+                }
             }
-            "append" => return self.append(call, it),
-            _ => {}
         }
-        let mut arguments = Vec::new();
-        for argument in &call.arguments {
-            arguments.push((self.expr(argument, None)?, argument));
-        }
-        self.built_in_with(name, &arguments, it)
     }
 
     /// Compiles a call of a built-in function whose arguments are already evaluated.
@@ -40,341 +43,240 @@ impl Compiler {
         arguments: &[Argument],
         it: &Expr,
     ) -> CompileResult<Value> {
-        match (name, arguments) {
-            ("len" | "cap", [(value, expr)]) => self.size(name == "len", value, expr),
-            ("close", [(value, expr)]) => {
-                match self.types.form(value.of) {
-                    Form::Channel(true, ..) => {}
-                    Form::Channel(..) => {
-                        let description = self.describe(value, expr);
-                        return error(
-                            it.at,
-                            format!("invalid operation: cannot close receive-only channel {description}"),
-                        );
-                    }
-                    _ => {
-                        let description = self.describe(value, expr);
-                        return error(
-                            it.at,
-                            format!("invalid operation: cannot close non-channel {description}"),
-                        );
-                    }
+        let instr = match (name, arguments) {
+            ("append", [first, rest @ ..]) => return self.append(first, rest),
+            ("recover", []) => return self.emit_value(ANY, |to| Instr::Recover { to }),
+            ("copy", [into, from]) => return self.copy_items(into, from),
+            ("clear", [one]) => return self.clear(one),
+            ("min" | "max", [first, rest @ ..]) => {
+                return rest.iter().try_fold(first.0.clone(), |best, next| {
+                    self.min_max(name, (best, first.1), next.clone(), it)
+                });
+            }
+            ("close", [(value, expr)]) => match self.types.form(value.of) {
+                Form::Channel(true, ..) => Instr::Close { channel: self.reg(value)? },
+                Form::Channel(..) => {
+                    return self.invalid(
+                        "invalid operation: cannot close receive-only channel",
+                        value,
+                        expr,
+                        "",
+                    );
                 }
-                let channel = self.reg(value)?;
-                self.emit(Instr::Close { channel });
-                Ok(Value::nothing())
-            }
+                _ => return self.invalid("invalid operation: cannot close non-channel", value, expr, ""),
+            },
             ("panic", [(value, expr)]) => {
-                self.panic_with(value, expr)?;
-                Ok(Value::nothing())
+                let Symbol::Function(printer) = self.library_symbol(BUILTIN, "panicText")? else {
+                    unreachable!("panicText is a function");
+                };
+                self.program.panic_printer = Some(self.function_number(printer));
+                let value = self.coerce(value.clone(), ANY, expr, "argument")?;
+                Instr::Panic { value: self.reg(&value)? }
             }
-            ("recover", []) => {
-                let to = self.temporary(ANY)?;
-                self.emit(Instr::Recover { to });
-                Ok(Value::fresh(ANY, to))
-            }
-            ("copy", [(into, a), (from, b)]) => self.copy_items((into, a), (from, b), it),
             ("delete", [(map, expr), (key, found)]) => {
                 let Form::Map(of, _) = *self.types.form(map.of) else {
-                    let description = self.describe(map, expr);
-                    return error(it.at, format!("invalid argument: {description} is not a map"));
+                    return self.invalid("invalid argument:", map, expr, " is not a map");
                 };
                 let key = self.coerce(key.clone(), of, found, "argument to delete")?;
-                let (map, key) = (self.reg(map)?, self.reg(&key)?);
-                self.emit(Instr::MapDelete { map, key });
-                Ok(Value::nothing())
+                Instr::MapDelete { map: self.reg(map)?, key: self.owned_reg(&key)? }
             }
-            ("min" | "max", [first, rest @ ..]) => {
-                let mut best = first.0.clone();
-                for (value, expr) in rest {
-                    best = self.min_max(name == "min", best, value.clone(), (first.1, expr))?;
-                }
-                Ok(best)
-            }
-            ("clear", _) => error(it.at, "clear is not supported"),
-            _ => error(it.at, format!("wrong number of arguments for {}", show(it))),
-        }
-    }
-
-    fn size(&mut self, length: bool, value: &Value, expr: &Expr) -> CompileResult<Value> {
-        if let (Operand::Constant(Constant::Text(text)), true) = (&value.operand, length) {
-            return Ok(Value::constant(INT, Constant::Int(text.len() as i128)));
-        }
-        let base = if let Form::Pointer(to) = self.types.form(value.of) { *to } else { value.of };
-        if let Form::Array(count, _) = self.types.form(base) {
-            return Ok(Value::constant(INT, Constant::Int((*count).into())));
-        }
-        let (of, to) = (self.reg(value)?, self.temporary(INT)?);
-        let instr = match (self.types.form(value.of), length) {
-            (Form::Slice(_), true) => Instr::Length { to, of },
-            (Form::Slice(_), false) => Instr::Capacity { to, of },
-            (Form::Text, true) => Instr::TextLength { to, from: of },
-            (Form::Map(..), true) => Instr::MapLength { to, map: of },
-            (Form::Channel(..), true) => Instr::ChannelLength { to, channel: of },
-            (Form::Channel(..), false) => Instr::ChannelCapacity { to, channel: of },
-            _ => {
-                let (description, name) = (self.describe(value, expr), if length { "len" } else { "cap" });
-                return error(expr.at, format!("invalid argument: {description} for built-in {name}"));
-            }
+            _ => return error(it.at, format!("wrong number of arguments for {}", show(it))),
         };
         self.emit(instr);
-        Ok(Value::fresh(INT, to))
+        Ok(Value::nothing())
     }
 
-    fn copy_items(
-        &mut self,
-        (into, a): (&Value, &Expr),
-        (from, b): (&Value, &Expr),
-        it: &Expr,
-    ) -> CompileResult<Value> {
-        for (value, expr) in [(into, a), (from, b)] {
-            if let Form::Array(..) = self.types.form(value.of) {
-                let text = show(expr);
-                let description = self.describe(value, expr);
-                return error(
-                    it.at,
-                    format!(
-                        "invalid argument: copy expects slice arguments; found {description}: write {text}[:]"
-                    ),
-                );
+    /// Compiles `len` or `cap`.
+    fn size(&mut self, name: &str, it: &Expr) -> CompileResult<Value> {
+        let begin = self.builder.len();
+        let value = self.expr(it)?;
+        if let Some((count, _)) = self.types.array(value.of) {
+            // Go does not evaluate an array whose length it knows, unless the expression has calls.
+            if !it.has_calls {
+                self.builder.truncate(begin);
             }
-            if !matches!(self.types.form(value.of), Form::Slice(_)) {
-                let description = self.describe(value, expr);
-                return error(
-                    it.at,
-                    format!("invalid argument: copy expects slice arguments; found {description}"),
-                );
-            }
+            return Ok(Value::constant(INT, Constant::int(count)));
         }
-        if self.types.form(into.of) != self.types.form(from.of) {
-            return error(it.at, "invalid argument: arguments to copy have different element types");
+        if let (Some(Constant::Text(text)), "len") = (value.as_constant(), name) {
+            return Ok(Value::constant(INT, Constant::int(text.len())));
         }
-        let (into, from, to) = (self.reg(into)?, self.reg(from)?, self.temporary(INT)?);
-        self.emit(Instr::CopyItems { to, into, from });
-        Ok(Value::fresh(INT, to))
-    }
-
-    fn min_max(&mut self, is_min: bool, a: Value, b: Value, (x, y): (&Expr, &Expr)) -> CompileResult<Value> {
-        if let (Operand::Constant(Constant::Int(one)), Operand::Constant(Constant::Int(other))) =
-            (&a.operand, &b.operand)
-        {
-            return Ok(if (one < other) == is_min { a } else { b });
-        }
-        let number = |it: &Value| match it.operand {
-            Operand::Constant(Constant::Int(it)) => Some(it as f64),
-            Operand::Constant(Constant::Float(it)) => Some(it),
-            _ => None,
-        };
-        if let (Some(one), Some(other)) = (number(&a), number(&b)) {
-            let of = if self.types.name(a.of) == "untyped int" { b.of } else { a.of };
-            return Ok(Value::constant(
-                of,
-                Constant::Float(if (one < other) == is_min { one } else { other }),
-            ));
-        }
-        let of = if self.types.name(a.of).starts_with("untyped") { b.of } else { a.of };
-        let (a, b) = (self.coerce(a, of, x, "argument")?, self.coerce(b, of, y, "argument")?);
-        let op = match self.types.form(of) {
-            Form::Int { signed: false, .. } => Binary::LessUnsigned,
-            Form::Int { .. } | Form::Duration => Binary::Less,
-            Form::Float => Binary::FloatLess,
-            _ => {
-                return error(
-                    x.at,
-                    format!("min and max are not supported for type {}", self.types.name(of)),
-                );
-            }
-        };
-        let (a, b, to, is) = (self.reg(&a)?, self.reg(&b)?, self.temporary(of)?, self.temporary(INT)?);
-        self.emit(Instr::Copy { to, from: a });
-        self.emit(if is_min {
-            Instr::Binary { op, to: is, a: b, b: a }
-        } else {
-            Instr::Binary { op, to: is, a, b }
+        let (of, to) = (self.reg(&value)?, self.temporary(INT)?);
+        self.emit(match (self.types.form(default_type(value.of)), name) {
+            (Form::Slice(_), "len") => Instr::Length { to, of },
+            (Form::Slice(_), _) => Instr::Capacity { to, of },
+            (Form::Text, "len") => Instr::TextLength { to, from: of },
+            (Form::Map(..), "len") => Instr::MapLength { to, map: of },
+            (Form::Channel(..), "len") => Instr::ChannelLength { to, channel: of },
+            (Form::Channel(..), _) => Instr::ChannelCapacity { to, channel: of },
+            _ => return self.invalid("invalid argument:", &value, it, &format!(" for built-in {name}")),
         });
+        Ok(Value::fresh(INT, to))
+    }
+
+    /// Returns the element type of a slice argument of `function`.
+    fn element_type(&self, (value, expr): &Argument, function: &str) -> CompileResult<Ty> {
+        let hint = match self.types.form(value.of) {
+            Form::Slice(inner) => return Ok(*inner),
+            Form::Array(..) => format!(": write {}[:]", show(expr)),
+            _ => String::new(),
+        };
+        self.invalid(
+            &format!("invalid argument: {function} expects slice arguments; found"),
+            value,
+            expr,
+            &hint,
+        )
+    }
+
+    fn copy_items(&mut self, into: &Argument, from: &Argument) -> CompileResult<Value> {
+        let inner = self.element_type(into, "copy")?;
+        if inner == UINT8 && self.types.is_text(from.0.of) {
+            return self.call_library(
+                BUILTIN,
+                "copyString",
+                &[into.0.clone(), Value { of: TEXT, ..from.0.clone() }],
+            );
+        }
+        if inner != self.element_type(from, "copy")? {
+            return error(from.1.at, "invalid argument: arguments to copy have different element types");
+        }
+        let (into, from) = (self.reg(&into.0)?, self.reg(&from.0)?);
+        self.emit_value(INT, |to| Instr::CopyItems { to, into, from })
+    }
+
+    fn clear(&mut self, argument: &Argument) -> CompileResult<Value> {
+        let of = self.reg(&argument.0)?;
+        if let Form::Map(..) = self.types.form(argument.0.of) {
+            self.emit(Instr::MapClear { map: of });
+            return Ok(Value::nothing());
+        }
+        let inner = self.element_type(argument, "clear")?;
+        let length = self.emit_reg(INT, |to| Instr::Length { to, of })?;
+        let from = self.make_slice(argument.0.of, inner, &[Some(length), None], argument.1.at)?;
+        self.emit_reg(INT, |to| Instr::CopyItems { to, into: of, from })?;
+        Ok(Value::nothing())
+    }
+
+    fn min_max(&mut self, name: &str, a: Argument, b: Argument, it: &Expr) -> CompileResult<Value> {
+        let (x, y) = (a.1, b.1);
+        let (a, b) = self.unify_operands(a, b, it)?;
+        let operator = if name == "min" { "<" } else { ">" };
+        if let (Some(one), Some(other)) = (a.as_constant(), b.as_constant())
+            && let Some(Constant::Bool(better)) = other.binary(operator, one, false)
+        {
+            return Ok(if better { b } else { a });
+        }
+        let (a, b) = (self.typed(a, x, "argument")?, self.typed(b, y, "argument")?);
+        let of = a.of;
+        if self.types.is_float(of) {
+            return Ok(Value { of, ..self.call_library(BUILTIN, &format!("{name}Float"), &[a, b])? });
+        }
+        let (first, second) = (self.reg(&a)?, self.reg(&b)?);
+        let to = self.emit_reg(of, |to| Instr::Copy { to, from: first })?;
+        let better = self.compare(operator, &Value::aliased(of, second), &Value::aliased(of, first), it)?;
+        let is = self.reg(&better)?;
         let jump = self.builder.jump(Instr::JumpUnless { is, to: 0 });
-        self.emit(Instr::Copy { to, from: b });
+        self.emit(Instr::Copy { to, from: second });
         self.builder.patch_here([jump]);
         Ok(Value::aliased(of, to))
     }
 
-    // --- make and append ------------------------------------------------------------------------------
+    // --- new, make and append -------------------------------------------------------------------------
 
-    fn make(&mut self, call: &Call, it: &Expr) -> CompileResult<Value> {
-        let Some((of_expr, sizes)) = call.arguments.split_first() else {
-            return error(it.at, "not enough arguments for make() (expected 1, found 0)");
-        };
-        let of = self.type_of(of_expr)?;
-        if sizes.len() > 2 {
-            return error(it.at, format!("invalid operation: {} expects at most 3 arguments", show(it)));
+    /// Compiles `new(T)`, or `new(value)` as in Go 1.26.
+    fn new_variable(&mut self, it: &Expr) -> CompileResult<Value> {
+        if !self.is_type(it)? {
+            let value = self.expr(it)?;
+            let value = self.typed(value, it, "argument to new")?;
+            return self.pointer_to_new(&value);
         }
-        let name = self.next_name.clone();
-        let mut regs = Vec::new();
-        for size in sizes {
-            regs.push(self.index(size, None)?);
-        }
-        self.next_name = name;
-        let name = self.name_for(of);
-        match *self.types.form(of) {
-            Form::Slice(inner) => {
-                let Some(length) = regs.first() else {
-                    return error(
-                        it.at,
-                        format!("invalid operation: {} expects 2 or 3 arguments; found 1", show(it)),
-                    );
-                };
-                let site = self.site(&name, it.at, inner)?;
-                let (first, second) = (self.builder.argument_slot(0), self.builder.argument_slot(1));
-                self.emit(Instr::Copy { to: first, from: *length });
-                self.emit(match regs.get(1) {
-                    Some(from) => Instr::Copy { to: second, from: *from },
-                    None => Instr::Int { to: second, value: -1 },
-                });
-                let to = self.temporary(of)?;
-                self.emit(Instr::MakeSlice { to, site });
-                Ok(Value::fresh(of, to))
-            }
-            Form::Map(..) => {
-                let (site, to) = (self.site(&name, it.at, of)?, self.temporary(of)?);
-                self.emit(Instr::MakeMap { to, site });
-                Ok(Value::fresh(of, to))
-            }
-            Form::Channel(_, _, inner) => {
-                let capacity = match regs.first() {
-                    Some(it) => *it,
-                    None => {
-                        let zero = self.temporary(INT)?;
-                        self.load_constant(zero, &Constant::Int(0))?;
-                        zero
-                    }
-                };
-                let (site, to) = (self.small_site(&name, it.at, inner)?, self.temporary(of)?);
-                self.emit(Instr::MakeChannel { to, capacity, site });
-                Ok(Value::fresh(of, to))
-            }
-            _ => error(
-                of_expr.at,
-                format!(
-                    "invalid argument: cannot make {}; type must be slice, map, or channel",
-                    show(of_expr)
-                ),
-            ),
-        }
+        let of = self.type_of(it)?;
+        Ok(Value::fresh(self.types.of(Form::Pointer(of)), self.allocate(of, it.at)?))
     }
 
-    fn append(&mut self, call: &Call, it: &Expr) -> CompileResult<Value> {
-        let Some((first, more)) = call.arguments.split_first() else {
-            return error(it.at, "not enough arguments for append() (expected 1, found 0)");
-        };
-        let slice = self.expr(first, None)?;
-        let Form::Slice(inner) = *self.types.form(slice.of) else {
-            let description = self.describe(&slice, first);
-            return error(first.at, format!("invalid argument: {description} is not a slice"));
-        };
-        let of = slice.of;
-        let (mut values, from) = (Vec::new(), self.reg(&slice)?);
-        for value in more {
-            let want = if call.spreads { of } else { inner };
-            let given = self.expr(value, Some(want))?;
-            let given = self.coerce(given, want, value, "argument")?;
-            values.push(self.owned_reg(&given)?);
-        }
-        let to = self.temporary(of)?;
-        if call.spreads {
-            let Some(other) = values.first() else {
-                return error(it.at, "can only use ... with final argument in list");
-            };
-            self.emit(Instr::AppendAll { to, slice: from, other: *other });
-            return Ok(Value::fresh(of, to));
-        }
-        if values.is_empty() {
-            return Ok(slice);
-        }
-        let name = self.name_for(of);
-        let growth = Growth { site: self.site(&name, it.at, inner)?, by: values.len() as u32 };
-        let known = self.program.growths.iter().position(|it| *it == growth);
-        let number = known.unwrap_or_else(|| {
-            self.program.growths.push(growth);
-            self.program.growths.len() - 1
-        });
-        let Ok(growth) = u16::try_from(number) else { return error(it.at, "too many calls of append") };
-        self.emit(Instr::Grow { to, slice: from, growth });
-        for (number, from) in values.iter().enumerate() {
-            let back = (values.len() - number) as u16;
-            if self.types.is_box(inner) {
-                self.emit(Instr::AssignLast { slice: to, back, from: *from });
-            } else {
-                self.emit(Instr::StoreLast { slice: to, back, from: *from });
+    fn make(&mut self, of_expr: &Expr, sizes: &[Expr], it: &Expr) -> CompileResult<Value> {
+        let of = self.type_of(of_expr)?;
+        self.hoist(sizes)?;
+        let name = self.next_name.take();
+        let sizes = sizes.iter().map(|it| self.index(it, None)).collect::<CompileResult<Vec<Reg>>>()?;
+        self.next_name = name;
+        let to = match (self.types.form(of).clone(), &sizes[..]) {
+            (Form::Slice(inner), [length] | [length, _]) => {
+                self.make_slice(of, inner, &[Some(*length), sizes.get(1).copied()], it.at)?
             }
-        }
+            (Form::Map(..), [] | [_]) => self.make_map(of, it.at)?,
+            (Form::Channel(_, _, inner), [] | [_]) => {
+                let capacity = sizes.first().map_or_else(|| self.int_reg(0), |it| Ok(*it))?;
+                let name = self.name_for(of);
+                let site = self.site(&name, it.at, inner)?;
+                let site = self.short(site, "allocation sites")?;
+                self.emit_reg(of, |to| Instr::MakeChannel { to, capacity, site })?
+            }
+            (form @ (Form::Slice(_) | Form::Map(..) | Form::Channel(..)), _) => {
+                let (expected, found) =
+                    (if let Form::Slice(_) = form { "2 or 3" } else { "1 or 2" }, sizes.len() + 1);
+                return error(
+                    it.at,
+                    format!("invalid operation: {} expects {expected} arguments; found {found}", show(it)),
+                );
+            }
+            _ => {
+                return error(
+                    of_expr.at,
+                    format!(
+                        "invalid argument: cannot make {}; type must be slice, map, or channel",
+                        show(of_expr)
+                    ),
+                );
+            }
+        };
         Ok(Value::fresh(of, to))
     }
 
-    // --- conversions ----------------------------------------------------------------------------------
-
-    pub(crate) fn convert(&mut self, expr: &Expr, to: Ty, it: &Expr) -> CompileResult<Value> {
-        let value = self.expr(expr, Some(to))?;
-        let (from_form, to_form) = (self.types.form(value.of).clone(), self.types.form(to).clone());
-        let is_integer = |form: &Form| matches!(form, Form::Int { .. } | Form::Duration);
-        if let Operand::Constant(constant) = &value.operand {
-            match (constant, &to_form) {
-                (Constant::Int(code), Form::Text) => {
-                    let letter = u32::try_from(*code).ok().and_then(char::from_u32).unwrap_or('\u{fffd}');
-                    return Ok(Value::constant(to, Constant::Text(letter.to_string().into())));
-                }
-                (Constant::Float(number), form)
-                    if is_integer(form) && value.of != super::types::UNTYPED_FLOAT =>
-                {
-                    return Ok(Value::constant(to, Constant::Int(*number as i128)));
-                }
-                _ => {
-                    // Convert the constant as if it were untyped.
-                    let untyped = match constant {
-                        Constant::Int(_) => super::types::UNTYPED_INT,
-                        Constant::Float(_) => super::types::UNTYPED_FLOAT,
-                        Constant::Text(_) => UNTYPED_TEXT,
-                        Constant::Bool(_) => super::types::UNTYPED_BOOL,
-                        Constant::Nil => NIL,
-                    };
-                    return self.coerce(Value::constant(untyped, constant.clone()), to, expr, "conversion");
-                }
-            }
-        }
-        if from_form == to_form {
-            return Ok(Value { of: to, ..value });
-        }
-        let op = match (&from_form, &to_form) {
-            (a, b) if is_integer(a) && is_integer(b) => None,
-            (Form::Int { signed: false, .. }, Form::Float) => Some(Unary::UnsignedToFloat),
-            (Form::Float, Form::Int { signed: false, .. }) => Some(Unary::ToUnsigned),
-            (a, Form::Float) if is_integer(a) => Some(Unary::ToFloat),
-            (Form::Float, b) if is_integer(b) => Some(Unary::ToInt),
-            (Form::Float, Form::Float) => None,
-            (a, Form::Text) if is_integer(a) => {
-                let value =
-                    self.coerce(value, INT32, expr, "conversion").or_else(|_| self.expr(expr, None))?;
-                let from = self.reg(&value)?;
-                let verb = Verb::letter('c');
-                return self.joined(vec![crate::runtime::Piece::Value { from, of: INT, verb }]);
-            }
-            _ => {
-                return self.coerce(value.clone(), to, expr, "conversion").or_else(|_| {
-                    let description = self.describe(&value, expr);
-                    error(it.at, format!("cannot convert {description} to type {}", self.types.name(to)))
-                });
-            }
-        };
-        let (from, result) = (self.reg(&value)?, self.temporary(to)?);
-        self.emit(match op {
-            Some(op) => Instr::Unary { op, to: result, from },
-            None => Instr::Copy { to: result, from },
-        });
-        self.narrow(result, to);
-        Ok(Value::fresh(to, result))
+    /// Allocates a slice of type `of`, given its length and optional capacity.
+    fn make_slice(&mut self, of: Ty, inner: Ty, sizes: &[Option<Reg>; 2], at: u32) -> CompileResult<Reg> {
+        let name = self.name_for(of);
+        let site = self.site(&name, at, inner)?;
+        self.pass_bounds(sizes)?;
+        self.emit_reg(of, |to| Instr::MakeSlice { to, site })
     }
 
-    /// Returns `true` for string types, including that of untyped string constants.
-    pub(crate) fn is_text(&self, of: Ty) -> bool {
-        of == TEXT || of == UNTYPED_TEXT || *self.types.form(of) == Form::Text
+    /// Compiles `append(first, other...)`.
+    fn append_all(&mut self, first: &Argument, (other, expr): &Argument) -> CompileResult<Value> {
+        let inner = self.element_type(first, "append")?;
+        let other = if inner == UINT8 && self.types.is_text(other.of) {
+            self.call_library(BUILTIN, "stringToBytes", &[Value { of: TEXT, ..other.clone() }])?
+        } else {
+            let want = self.types.of(Form::Slice(inner));
+            self.coerce(other.clone(), want, expr, "argument to append")?
+        };
+        let (slice, other) = (self.reg(&first.0)?, self.reg(&other)?);
+        self.emit_value(first.0.of, |to| Instr::AppendAll { to, slice, other })
+    }
+
+    fn append(&mut self, first: &Argument, rest: &[Argument]) -> CompileResult<Value> {
+        let (of, inner) = (first.0.of, self.element_type(first, "append")?);
+        let (slice, mut values) = (self.reg(&first.0)?, Vec::new());
+        for (value, expr) in rest {
+            let value = self.coerce(value.clone(), inner, expr, "argument to append")?;
+            values.push(self.owned_reg(&value)?);
+        }
+        if values.is_empty() {
+            return Ok(Value::aliased(of, slice));
+        }
+        let name = self.name_for(of);
+        let growth = Growth { site: self.site(&name, first.1.at, inner)?, by: values.len() as u32 };
+        self.program.growths.push(growth);
+        let growth = self.short(self.program.growths.len() - 1, "calls of append")?;
+        let slice = self.emit_reg(of, |to| Instr::Grow { to, slice, growth })?;
+        for (number, from) in values.iter().copied().enumerate() {
+            let back = self.short(values.len() - number, "arguments to append")?;
+            self.emit(if self.types.is_box(inner) {
+                Instr::AssignLast { slice, back, from }
+            } else {
+                Instr::StoreLast { slice, back, from }
+            });
+        }
+        Ok(Value::fresh(of, slice))
     }
 }

@@ -1,811 +1,289 @@
-//! Code generation for expressions, with constant folding.
-use std::sync::Arc;
-
-use super::compile::{Compiler, Symbol};
+//! Code generation for expressions: names, index and slice expressions, and the order of evaluation.
+use super::compile::Compiler;
+use super::constant::Constant;
 use super::diagnostic::{CompileResult, error};
-use super::library::{Member, missing};
+use super::functions::FunctionId;
+use super::generics::Inference;
+use super::literal::Literal;
 use super::places::Place;
-use super::syntax::{Expr, Kind};
+use super::scope::Symbol;
+use super::syntax::{Expr, Function, Kind, show};
 use super::types::{
-    ANY, BOOL, DURATION, Field, Form, INT, NIL, TEXT, Ty, UINT8, UNTYPED_BOOL, UNTYPED_FLOAT, UNTYPED_INT,
-    UNTYPED_RUNE, UNTYPED_TEXT,
+    Form, INT, Ty, UINT8, UNTYPED_FLOAT, UNTYPED_INT, UNTYPED_RUNE, UNTYPED_TEXT, default_type,
 };
-use super::value::{Constant, Operand, Value, show};
-use crate::runtime::{Binary, Instr, NO_REG, Reg, Texts, Unary};
+use super::value::{Operand, Value};
+use crate::runtime::{Instr, Reg, Unary};
 
-impl Compiler {
-    /// Compiles an expression. `want` is the expected type, for expressions that have no type of their own.
-    pub(crate) fn expr(&mut self, it: &Expr, want: Option<Ty>) -> CompileResult<Value> {
-        match &it.kind {
-            Kind::Int(number) => Ok(Value::constant(UNTYPED_INT, Constant::Int(*number))),
-            Kind::Float(number) => Ok(Value::constant(UNTYPED_FLOAT, Constant::Float(*number))),
-            Kind::Rune(rune) => Ok(Value::constant(UNTYPED_RUNE, Constant::Int(u32::from(*rune).into()))),
-            Kind::Text(text) => Ok(Value::constant(UNTYPED_TEXT, Constant::Text(Arc::clone(text)))),
-            Kind::Name(name) => self.name(name, it),
-            Kind::Grouped(it) => self.expr(it, want),
-            Kind::Composite(of, values) => {
-                let of = match of {
-                    Some(of) => self.composite_type(of, values)?,
-                    None => match want {
-                        Some(want) => want,
-                        None => return error(it.at, "invalid composite literal: its type is missing"),
-                    },
-                };
-                self.composite(of, values, it.at)
-            }
-            Kind::Function(_) => {
-                let (number, signature, captures) = self.literal(it)?;
-                self.closure(number, signature, &captures)
-            }
-            Kind::Select(of, name) => {
-                if let Some(value) = self.package_member(of, name)? {
-                    return Ok(value);
-                }
-                if self.is_method_value(of, name)? {
-                    return error(
-                        name.at,
-                        format!("{} used as value: method values are not supported, only calls", show(it)),
-                    );
-                }
-                self.read_place(it)
-            }
-            Kind::Index(of, index) => match self.place_if(it)? {
-                Some(place) => self.read(&place),
-                None => self.string_index(of, index),
-            },
-            Kind::Star(_) => self.read_place(it),
-            Kind::Slice(of, bounds) => self.slice_expr(of, bounds, it.at),
-            Kind::Call(call) => self.call(call, it),
-            Kind::Unary(operator, of) => self.unary(operator, of, it, want),
-            Kind::Binary(operator, a, b) => self.binary(operator, a, b, it, want),
-            Kind::Assert(of, to) => self.assert_one(of, to, it),
-            _ => error(it.at, format!("{} (type) is not an expression", show(it))),
-        }
+/// The meaning of an expression whose operands have been evaluated.
+#[derive(Clone, Debug)]
+pub(crate) enum Term<'a> {
+    Value(Value),
+    /// A variable or a map entry, which has not been read yet.
+    Place(Place),
+    Type(Ty),
+    /// A declared function, or a method with its receiver.
+    Function(FunctionId, Option<Value>),
+    /// A generic function with the first of its type arguments.
+    Generic(&'a Function, Vec<Ty>),
+    BuiltIn(&'static str),
+}
+
+impl<'a> Compiler<'a> {
+    /// Compiles an expression that has exactly one value.
+    pub(crate) fn expr(&mut self, it: &Expr) -> CompileResult<Value> {
+        self.expr_for(it, None)
     }
 
-    fn read_place(&mut self, it: &Expr) -> CompileResult<Value> {
-        match self.place_if(it)? {
-            Some(place) => self.read(&place),
-            None => error(it.at, format!("{} is not a value", show(it))),
-        }
-    }
-
-    fn name(&mut self, name: &Arc<str>, it: &Expr) -> CompileResult<Value> {
-        if let Some(place) = self.place_if(it)? {
-            return self.read(&place);
-        }
-        let symbol = match self.resolved.uses.get(&it.at) {
-            Some(declared) => self.local_symbols.get(declared).cloned(),
-            None => self.symbols.get(name).cloned(),
+    /// Like `expr`. `want` is the expected type, for composite literals without a type and generic functions.
+    pub(crate) fn expr_for(&mut self, it: &Expr, want: Option<Ty>) -> CompileResult<Value> {
+        let term = match (&it.kind, want) {
+            (Kind::Composite(None, values), Some(want)) => {
+                Term::Value(self.elided_composite(want, values, it.at)?)
+            }
+            _ => self.term(it)?,
         };
-        match (symbol, &**name) {
-            (Some(Symbol::Constant(value)), _) => Ok(value),
-            (Some(Symbol::Function(number, signature)), _) => self.closure(number, signature, &[]),
-            (Some(Symbol::Type(_)), _) => error(it.at, format!("{name} (type) is not an expression")),
-            (Some(Symbol::Package(_)), _) => error(it.at, format!("use of package {name} without selector")),
-            (_, "true" | "false") => Ok(Value::constant(UNTYPED_BOOL, Constant::Bool(&**name == "true"))),
-            (_, "nil") => Ok(Value::constant(NIL, Constant::Nil)),
-            _ => error(it.at, missing(name).unwrap_or_else(|| format!("undefined: {name}"))),
+        self.single_value(term, it, want)
+    }
+
+    /// Compiles an expression that may be a call with any number of results.
+    pub(crate) fn expr_list(&mut self, it: &Expr) -> CompileResult<Vec<Value>> {
+        match self.term(it)? {
+            Term::Value(value) => Ok(value.spread()),
+            term => Ok(vec![self.single_value(term, it, None)?]),
         }
     }
 
-    /// Returns the value of a package constant such as `time.Second`, or `None` if `of` is not a package.
-    fn package_member(&mut self, of: &Expr, name: &super::syntax::Name) -> CompileResult<Option<Value>> {
-        let Kind::Name(package) = &of.kind else { return Ok(None) };
-        if self.resolved.uses.contains_key(&of.at) {
-            return Ok(None);
-        }
-        let Some(Symbol::Package(number)) = self.symbols.get(package).cloned() else { return Ok(None) };
-        match self.member(number, name)? {
-            Member::Duration(nanos) => Ok(Some(Value::constant(DURATION, Constant::Int(nanos.into())))),
-            Member::Function(_) => error(
-                name.at,
-                format!(
-                    "{package}.{} used as value: standard library functions can only be called",
-                    name.text
-                ),
-            ),
-            Member::Type(_) => error(name.at, format!("{package}.{} (type) is not an expression", name.text)),
-        }
-    }
-
-    /// Returns `true` if `of.name` selects a method of a variable.
-    fn is_method_value(&mut self, of: &Expr, name: &super::syntax::Name) -> CompileResult<bool> {
-        let Kind::Name(_) = &of.kind else { return Ok(false) };
-        let Some(place) = self.place_if(of)? else { return Ok(false) };
-        let Some(of) = place.of() else { return Ok(false) };
-        Ok(self.field_path(of, &name.text, 0).is_none() && self.method(of, &name.text, 0).is_some())
-    }
-
-    // --- composite literals ---------------------------------------------------------------------------
-
-    /// Returns the type of a composite literal. For `[...]int{1, 2}`, the length follows from the elements.
-    fn composite_type(&mut self, of: &Expr, values: &[(Option<Expr>, Expr)]) -> CompileResult<Ty> {
-        let Kind::ArrayType(None, inner) = &of.kind else { return self.type_of(of) };
-        let inner = self.type_of(inner)?;
-        let (mut next, mut length) = (0, 0);
-        for (key, _) in values {
-            if let Some(key) = key {
-                next = self.constant_index(key)?;
-            }
-            next += 1;
-            length = length.max(next);
-        }
-        Ok(self.types.of(Form::Array(length, inner)))
-    }
-
-    fn constant_index(&mut self, key: &Expr) -> CompileResult<u32> {
-        let found = self.expr(key, Some(INT))?.as_int().and_then(|it| u32::try_from(it).ok());
-        match found.filter(|it| *it < 1 << 22) {
-            Some(index) => Ok(index),
-            None => error(key.at, format!("index {} must be integer constant", show(key))),
-        }
-    }
-
-    fn composite(&mut self, of: Ty, values: &[(Option<Expr>, Expr)], at: u32) -> CompileResult<Value> {
-        match self.types.form(of).clone() {
-            Form::Struct(fields) => self.struct_literal(of, &fields, values, at),
-            Form::Array(length, inner) => {
-                let to = self.new_box(of, at)?;
-                self.elements(to, inner, Some(length), values)?;
-                Ok(Value::fresh(of, to))
-            }
-            Form::Slice(inner) => {
-                let mut length = 0;
-                let mut next = 0;
-                for (key, _) in values {
-                    next = if let Some(key) = key { self.constant_index(key)? } else { next } + 1;
-                    length = length.max(next);
-                }
-                let array = self.types.of(Form::Array(length, inner));
-                let from = self.new_box(array, at)?;
-                self.elements(from, inner, None, values)?;
-                self.bounds(&[None, None, None])?;
-                let to = self.temporary(of)?;
-                self.emit(Instr::SliceOf { to, from });
-                Ok(Value::fresh(of, to))
-            }
-            Form::Map(key_type, value_type) => {
-                let name = self.name_for(of);
-                let site = self.site(&name, at, of)?;
-                let map = self.temporary(of)?;
-                self.emit(Instr::MakeMap { to: map, site });
-                for (key, value) in values {
-                    let Some(key) = key else { return error(value.at, "missing key in map literal") };
-                    let (found, given) =
-                        (self.expr(key, Some(key_type))?, self.expr(value, Some(value_type))?);
-                    let found = self.coerce(found, key_type, key, "map literal")?;
-                    let given = self.coerce(given, value_type, value, "map literal")?;
-                    let (key, from) = (self.reg(&found)?, self.owned_reg(&given)?);
-                    self.emit(Instr::MapSet { map, key, from });
-                }
-                Ok(Value::fresh(of, map))
-            }
-            // Inside a composite literal of pointers, `&T{}` may be abbreviated to `{}`.
-            Form::Pointer(to) if self.types.is_box(to) => {
-                let value = self.composite(to, values, at)?;
-                Ok(Value { of, ..value })
-            }
-            _ => error(at, format!("invalid composite literal type {}", self.types.name(of))),
-        }
-    }
-
-    fn struct_literal(
+    /// Returns the value of a term, reading it if it is a variable.
+    pub(crate) fn single_value(
         &mut self,
-        of: Ty,
-        fields: &[Field],
-        values: &[(Option<Expr>, Expr)],
-        at: u32,
-    ) -> CompileResult<Value> {
-        let to = self.new_box(of, at)?;
-        let keyed = values.first().is_some_and(|it| it.0.is_some());
-        if !keyed && !values.is_empty() && values.len() != fields.len() {
-            let many = if values.len() < fields.len() { "few" } else { "many" };
-            return error(at, format!("too {many} values in struct literal of type {}", self.types.name(of)));
-        }
-        for (number, (key, value)) in values.iter().enumerate() {
-            let place = match key.as_ref().map(|it| (&it.kind, it.at)) {
-                None if !keyed => number,
-                Some((Kind::Name(name), at)) => match fields.iter().position(|it| it.name == *name) {
-                    Some(place) => place,
-                    None => {
-                        let of = self.types.name(of);
-                        return error(at, format!("unknown field {name} in struct literal of type {of}"));
-                    }
-                },
-                _ => return error(value.at, "mixture of field:value and value elements in struct literal"),
-            };
-            self.fill(to, place, fields[place].of, value, "struct literal")?;
-        }
-        Ok(Value::fresh(of, to))
-    }
-
-    pub(crate) fn new_box(&mut self, of: Ty, at: u32) -> CompileResult<Reg> {
-        let name = self.name_for(of);
-        let to = self.temporary(of)?;
-        let site = self.site(&name, at, of)?;
-        self.emit(Instr::New { to, site });
-        Ok(to)
-    }
-
-    fn elements(
-        &mut self,
-        into: Reg,
-        of: Ty,
-        length: Option<u32>,
-        values: &[(Option<Expr>, Expr)],
-    ) -> CompileResult {
-        let mut next = 0;
-        for (key, value) in values {
-            if let Some(key) = key {
-                next = self.constant_index(key)?;
-            }
-            if let Some(length) = length.filter(|it| next >= *it) {
-                return error(value.at, format!("index {next} out of bounds [0:{length}]"));
-            }
-            self.fill(into, next as usize, of, value, "array or slice literal")?;
-            next += 1;
-        }
-        Ok(())
-    }
-
-    /// Initializes the field or element at offset `place` of the newly allocated struct or array in register
-    /// `into`.
-    fn fill(&mut self, into: Reg, place: usize, of: Ty, value: &Expr, context: &str) -> CompileResult {
-        let mark = self.builder.temporary.len();
-        let given = self.expr(value, Some(of))?;
-        let given = self.coerce(given, of, value, context)?;
-        let from = self.reg(&given)?;
-        // `Store` has a 16-bit offset, so larger offsets need an index register.
-        if let (Ok(place), false) = (u16::try_from(place), self.types.is_box(of)) {
-            self.emit(Instr::Store { into, place, from });
-        } else {
-            let index = self.temporary(INT)?;
-            self.load_constant(index, &Constant::Int(place as i128))?;
-            if self.types.is_box(of) {
-                let to = self.temporary(of)?;
-                self.emit(Instr::InnerAt { to, from: into, index });
-                self.emit(Instr::Assign { into: to, from });
-            } else {
-                self.emit(Instr::StoreAt { into, index, from });
-            }
-        }
-        self.builder.end_statement(mark);
-        Ok(())
-    }
-
-    // --- slice expressions, indexing and type assertions ----------------------------------------------
-
-    /// Evaluates the three bounds of a slice expression into the argument area. An omitted bound is encoded
-    /// as -1.
-    fn bounds(&mut self, items: &[Option<Expr>; 3]) -> CompileResult {
-        let mut regs = Vec::new();
-        for bound in items {
-            regs.push(bound.as_ref().map(|it| self.index(it, None)).transpose()?);
-        }
-        for (place, reg) in regs.into_iter().enumerate() {
-            let to = self.builder.argument_slot(place);
-            self.emit(match reg {
-                Some(from) => Instr::Copy { to, from },
-                None => Instr::Int { to, value: -1 },
-            });
-        }
-        Ok(())
-    }
-
-    fn slice_expr(&mut self, of: &Expr, bounds: &[Option<Expr>; 3], at: u32) -> CompileResult<Value> {
-        let whole = self.expr(of, None)?;
-        let array = match *self.types.form(whole.of) {
-            Form::Array(_, inner) => Some(inner),
-            Form::Pointer(to) => match self.types.form(to) {
-                Form::Array(_, inner) => Some(*inner),
-                _ => None,
-            },
-            _ => None,
-        };
-        let from = self.reg(&whole)?;
-        self.bounds(bounds)?;
-        if let Some(inner) = array {
-            let of = self.types.of(Form::Slice(inner));
-            let to = self.temporary(of)?;
-            self.emit(Instr::SliceOf { to, from });
-            return Ok(Value::fresh(of, to));
-        }
-        let is_text = *self.types.form(whole.of) == Form::Text || whole.of == UNTYPED_TEXT;
-        if is_text {
-            let to = self.temporary(TEXT)?;
-            self.emit(Instr::TextPart { to, text: from });
-            return Ok(Value::fresh(self.default_type(whole.of), to));
-        }
-        if !matches!(self.types.form(whole.of), Form::Slice(_)) {
-            let description = self.describe(&whole, of);
-            return error(at, format!("cannot slice {description}"));
-        }
-        let to = self.temporary(whole.of)?;
-        self.emit(Instr::Reslice { to, from });
-        Ok(Value::fresh(whole.of, to))
-    }
-
-    fn string_index(&mut self, of: &Expr, index: &Expr) -> CompileResult<Value> {
-        let whole = self.expr(of, None)?;
-        let (text, index) = (self.reg(&whole)?, self.index(index, None)?);
-        let to = self.temporary(UINT8)?;
-        self.emit(Instr::ByteAt { to, text, index });
-        Ok(Value::fresh(UINT8, to))
-    }
-
-    /// Compiles the type assertion `of.(to)`. Returns the value and the register of the comma-ok flag.
-    pub(crate) fn assert(&mut self, of: &Expr, to: &Expr, it: &Expr) -> CompileResult<(Value, Reg)> {
-        let value = self.expr(of, None)?;
-        if value.of != ANY {
-            let description = self.describe(&value, of);
-            return error(it.at, format!("invalid operation: {description} is not an interface of type any"));
-        }
-        let wanted = self.type_of(to)?;
-        let from = self.reg(&value)?;
-        let (to, ok) = (self.temporary(wanted)?, self.temporary(BOOL)?);
-        let Ok(number) = u16::try_from(wanted) else { return error(it.at, "too many types") };
-        self.emit(Instr::Is { to, from, of: number });
-        self.emit(Instr::Also { to: ok });
-        Ok((Value::aliased(wanted, to), ok))
-    }
-
-    fn assert_one(&mut self, of: &Expr, to: &Expr, it: &Expr) -> CompileResult<Value> {
-        let (value, ok) = self.assert(of, to, it)?;
-        let jump = self.builder.jump(Instr::JumpIf { is: ok, to: 0 });
-        let text = format!("interface conversion: interface {{}} is not {}", self.types.name(value.of));
-        self.panic_with(&Value::constant(TEXT, Constant::Text(text.into())), it)?;
-        self.builder.patch_here([jump]);
-        Ok(value)
-    }
-
-    // --- operators ------------------------------------------------------------------------------------
-
-    fn unary(&mut self, operator: &str, of: &Expr, it: &Expr, want: Option<Ty>) -> CompileResult<Value> {
-        if operator == "&" {
-            return self.address(of, want);
-        }
-        if operator == "<-" {
-            let (value, _) = self.receive(of, false)?;
-            return Ok(value);
-        }
-        let value = self.expr(of, want)?;
-        if let Operand::Constant(constant) = &value.operand {
-            let found = match (operator, constant) {
-                ("-", Constant::Int(it)) => Some(Constant::Int(-it)),
-                ("-", Constant::Float(it)) => Some(Constant::Float(-it)),
-                ("+", Constant::Int(_) | Constant::Float(_)) => Some(constant.clone()),
-                ("^", Constant::Int(it)) => Some(Constant::Int(!it)),
-                ("!", Constant::Bool(it)) => Some(Constant::Bool(!it)),
-                _ => None,
-            };
-            if let Some(found) = found {
-                return Ok(Value::constant(value.of, found));
-            }
-        }
-        let form = self.types.form(value.of).clone();
-        let op = match (operator, &form) {
-            ("!", Form::Bool) => Unary::Not,
-            ("-", Form::Float) => Unary::FloatNegate,
-            ("-", Form::Int { .. } | Form::Duration) => Unary::Negate,
-            ("^", Form::Int { .. } | Form::Duration) => Unary::Invert,
-            ("+", Form::Int { .. } | Form::Duration | Form::Float) => return Ok(value),
-            _ => {
-                let description = self.describe(&value, of);
-                return error(
-                    it.at,
-                    format!("invalid operation: operator {operator} not defined on {description}"),
-                );
-            }
-        };
-        let (from, to) = (self.reg(&value)?, self.temporary(value.of)?);
-        self.emit(Instr::Unary { op, to, from });
-        self.narrow(to, value.of);
-        Ok(Value::fresh(value.of, to))
-    }
-
-    fn address(&mut self, of: &Expr, want: Option<Ty>) -> CompileResult<Value> {
-        if let Kind::Composite(..) = of.kind {
-            let inner =
-                want.and_then(
-                    |want| if let Form::Pointer(to) = self.types.form(want) { Some(*to) } else { None },
-                );
-            let value = self.expr(of, inner)?;
-            let reg = self.reg(&value)?;
-            let pointer = self.types.of(Form::Pointer(value.of));
-            if self.types.is_box(value.of) {
-                return Ok(Value::fresh(pointer, reg));
-            }
-            return error(of.at, format!("&{} is supported only for struct and array literals", show(of)));
-        }
-        match self.place_if(of)? {
-            Some(place) => self.pointer_to(&place, of),
-            None => error(of.at, format!("invalid operation: cannot take address of {}", show(of))),
-        }
-    }
-
-    /// Compiles a channel receive. Returns the value and the register of the comma-ok flag, which is `NO_REG`
-    /// unless `with_ok` is set.
-    pub(crate) fn receive(&mut self, of: &Expr, with_ok: bool) -> CompileResult<(Value, Reg)> {
-        let channel = self.expr(of, None)?;
-        let Form::Channel(_, receives, inner) = *self.types.form(channel.of) else {
-            let description = self.describe(&channel, of);
-            return error(of.at, format!("invalid operation: cannot receive from non-channel {description}"));
-        };
-        if !receives {
-            let description = self.describe(&channel, of);
-            return error(
-                of.at,
-                format!("invalid operation: cannot receive from send-only channel {description}"),
-            );
-        }
-        let (from, to) = (self.reg(&channel)?, self.temporary(inner)?);
-        let ok = if with_ok { self.temporary(BOOL)? } else { NO_REG };
-        self.emit(Instr::Receive { to, ok, channel: from });
-        Ok((Value::fresh(inner, to), ok))
-    }
-
-    fn binary(
-        &mut self,
-        operator: &'static str,
-        a: &Expr,
-        b: &Expr,
+        term: Term<'a>,
         it: &Expr,
         want: Option<Ty>,
     ) -> CompileResult<Value> {
-        if let "&&" | "||" = operator {
-            return self.logical(operator, a, b, it);
-        }
-        let shifts = matches!(operator, "<<" | ">>");
-        let compares = matches!(operator, "==" | "!=" | "<" | "<=" | ">" | ">=");
-        let want = if compares { None } else { want };
-        let (mut left, mut right) = (self.expr(a, want)?, self.expr(b, if shifts { None } else { want })?);
-        if !shifts {
-            (left, right) = self.unify_operands(left, right, a, b, it, operator)?;
-        }
-        if let (Operand::Constant(x), Operand::Constant(y)) = (&left.operand, &right.operand)
-            && let Some(found) = fold(operator, x, y, self.types.is_integer(left.of))
-        {
-            let of = if compares { UNTYPED_BOOL } else { left.of };
-            return Ok(Value::constant(of, found));
-        }
-        let named = self.default_type(left.of);
-        left = self.coerce(left, named, a, "operation")?;
-        if shifts {
-            let count = if right.as_int().is_some() { INT } else { right.of };
-            if !self.types.is_integer(count) {
-                let description = self.describe(&right, b);
-                return error(b.at, format!("invalid operation: shift count {description} must be integer"));
+        match term {
+            Term::Value(Value { operand: Operand::Results(items), .. }) => {
+                let count =
+                    if items.is_empty() { "no value".to_owned() } else { format!("{} values", items.len()) };
+                error(it.at, format!("{} ({count}) used as value", show(it)))
             }
-            right = self.coerce(right, count, b, "shift")?;
-        } else {
-            right = self.coerce(right, named, b, "operation")?;
-        }
-        if compares {
-            return self.compare(operator, &left, &right, it);
-        }
-        self.calculate(operator, left, &right, (a, it))
-    }
-
-    /// Converts two operands to a common type. An untyped constant takes the type of the other operand.
-    fn unify_operands(
-        &mut self,
-        left: Value,
-        right: Value,
-        a: &Expr,
-        b: &Expr,
-        it: &Expr,
-        operator: &str,
-    ) -> CompileResult<(Value, Value)> {
-        if left.of == right.of {
-            return Ok((left, right));
-        }
-        let untyped = |compiler: &Self, value: &Value| *compiler.types.form(value.of) == Form::Untyped;
-        match (untyped(self, &left), untyped(self, &right)) {
-            (true, true) => {
-                let rank = |of| [UNTYPED_INT, UNTYPED_RUNE, UNTYPED_FLOAT].iter().position(|it| *it == of);
-                match (rank(left.of), rank(right.of)) {
-                    (Some(x), Some(y)) => {
-                        let of = if x > y { left.of } else { right.of };
-                        let lift = |value: Value| match (value.operand, of == UNTYPED_FLOAT) {
-                            (Operand::Constant(Constant::Int(it)), true) => {
-                                Value::constant(of, Constant::Float(it as f64))
-                            }
-                            (operand, _) => Value { of, operand },
-                        };
-                        Ok((lift(left), lift(right)))
-                    }
-                    _ => self.mismatched(&left, &right, it),
+            Term::Value(value) => Ok(value),
+            Term::Place(place) => self.read(&place),
+            Term::Function(id, receiver) => self.function_value(id, receiver.as_ref()),
+            Term::Generic(function, given) => {
+                let mut state = Inference::new(function, &given);
+                if let Some(Form::Function(signature)) = want.map(|it| self.types.form(it)) {
+                    self.unify_signature(&mut state, &function.signature, signature);
                 }
+                let id = self.instantiate(state, it.at)?;
+                self.function_value(id, None)
             }
-            (true, false) => {
-                let of = right.of;
-                self.coerce(left, of, a, operator).map(|left| (left, right))
-            }
-            (false, true) => {
-                let of = left.of;
-                self.coerce(right, of, b, operator).map(|right| (left, right))
-            }
-            (false, false) => self.mismatched(&left, &right, it),
+            Term::Type(_) => error(it.at, format!("{} (type) is not an expression", show(it))),
+            Term::BuiltIn(name) => error(it.at, format!("{name} (built-in function) must be called")),
         }
     }
 
-    fn mismatched<T>(&self, left: &Value, right: &Value, it: &Expr) -> CompileResult<T> {
-        let (a, b) = (self.types.name(left.of), self.types.name(right.of));
-        error(it.at, format!("invalid operation: {} (mismatched types {a} and {b})", show(it)))
-    }
-
-    pub(crate) fn calculate(
-        &mut self,
-        operator: &str,
-        left: Value,
-        right: &Value,
-        (a, it): (&Expr, &Expr),
-    ) -> CompileResult<Value> {
-        let of = left.of;
-        let unsigned = self.types.is_unsigned(of);
-        let form = self.types.form(of).clone();
-        if matches!(operator, "/" | "%") && right.as_int() == Some(0) && form != Form::Float {
-            return error(it.at, "invalid operation: division by zero");
+    /// Evaluates the operands of an expression, and returns its meaning.
+    pub(crate) fn term(&mut self, it: &Expr) -> CompileResult<Term<'a>> {
+        if let Some(value) = self.hoisted.remove(&address(it)) {
+            return Ok(Term::Value(value));
         }
-        let whole = matches!(form, Form::Int { .. } | Form::Duration);
-        let op = match operator {
-            "+" if form == Form::Text => {
-                let (a, b, to) = (self.reg(&left)?, self.reg(right)?, self.temporary(of)?);
-                self.emit(Instr::Join { to, a, b });
-                return Ok(Value::fresh(of, to));
-            }
-            "+" if whole => None,
-            "-" if whole => Some(Binary::Subtract),
-            "*" if whole => Some(Binary::Multiply),
-            "/" if whole => Some(if unsigned { Binary::DivideUnsigned } else { Binary::Divide }),
-            "%" if whole => Some(if unsigned { Binary::RemainderUnsigned } else { Binary::Remainder }),
-            "&" if whole => Some(Binary::And),
-            "|" if whole => Some(Binary::Or),
-            "^" if whole => Some(Binary::Xor),
-            "&^" if whole => Some(Binary::AndNot),
-            "<<" if whole => Some(Binary::ShiftLeft),
-            ">>" if whole => Some(if unsigned { Binary::ShiftRightUnsigned } else { Binary::ShiftRight }),
-            "+" if form == Form::Float => Some(Binary::FloatAdd),
-            "-" if form == Form::Float => Some(Binary::FloatSubtract),
-            "*" if form == Form::Float => Some(Binary::FloatMultiply),
-            "/" if form == Form::Float => Some(Binary::FloatDivide),
-            _ => {
-                let description = self.describe(&left, a);
-                return error(
-                    it.at,
-                    format!("invalid operation: operator {operator} not defined on {description}"),
-                );
-            }
-        };
-        let small = right.as_int().and_then(|it| i16::try_from(it).ok());
-        let a = self.reg(&left)?;
-        let instr = |to, b| match op {
-            None => Instr::Add { to, a, b },
-            Some(op) => Instr::Binary { op, to, a, b },
-        };
-        if let (true, Some(value)) =
-            (matches!(operator, "+" | "-") && whole, small.filter(|it| *it != i16::MIN))
-        {
-            let to = self.temporary(of)?;
-            self.emit(Instr::AddInt { to, a, value: if operator == "-" { -value } else { value } });
-            self.narrow(to, of);
-            return Ok(Value::fresh(of, to));
-        }
-        let (b, to) = (self.reg(right)?, self.temporary(of)?);
-        self.emit(instr(to, b));
-        if !matches!(operator, "&" | "|" | "&^" | ">>" | "%") {
-            self.narrow(to, of);
-        }
-        Ok(Value::fresh(of, to))
-    }
-
-    /// Truncates register `to` to the width of an integer type narrower than 64 bits.
-    pub(crate) fn narrow(&mut self, to: Reg, of: Ty) {
-        let op = match *self.types.form(of) {
-            Form::Int { bytes: 1, signed } => {
-                if signed {
-                    Unary::Int8
-                } else {
-                    Unary::Uint8
-                }
-            }
-            Form::Int { bytes: 2, signed } => {
-                if signed {
-                    Unary::Int16
-                } else {
-                    Unary::Uint16
-                }
-            }
-            Form::Int { bytes: 4, signed } => {
-                if signed {
-                    Unary::Int32
-                } else {
-                    Unary::Uint32
-                }
-            }
-            _ => return,
-        };
-        self.emit(Instr::Unary { op, to, from: to });
-    }
-
-    pub(crate) fn compare(
-        &mut self,
-        operator: &str,
-        left: &Value,
-        right: &Value,
-        it: &Expr,
-    ) -> CompileResult<Value> {
-        let form = self.types.form(left.of).clone();
-        let equality = matches!(operator, "==" | "!=");
-        let nil = [left, right].iter().any(|it| it.operand == Operand::Constant(Constant::Nil));
-        let only_nil = matches!(form, Form::Slice(_) | Form::Map(..) | Form::Function(_));
-        if equality && only_nil && !nil {
-            let what = self.types.name(left.of).split(['[', '(']).next().unwrap_or_default().to_owned();
-            let what = if what.is_empty() { "slice".to_owned() } else { what };
-            return error(
-                it.at,
-                format!("invalid operation: {} ({what} can only be compared to nil)", show(it)),
-            );
-        }
-        // `a > b` is `b < a`.
-        let (operator, left, right) = match operator {
-            ">" => ("<", right, left),
-            ">=" => ("<=", right, left),
-            _ => (operator, left, right),
-        };
-        let (x, y, to) = (self.reg(left)?, self.reg(right)?, self.temporary(BOOL)?);
-        let whole = matches!(form, Form::Int { .. } | Form::Duration);
-        if equality && form == Form::Any && !nil {
-            let text = format!(
-                "invalid operation: {}: values of type any can only be compared to nil in this subset of Go",
-                show(it)
-            );
-            return error(it.at, text);
-        }
-        let instr = match (operator, &form) {
-            ("==" | "!=", Form::Struct(_) | Form::Array(..)) => Instr::Same { to, a: x, b: y },
-            (_, Form::Text) => Instr::Texts { op: comparison_of_texts(operator), to, a: x, b: y },
-            _ if equality || whole || form == Form::Float => {
-                let op = comparison(operator, form == Form::Float, self.types.is_unsigned(left.of));
-                Instr::Binary { op, to, a: x, b: y }
-            }
-            _ => {
-                let of = self.types.name(left.of);
-                let text =
-                    format!("invalid operation: {} (operator {operator} not defined on {of})", show(it));
-                return error(it.at, text);
-            }
-        };
-        self.emit(instr);
-        if let (Instr::Same { .. }, "!=") = (instr, operator) {
-            self.emit(Instr::Unary { op: Unary::Not, to, from: to });
-        }
-        Ok(Value::fresh(BOOL, to))
-    }
-
-    /// Compiles `&&` and `||` with short-circuit evaluation.
-    fn logical(&mut self, operator: &str, a: &Expr, b: &Expr, it: &Expr) -> CompileResult<Value> {
-        let left = self.expr(a, Some(BOOL))?;
-        if let Operand::Constant(Constant::Bool(known)) = left.operand {
-            let right = self.expr(b, Some(BOOL))?;
-            return Ok(if known == (operator == "||") { left } else { right });
-        }
-        let to = self.temporary(BOOL)?;
-        let from = self.bool_operand(&left, a, it)?;
-        self.emit(Instr::Copy { to, from });
-        let jump = if operator == "&&" {
-            Instr::JumpUnless { is: to, to: 0 }
-        } else {
-            Instr::JumpIf { is: to, to: 0 }
-        };
-        let jump = self.builder.jump(jump);
-        let right = self.expr(b, Some(BOOL))?;
-        let from = self.bool_operand(&right, b, it)?;
-        self.emit(Instr::Copy { to, from });
-        self.builder.patch_here([jump]);
-        Ok(Value::aliased(BOOL, to))
-    }
-
-    fn bool_operand(&mut self, value: &Value, of: &Expr, it: &Expr) -> CompileResult<Reg> {
-        if *self.types.form(value.of) != Form::Bool && value.of != UNTYPED_BOOL {
-            let description = self.describe(value, of);
-            return error(
-                it.at,
-                format!("invalid operation: operator not defined on {description}: expected a bool"),
-            );
-        }
-        self.reg(value)
-    }
-
-    /// Returns the location (lvalue) that the left side of an assignment denotes, or an error if it is not
-    /// assignable.
-    pub(crate) fn target(&mut self, it: &Expr) -> CompileResult<Place> {
-        match self.place_if(it)? {
-            Some(place) => Ok(place),
-            None => {
-                let value = self.expr(it, None);
-                value?;
-                error(
-                    it.at,
-                    format!("cannot assign to {} (neither addressable nor a map index expression)", show(it)),
-                )
-            }
-        }
-    }
-}
-
-/// Folds a binary operation on two constants. Returns `None` if it cannot be folded.
-fn fold(operator: &str, a: &Constant, b: &Constant, whole: bool) -> Option<Constant> {
-    use Constant::{Bool, Float, Int, Text};
-    let order = match (a, b) {
-        (Int(a), Int(b)) => Some(a.cmp(b)),
-        (Float(a), Float(b)) => a.partial_cmp(b),
-        (Text(a), Text(b)) => Some(a.cmp(b)),
-        (Bool(a), Bool(b)) if matches!(operator, "==" | "!=") => Some(a.cmp(b)),
-        _ => None,
-    };
-    let order = order.and_then(|it| {
-        Some(match operator {
-            "==" => it.is_eq(),
-            "!=" => it.is_ne(),
-            "<" => it.is_lt(),
-            "<=" => it.is_le(),
-            ">" => it.is_gt(),
-            ">=" => it.is_ge(),
-            _ => return None,
+        self.nested(it.at, 1, |compiler| match &it.kind {
+            Kind::Grouped(it) => compiler.term(it),
+            Kind::Binary(operator, a, b) => compiler.binary(operator, a, b, it).map(Term::Value),
+            _ => compiler.primary(it),
         })
-    });
-    if let Some(found) = order {
-        return Some(Bool(found));
     }
-    Some(match (a, b) {
-        (Text(a), Text(b)) if operator == "+" => Text([&**a, &**b].concat().into()),
-        (Int(a), Int(b)) => Int(match operator {
-            "+" => a.checked_add(*b)?,
-            "-" => a.checked_sub(*b)?,
-            "*" => a.checked_mul(*b)?,
-            "/" => a.checked_div(*b)?,
-            "%" => a.checked_rem(*b)?,
-            "&" => a & b,
-            "|" => a | b,
-            "^" => a ^ b,
-            "&^" => a & !b,
-            "<<" => a.checked_mul(1_i128.checked_shl(u32::try_from(*b).ok().filter(|it| *it < 100)?)?)?,
-            ">>" => a >> u32::try_from(*b).ok()?.min(127),
-            _ => return None,
-        }),
-        (Float(a), Float(b)) if !whole => Float(match operator {
-            "+" => a + b,
-            "-" => a - b,
-            "*" => a * b,
-            "/" if *b != 0.0 => a / b,
-            _ => return None,
-        }),
-        _ => return None,
-    })
+
+    fn primary(&mut self, it: &Expr) -> CompileResult<Term<'a>> {
+        if self.is_type(it)? {
+            let of = self.type_of(it)?;
+            self.define_type(of)?;
+            return Ok(Term::Type(of));
+        }
+        if let Some(symbol) = self.symbol(it)? {
+            return self.named_term(symbol, it);
+        }
+        let value = match &it.kind {
+            Kind::Name(_) => return Ok(Term::Place(Place::Blank)),
+            Kind::Select(of, name) => return self.selector(of, name),
+            Kind::Index(of, indices) => return self.indexed(of, indices),
+            Kind::Star(to) => return self.indirection(to).map(Term::Place),
+            Kind::Literal(it) => literal_value(it),
+            Kind::Composite(Some(of), values) => self.typed_composite(of, values, it.at)?,
+            Kind::Function(_) => {
+                let (number, signature, captures) = self.literal(it)?;
+                self.closure(number, signature, &captures)?
+            }
+            Kind::Slice(of, bounds) => self.slice_expr(of, bounds)?,
+            Kind::Call(call) => self.call(call, it)?,
+            Kind::Unary(operator, of) => self.unary(operator, of, it)?,
+            Kind::Assert(of, Some(to)) => self.assert_one(of, to)?,
+            Kind::Assert(_, None) => {
+                return error(it.at, "invalid syntax tree: use of .(type) outside type switch");
+            }
+            _ => return error(it.at, "invalid composite literal: its type is missing"),
+        };
+        Ok(Term::Value(value))
+    }
+
+    fn named_term(&mut self, symbol: Symbol<'a>, it: &Expr) -> CompileResult<Term<'a>> {
+        Ok(match symbol {
+            Symbol::Local(declared) => match self.builder.locals.get(&declared) {
+                Some(local) => Term::Place(self.local_place(*local)),
+                None => return error(it.at, format!("invalid use of {} in its own declaration", show(it))),
+            },
+            Symbol::Global(index, of) => Term::Place(self.global_place(index, of)?),
+            Symbol::Constant(value) => Term::Value(value),
+            Symbol::Function(id) => Term::Function(id, None),
+            Symbol::GenericFunction(function) => Term::Generic(function, Vec::new()),
+            Symbol::BuiltIn(name) => Term::BuiltIn(name),
+            Symbol::Package(_) => {
+                return error(it.at, format!("use of package {} without selector", show(it)));
+            }
+            Symbol::Type(_) | Symbol::GenericType(_) => unreachable!("the caller handles types"),
+        })
+    }
+
+    // --- order of evaluation --------------------------------------------------------------------------
+
+    /// Compiles the calls, receives and logical operations in `exprs` ahead of the rest, from left to right.
+    ///
+    /// The Go specification leaves open when variables are read relative to calls. Go's compiler reads them
+    /// after all calls, so that `return x, change(&x)` returns the changed value, and programs rely on that.
+    pub(crate) fn hoist<'e>(&mut self, exprs: impl IntoIterator<Item = &'e Expr>) -> CompileResult {
+        for it in exprs {
+            if !it.has_calls || self.hoisted.contains_key(&address(it)) {
+                continue;
+            }
+            let ordered = match &it.kind {
+                Kind::Call(call) => {
+                    let allocates =
+                        matches!(self.symbol(&call.callee)?, Some(Symbol::BuiltIn("make" | "new")));
+                    !allocates && !self.is_type(&call.callee)?
+                }
+                Kind::Unary("<-", _) | Kind::Binary("&&" | "||", ..) => true,
+                _ => false,
+            };
+            if !ordered {
+                self.nested(it.at, 1, |compiler| compiler.hoist(it.kind.operands()))?;
+                continue;
+            }
+            let name = self.next_name.take();
+            if let Term::Value(value) = self.term(it)? {
+                self.hoisted.insert(address(it), value);
+            }
+            self.next_name = name;
+        }
+        Ok(())
+    }
+
+    // --- index and slice expressions ------------------------------------------------------------------
+
+    fn indexed(&mut self, of: &Expr, indices: &[Expr]) -> CompileResult<Term<'a>> {
+        self.hoist([of].into_iter().chain(indices))?;
+        let term = self.term(of)?;
+        if let Term::Generic(function, mut given) = term {
+            for it in indices {
+                given.push(self.type_of(it)?);
+            }
+            if given.len() > function.generics.len() {
+                return error(of.at, format!("too many type arguments for {}", show(of)));
+            }
+            return Ok(Term::Generic(function, given));
+        }
+        let [index] = indices else { return error(of.at, "invalid operation: more than one index") };
+        let addressable = self.is_addressable(&term);
+        let container = self.single_value(term, of, None)?;
+        if let Some((length, inner)) = self.types.array(container.of) {
+            let (index, array) = (self.index(index, Some(length))?, self.reg(&container)?);
+            let place = self.element(array, index, inner, false)?;
+            return self.part_of(place, addressable || self.types.pointee(container.of).is_some());
+        }
+        match *self.types.form(default_type(container.of)) {
+            Form::Slice(inner) => {
+                let (index, slice) = (self.index(index, None)?, self.reg(&container)?);
+                self.element(slice, index, inner, true).map(Term::Place)
+            }
+            Form::Map(key, value) => {
+                let key = self.expr_as(index, key, "map index")?;
+                Ok(Term::Place(Place::Entry(self.reg(&container)?, self.owned_reg(&key)?, value)))
+            }
+            Form::Text => {
+                let (text, index) = (self.reg(&container)?, self.index(index, None)?);
+                self.emit_value(UINT8, |to| Instr::ByteAt { to, text, index }).map(Term::Value)
+            }
+            _ => self.invalid("invalid operation: cannot index", &container, of, ""),
+        }
+    }
+
+    /// Compiles an index or a size, and returns its register. A constant is rejected if it is negative or not
+    /// below `length`.
+    pub(crate) fn index(&mut self, it: &Expr, length: Option<u32>) -> CompileResult<Reg> {
+        let mut value = self.expr(it)?;
+        if self.types.is_untyped(value.of) {
+            value = self.coerce(value, INT, it, "index")?;
+        }
+        match (value.as_int(), length) {
+            _ if !self.types.is_integer(value.of) => {
+                self.invalid("invalid argument: index", &value, it, " must be integer")
+            }
+            (Some(..0), _) => self.invalid("invalid argument: index", &value, it, " must not be negative"),
+            (Some(number), Some(length)) if number >= length.into() => {
+                error(it.at, format!("invalid argument: index {number} out of bounds [0:{length}]"))
+            }
+            _ => self.reg(&value),
+        }
+    }
+
+    /// Passes slice bounds or sizes in the argument area. An omitted one is encoded as -1.
+    pub(crate) fn pass_bounds(&mut self, bounds: &[Option<Reg>]) -> CompileResult {
+        for (place, bound) in bounds.iter().enumerate() {
+            let to = self.builder.argument_slot(place);
+            let instr = match *bound {
+                Some(from) => Instr::Copy {
+                    to,
+                    from: self.emit_reg(INT, |to| Instr::Unary { op: Unary::Bound, to, from })?,
+                },
+                None => Instr::Int { to, value: -1 },
+            };
+            self.emit(instr);
+        }
+        Ok(())
+    }
+
+    fn slice_expr(&mut self, of: &Expr, bounds: &[Option<Expr>; 3]) -> CompileResult<Value> {
+        self.hoist([of].into_iter().chain(bounds.iter().flatten()))?;
+        let whole = self.expr(of)?;
+        let from = self.reg(&whole)?;
+        let mut regs = Vec::new();
+        for bound in bounds {
+            regs.push(bound.as_ref().map(|it| self.index(it, None)).transpose()?);
+        }
+        self.pass_bounds(&regs)?;
+        if let Some((_, inner)) = self.types.array(whole.of) {
+            let of = self.types.of(Form::Slice(inner));
+            return self.emit_value(of, |to| Instr::SliceOf { to, from });
+        }
+        let result = default_type(whole.of);
+        match self.types.form(result) {
+            Form::Text if bounds[2].is_some() => error(of.at, "invalid operation: 3-index slice of string"),
+            Form::Text => self.emit_value(result, |to| Instr::TextPart { to, text: from }),
+            Form::Slice(_) => self.emit_value(result, |to| Instr::Reslice { to, from }),
+            _ => self.invalid("cannot slice", &whole, of, ""),
+        }
+    }
 }
 
-fn comparison_of_texts(operator: &str) -> Texts {
-    match operator {
-        "==" => Texts::Equal,
-        "!=" => Texts::Differ,
-        "<" => Texts::Less,
-        _ => Texts::LessOrEqual,
-    }
+/// Returns the address of a syntax node, which identifies it. Its source offset may equal its first operand's.
+fn address(it: &Expr) -> usize {
+    std::ptr::from_ref(it).addr()
 }
 
-fn comparison(operator: &str, float: bool, unsigned: bool) -> Binary {
-    match (operator, float) {
-        ("==", true) => Binary::FloatEqual,
-        ("!=", true) => Binary::FloatDiffer,
-        ("<", true) => Binary::FloatLess,
-        (_, true) => Binary::FloatLessOrEqual,
-        ("==", _) => Binary::Equal,
-        ("!=", _) => Binary::Differ,
-        ("<", _) if unsigned => Binary::LessUnsigned,
-        ("<", _) => Binary::Less,
-        _ if unsigned => Binary::LessOrEqualUnsigned,
-        _ => Binary::LessOrEqual,
+fn literal_value(it: &Literal) -> Value {
+    match it.clone() {
+        Literal::Int(it) => Value::constant(UNTYPED_INT, Constant::Number(it)),
+        Literal::Float(it) => Value::constant(UNTYPED_FLOAT, Constant::Number(it)),
+        Literal::Rune(it) => Value::constant(UNTYPED_RUNE, Constant::int(u32::from(it))),
+        Literal::Text(it) => Value::constant(UNTYPED_TEXT, Constant::Text(it)),
     }
 }

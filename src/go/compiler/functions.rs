@@ -1,103 +1,212 @@
-//! Code generation for functions: parameters, results, closures and local variables.
-use std::sync::Arc;
-
-use super::builder::{Builder, Local};
+//! Code generation for functions: declarations, parameters, results, closures and local variables.
+use super::builder::Local;
 use super::compile::Compiler;
 use super::diagnostic::{CompileResult, error};
-use super::syntax::{Block, Expr, Kind, Name, Parameter, Signature as Written, Statement, StatementKind};
+use super::generics::{Bindings, bind};
+use super::library::{in_library, package_name, package_of};
+use super::scope::Symbol;
+use super::statements::Target;
+use super::syntax::{self, Block, Expr, Function, Kind, Name, Parameter};
+use super::terminating::{defers, is_terminating};
 use super::types::{Form, Signature, Ty};
-use super::value::{Constant, Value};
-use crate::runtime::{Function, Instr, Kind as Word, Reg};
+use super::value::Value;
+use crate::runtime::{Instr, Kind as Word, Reg};
 
-impl Compiler {
-    /// Compiles a function's parameters and body into the current builder.
-    pub(crate) fn function_body(
-        &mut self,
-        parameters: &[&Parameter],
-        variadic: bool,
-        results: &[Parameter],
-        body: &Block,
-    ) -> CompileResult {
-        self.function_with(&[], parameters, variadic, results, body)
+/// An index into `Compiler::instances`.
+pub(crate) type FunctionId = usize;
+
+/// Maximum number of declared functions in use. Each instantiation of a generic function counts.
+const MAX_INSTANCES: usize = 30_000;
+
+/// A declared function or method, with its type arguments if it is generic.
+pub(crate) struct Instance<'a> {
+    pub(crate) syntax: &'a Function,
+    bindings: Bindings,
+    /// The name in reports, such as `worker` or `(*Server).Get`.
+    pub(crate) name: String,
+    pub(crate) receiver: Option<Ty>,
+    /// The signature without the receiver.
+    pub(crate) signature: Signature,
+    /// The index in the program, once some code refers to it.
+    number: Option<u32>,
+}
+
+impl Instance<'_> {
+    /// Returns the types of the receiver and the parameters.
+    pub(crate) fn all_parameters(&self) -> Vec<Ty> {
+        self.receiver.iter().chain(&self.signature.parameters).copied().collect()
+    }
+}
+
+impl<'a> Compiler<'a> {
+    // --- declared functions ---------------------------------------------------------------------------
+
+    /// Returns a function with these type arguments. Those of a method are the ones of its receiver's type.
+    pub(crate) fn instance(&mut self, syntax: &'a Function, arguments: Vec<Ty>) -> CompileResult<FunctionId> {
+        let (at, text) = (syntax.name.at, &syntax.name.text);
+        if let Some(id) = self.instance_ids.get(&(at, arguments.clone())) {
+            return Ok(*id);
+        }
+        if self.instances.len() >= MAX_INSTANCES {
+            return error(
+                at,
+                format!("the program has more than {MAX_INSTANCES} functions, or an instantiation cycle"),
+            );
+        }
+        let bindings = match &syntax.receiver {
+            Some(it) => it
+                .receiver_type()
+                .2
+                .iter()
+                .map(|it| syntax::show(it).into())
+                .zip(arguments.iter().copied())
+                .collect(),
+            None => bind(&syntax.generics, &arguments),
+        };
+        let (receiver, signature) = self.within(&syntax.name, bindings.clone(), |compiler| {
+            // A receiver may leave type parameters blank, so its type is not read from the text.
+            let receiver =
+                syntax.receiver.as_ref().map(|it| compiler.receiver_type(it, &arguments)).transpose()?;
+            Ok((receiver, compiler.signature(&syntax.signature)?))
+        })?;
+        let name = match receiver {
+            Some(of) => format!("({}).{text}", self.types.name(of)),
+            None if in_library(at) => format!("{}.{text}", package_name(package_of(at))),
+            None => text.to_string(),
+        };
+        self.instances.push(Instance { syntax, bindings, name, receiver, signature, number: None });
+        self.instance_ids.insert((at, arguments), self.instances.len() - 1);
+        Ok(self.instances.len() - 1)
     }
 
-    fn function_with(
+    fn receiver_type(&mut self, it: &Parameter, arguments: &[Ty]) -> CompileResult<Ty> {
+        let (pointer, name, parameters) = it.receiver_type();
+        let base = match self.symbol(name)? {
+            Some(Symbol::GenericType(declaration))
+                if parameters.len() == arguments.len() && !arguments.is_empty() =>
+            {
+                self.named_type(declaration, arguments.to_vec())?
+            }
+            _ => self.type_of(name)?,
+        };
+        let local = self
+            .named
+            .origins
+            .get(&base)
+            .is_some_and(|origin| package_of(origin.0.name.at) == package_of(name.at));
+        if !local || self.types.is_interface(base) || self.types.pointee(base).is_some() {
+            return error(name.at, format!("invalid receiver type {}", self.types.name(base)));
+        }
+        Ok(if pointer { self.types.of(Form::Pointer(base)) } else { base })
+    }
+
+    /// Returns a function or method, or `None` if it is generic.
+    pub(crate) fn plain_instance(&mut self, it: &'a Function) -> CompileResult<Option<FunctionId>> {
+        let generic = !it.generics.is_empty()
+            || it.receiver.as_ref().is_some_and(|it| !it.receiver_type().2.is_empty());
+        (!generic).then(|| self.instance(it, Vec::new())).transpose()
+    }
+
+    /// Returns the index of a function in the program, and queues it for compilation if it is new.
+    pub(crate) fn function_number(&mut self, id: FunctionId) -> u32 {
+        if let Some(number) = self.instances[id].number {
+            return number;
+        }
+        let number = self.new_function();
+        self.instances[id].number = Some(number);
+        self.queue.push_back(id);
+        number
+    }
+
+    pub(crate) fn compile_instance(&mut self, id: FunctionId) -> CompileResult {
+        let number = self.function_number(id);
+        let instance = &self.instances[id];
+        let (syntax, name, types) = (instance.syntax, instance.name.clone(), instance.all_parameters());
+        let results = instance.signature.results.clone();
+        self.within(&syntax.name, instance.bindings.clone(), |compiler| {
+            compiler.build(number, &name, syntax.name.at, |compiler| {
+                let Some(body) = &syntax.body else { return compiler.intrinsic_body(id) };
+                let names = syntax.receiver.iter().chain(&syntax.signature.parameters);
+                let given = compiler.parameter_values(&types)?;
+                compiler.function_body(names.zip(given).collect(), (&syntax.signature.results, results), body)
+            })
+        })
+    }
+
+    /// Returns a declared function as a value, or a method that is bound to its receiver.
+    pub(crate) fn function_value(
         &mut self,
-        captures: &[(u32, Local)],
-        parameters: &[&Parameter],
-        variadic: bool,
-        results: &[Parameter],
+        id: FunctionId,
+        receiver: Option<&Value>,
+    ) -> CompileResult<Value> {
+        let (syntax, signature) = (self.instances[id].syntax, self.instances[id].signature.clone());
+        let (number, captures) = match receiver {
+            Some(it) => (self.bound_method(it.of, &syntax.name.text)?, vec![self.owned_reg(it)?]),
+            None => (self.function_number(id), Vec::new()),
+        };
+        self.closure(number, signature, &captures)
+    }
+
+    // --- bodies ---------------------------------------------------------------------------------------
+
+    /// Allocates the first registers of the current function for parameters of these types.
+    pub(crate) fn parameter_values(&mut self, types: &[Ty]) -> CompileResult<Vec<Value>> {
+        self.builder.function.parameters = self.short(types.len(), "parameters")?;
+        types.iter().map(|of| Ok(Value::fresh(*of, self.builder.fresh(self.types.kind(*of))?))).collect()
+    }
+
+    fn function_body(
+        &mut self,
+        parameters: Vec<(&Parameter, Value)>,
+        (written, results): (&[Parameter], Vec<Ty>),
         body: &Block,
     ) -> CompileResult {
-        let mut given = Vec::new();
-        for (number, parameter) in parameters.iter().enumerate() {
-            let mut of = self.type_of(&parameter.of)?;
-            if variadic && number + 1 == parameters.len() {
-                of = self.types.of(Form::Slice(of));
-            }
-            let reg = self.builder.fresh(self.types.kind(of))?;
-            given.push((parameter.name.as_ref(), of, reg));
-        }
-        for (declared, outer) in captures {
-            let kind = if outer.boxed { Word::Reference } else { self.types.kind(outer.of) };
-            let reg = self.builder.fresh(kind)?;
-            self.local(*declared, Local { reg, ..*outer });
-        }
-        let function = &mut self.builder.function;
-        (function.parameters, function.captures) = (parameters.len() as u16, captures.len() as u16);
         self.builder.defers = defers(&body.statements);
-        for (name, of, reg) in given {
-            if let Some(name) = name.filter(|it| &*it.text != "_") {
-                self.parameter(name, of, reg)?;
+        for (parameter, value) in parameters {
+            match &parameter.name {
+                Some(name) if self.needs_box(name.at, value.of) => {
+                    self.declare(name, value.of, Some(&value))?
+                }
+                Some(name) => {
+                    let reg = self.reg(&value)?;
+                    self.local(name.at, Local { reg, of: value.of, boxed: false });
+                }
+                None => {}
             }
         }
-        self.results(results)?;
+        self.declare_results(written, &results)?;
+        self.builder.results = results;
         self.block(body)?;
         self.set_position(body.end);
-        if is_terminating(&body.statements) {
-            if self.builder.defers {
-                self.emit_epilogue()?;
+        match (is_terminating(&body.statements), written) {
+            (false, [_, ..]) => error(body.end, "missing return"),
+            (true, _) if !self.builder.defers => {
+                // Jumps out of branches that never finish may still lead here.
+                self.emit(Instr::Return);
+                Ok(())
             }
-        } else if results.is_empty() {
-            self.emit_epilogue()?;
-        } else {
-            return error(body.end, "missing return");
+            _ => self.emit_epilogue(),
         }
-        Ok(())
-    }
-
-    fn parameter(&mut self, name: &Name, of: Ty, reg: Reg) -> CompileResult {
-        if !self.needs_box(name.at, of) {
-            self.local(name.at, Local { reg, of, boxed: false });
-            return Ok(());
-        }
-        let site = self.site(&name.text, name.at, of)?;
-        let to = self.builder.register(Word::Reference)?;
-        self.emit(Instr::New { to, site });
-        self.emit(Instr::Store { into: to, place: 0, from: reg });
-        self.local(name.at, Local { reg: to, of, boxed: true });
-        Ok(())
     }
 
     /// Declares the result variables. Named results are always variables. Unnamed results are too if the
     /// function defers calls, because these run between evaluating the results and returning.
-    fn results(&mut self, results: &[Parameter]) -> CompileResult {
-        for result in results {
-            let of = self.type_of(&result.of)?;
-            self.builder.results.push(of);
+    fn declare_results(&mut self, written: &[Parameter], types: &[Ty]) -> CompileResult {
+        for (result, of) in written.iter().zip(types.iter().copied()) {
             let local = match &result.name {
-                Some(name) => {
+                Some(name) if &*name.text != "_" => {
                     self.declare(name, of, None)?;
-                    self.builder.locals.get(&name.at).copied()
+                    self.builder.locals[&name.at]
                 }
-                None if self.builder.defers => {
+                None if !self.builder.defers => continue,
+                _ => {
                     let reg = self.builder.register(self.types.kind(of))?;
                     self.zero(reg, of, "result", result.of.at)?;
-                    Some(Local { reg, of, boxed: false })
+                    Local { reg, of, boxed: false }
                 }
-                None => None,
             };
-            self.builder.result_variables.extend(local);
+            self.builder.result_variables.push(local);
+            self.builder.named_results = result.name.is_some();
         }
         Ok(())
     }
@@ -110,16 +219,15 @@ impl Compiler {
             self.builder.function.exit = self.builder.here() as u32;
             self.emit(Instr::RunDeferred);
         }
-        let variables = self.builder.result_variables.clone();
         let mut values = Vec::new();
-        for it in variables {
-            values.push(self.load_local(it)?);
+        for it in self.builder.result_variables.clone() {
+            values.push(self.read(&self.local_place(it))?);
         }
         self.emit_return(&values)
     }
 
     /// Moves the results into the function's first registers, and returns.
-    fn emit_return(&mut self, values: &[Value]) -> CompileResult {
+    pub(crate) fn emit_return(&mut self, values: &[Value]) -> CompileResult {
         let mut regs = Vec::new();
         for value in values {
             regs.push(self.owned_reg(value)?);
@@ -144,37 +252,23 @@ impl Compiler {
     }
 
     pub(crate) fn return_statement(&mut self, at: u32, exprs: &[Expr]) -> CompileResult {
-        let results = self.builder.results.clone();
-        let variables = self.builder.result_variables.clone();
-        if exprs.is_empty() && !results.is_empty() && variables.len() != results.len() {
-            return error(at, "not enough return values");
-        }
-        if !exprs.is_empty() || results.is_empty() {
-            let values =
-                self.values(exprs, results.len(), results.first().copied(), at, "return statement")?;
-            let mut coerced = Vec::new();
-            for ((value, expr), of) in values.into_iter().zip(&results) {
-                coerced.push(self.coerce(value, *of, expr, "return statement")?);
+        if !(exprs.is_empty() && self.builder.named_results) {
+            let targets: Vec<Target> = self.builder.results.iter().map(|it| (None, Some(*it))).collect();
+            let values = self.values(exprs, &targets, at, "return statement")?;
+            let values = self.assignable(values, &targets, "return statement")?;
+            if !self.builder.defers && !self.builder.named_results {
+                return self.emit_return(&values);
             }
-            if variables.is_empty() {
-                if self.builder.defers {
-                    let jump = self.builder.jump(Instr::Jump { to: 0 });
-                    self.builder.returns.push(jump);
-                    return Ok(());
-                }
-                return self.emit_return(&coerced);
-            }
-            let coerced = self.snapshot(coerced)?;
-            for (value, variable) in coerced.iter().zip(&variables) {
-                self.store_local(*variable, value)?;
+            for (value, variable) in values.iter().zip(self.builder.result_variables.clone()) {
+                self.write(&self.local_place(variable), value)?;
             }
         }
-        if self.builder.defers {
-            let jump = self.builder.jump(Instr::Jump { to: 0 });
-            self.builder.returns.push(jump);
-            return Ok(());
+        if !self.builder.defers {
+            return self.emit_epilogue();
         }
-        self.emit_epilogue()
+        let jump = self.builder.jump(Instr::Jump { to: 0 });
+        self.builder.returns.push(jump);
+        Ok(())
     }
 
     // --- function literals ----------------------------------------------------------------------------
@@ -183,71 +277,50 @@ impl Compiler {
     /// variables.
     pub(crate) fn literal(&mut self, it: &Expr) -> CompileResult<(u32, Signature, Vec<Reg>)> {
         let Kind::Function(inner) = &it.kind else { unreachable!("expected a function literal") };
-        let (written, body): (&Written, &Block) = (&inner.0, &inner.1);
+        let (written, body) = &**inner;
         let signature = self.signature(written)?;
-        let captured = self.resolved.captures.get(&it.at).cloned().unwrap_or_default();
+        let captured = self.resolved(it.at).captures.get(&it.at).into_iter().flatten();
         let captures: Vec<(u32, Local)> =
-            captured.into_iter().filter_map(|at| Some((at, *self.builder.locals.get(&at)?))).collect();
+            captured.filter_map(|at| Some((*at, *self.builder.locals.get(at)?))).collect();
         self.builder.inner += 1;
-        let name = format!("{}.func{}", self.builder.function.name, self.builder.inner);
-        let line = self.line_of(it.at);
-        let parameters: Vec<&Parameter> = written.parameters.iter().collect();
-        let number = self.compile_nested(&name, line, |compiler| {
-            compiler.function_with(&captures, &parameters, written.variadic, &written.results, body)
+        let (number, name) =
+            (self.new_function(), format!("{}.func{}", self.builder.function.name, self.builder.inner));
+        self.build(number, &name, it.at, |compiler| {
+            let given = compiler.parameter_values(&signature.parameters)?;
+            for (declared, outer) in &captures {
+                let kind = if outer.boxed { Word::Reference } else { compiler.types.kind(outer.of) };
+                let reg = compiler.builder.fresh(kind)?;
+                compiler.local(*declared, Local { reg, ..*outer });
+            }
+            compiler.builder.function.captures = captures.len() as u16;
+            let parameters = written.parameters.iter().zip(given).collect();
+            compiler.function_body(parameters, (&written.results, signature.results.clone()), body)
         })?;
         Ok((number, signature, captures.into_iter().map(|it| it.1.reg).collect()))
-    }
-
-    /// Compiles a new function in the middle of the current one, and returns its index.
-    pub(crate) fn compile_nested(
-        &mut self,
-        name: &str,
-        line: u32,
-        body: impl FnOnce(&mut Self) -> CompileResult,
-    ) -> CompileResult<u32> {
-        let number = self.program.functions.len() as u32;
-        self.program.functions.push(Function::default());
-        let outer = std::mem::replace(&mut self.builder, Builder::new(name, line));
-        let next_name = self.next_name.take();
-        self.outer.push(outer);
-        let result = body(self);
-        let outer = self.outer.pop().expect("the outer builder was pushed above");
-        let inner = std::mem::replace(&mut self.builder, outer);
-        self.next_name = next_name;
-        result?;
-        self.program.functions[number as usize] = inner.finish()?;
-        Ok(number)
     }
 
     /// Emits code that creates a function value.
     pub(crate) fn closure(
         &mut self,
-        number: u32,
+        function: u32,
         signature: Signature,
         captures: &[Reg],
     ) -> CompileResult<Value> {
-        for (place, from) in captures.iter().enumerate() {
-            let to = self.builder.argument_slot(place);
-            self.emit(Instr::Copy { to, from: *from });
-        }
+        self.pass_arguments(&[], captures)?;
         let of = self.types.of(Form::Function(signature));
-        let to = self.temporary(of)?;
-        self.emit(Instr::Closure { to, function: number });
-        Ok(Value::fresh(of, to))
+        self.emit_value(of, |to| Instr::Closure { to, function })
     }
 
     // --- variables ------------------------------------------------------------------------------------
 
     /// Returns `true` if the variable declared at source offset `declared` escapes, and so needs a heap cell
     /// instead of a register. Returns `false` for structs, arrays and locks, which are always on the heap.
-    pub(crate) fn needs_box(&self, declared: u32, of: Ty) -> bool {
-        if self.types.is_box(of) {
-            return false; // values of this type are on the heap anyway
-        }
-        let Some(variable) = self.resolved.variables.get(&declared) else { return false };
-        let by_method = variable.has_methods_called
-            && self.methods.iter().any(|((base, _), method)| *base == of && method.by_pointer);
-        by_method || variable.is_boxed(self.shared_loops)
+    fn needs_box(&self, declared: u32, of: Ty) -> bool {
+        let variable = self.resolved(declared).variables.get(&declared).filter(|_| !self.types.is_box(of));
+        let Some(variable) = variable else { return false };
+        let mut methods = self.declared_methods(of).into_iter().flat_map(|it| it.values());
+        let by_pointer = methods.any(|it| it.receiver.as_ref().is_some_and(|it| it.receiver_type().0));
+        variable.has_methods_called && by_pointer || variable.is_boxed(self.shares_loop_variables(declared))
     }
 
     /// Declares a local variable, initialized with `value` or with its zero value.
@@ -255,163 +328,31 @@ impl Compiler {
         if &*name.text == "_" {
             return Ok(());
         }
-        if self.needs_box(name.at, of) {
-            let from = value.map(|it| self.owned_reg(it)).transpose()?;
+        self.builder.labels.declare_variable();
+        let (from, boxed) = (value.map(|it| self.owned_reg(it)).transpose()?, self.needs_box(name.at, of));
+        let reg = self.builder.scoped(if boxed { Word::Reference } else { self.types.kind(of) })?;
+        if boxed {
             let site = self.site(&name.text, name.at, of)?;
-            let reg = self.builder.scoped(Word::Reference)?;
             self.emit(Instr::New { to: reg, site });
-            if let Some(from) = from {
-                self.emit(Instr::Store { into: reg, place: 0, from });
-            }
-            self.local(name.at, Local { reg, of, boxed: true });
-            return Ok(());
         }
-        match value {
-            Some(value) => {
-                let from = self.owned_reg(value)?;
-                let reg = self.builder.scoped(self.types.kind(of))?;
-                self.builder.copy(reg, from);
-                self.local(name.at, Local { reg, of, boxed: false });
-            }
-            None => {
-                let reg = self.builder.scoped(self.types.kind(of))?;
-                self.zero(reg, of, &name.text, name.at)?;
-                self.local(name.at, Local { reg, of, boxed: false });
-            }
+        match (from, boxed) {
+            (Some(from), true) => self.emit(Instr::Store { into: reg, place: 0, from }),
+            (Some(from), false) => self.builder.copy(reg, from),
+            (None, true) => {}
+            (None, false) => self.zero(reg, of, &name.text, name.at)?,
         }
+        self.local(name.at, Local { reg, of, boxed });
         Ok(())
     }
 
     /// Loads the zero value of a type into register `to`.
     pub(crate) fn zero(&mut self, to: Reg, of: Ty, name: &str, at: u32) -> CompileResult {
-        if self.types.is_box(of) {
-            let site = self.site(name, at, of)?;
-            self.emit(Instr::New { to, site });
-            return Ok(());
-        }
-        self.load_constant(to, &Constant::Int(0))
-    }
-
-    pub(crate) fn load_local(&mut self, it: Local) -> CompileResult<Value> {
-        if !it.boxed {
-            return Ok(Value::aliased(it.of, it.reg));
-        }
-        let to = self.temporary(it.of)?;
-        self.emit(Instr::Load { to, from: it.reg, place: 0 });
-        Ok(Value::aliased(it.of, to))
-    }
-
-    pub(crate) fn store_local(&mut self, it: Local, value: &Value) -> CompileResult {
-        let from = self.reg(value)?;
-        if it.boxed {
-            self.emit(Instr::Store { into: it.reg, place: 0, from });
-        } else if self.types.is_box(it.of) {
-            self.emit(Instr::Assign { into: it.reg, from });
+        let instr = if self.types.is_box(of) {
+            Instr::New { to, site: self.site(name, at, of)? }
         } else {
-            self.builder.copy(it.reg, from);
-        }
+            Instr::Int { to, value: 0 }
+        };
+        self.emit(instr);
         Ok(())
     }
-
-    /// Copies the values of a tuple assignment to temporaries, so that storing one cannot change another.
-    pub(crate) fn snapshot(&mut self, values: Vec<Value>) -> CompileResult<Vec<Value>> {
-        if values.len() < 2 {
-            return Ok(values);
-        }
-        let mut snapshot = Vec::new();
-        for value in values {
-            snapshot.push(match value.operand {
-                super::value::Operand::Register(from, fresh) => {
-                    let from = if fresh { from } else { self.owned_reg(&value)? };
-                    let to = self.temporary(value.of)?;
-                    self.emit(Instr::Copy { to, from });
-                    Value::fresh(value.of, to)
-                }
-                _ => value,
-            });
-        }
-        Ok(snapshot)
-    }
-
-    /// Returns the name of the current function, from which the names of generated functions are derived.
-    pub(crate) fn function_name(&self) -> Arc<str> {
-        Arc::clone(&self.builder.function.name)
-    }
-}
-
-/// Returns `true` if the statements contain a `defer`, not counting nested function literals.
-fn defers(items: &[Statement]) -> bool {
-    items.iter().any(|it| match &it.stmt {
-        StatementKind::Defer(_) => true,
-        StatementKind::Block(it) => defers(&it.statements),
-        StatementKind::Labeled(_, it) => defers(std::slice::from_ref(it)),
-        StatementKind::If(it) => {
-            defers(&it.then.statements)
-                || it.otherwise.as_ref().is_some_and(|it| defers(std::slice::from_ref(it)))
-        }
-        StatementKind::For(it) => defers(&it.body.statements),
-        StatementKind::Switch(it) => it.cases.iter().any(|it| defers(&it.body.statements)),
-        StatementKind::Select(cases) => cases.iter().any(|it| defers(&it.body.statements)),
-        _ => false,
-    })
-}
-
-/// Returns `true` if the list ends in a terminating statement, as the Go specification defines it.
-pub(crate) fn is_terminating(items: &[Statement]) -> bool {
-    let Some(last) = items.last() else { return false };
-    match &last.stmt {
-        StatementKind::Return(_) => true,
-        StatementKind::Expression(Expr { kind: Kind::Call(it), .. }) => {
-            matches!(&it.callee.kind, Kind::Name(name) if &**name == "panic")
-        }
-        StatementKind::Block(it) => is_terminating(&it.statements),
-        StatementKind::Labeled(label, it) => {
-            is_terminating(std::slice::from_ref(it))
-                && !breaks(std::slice::from_ref(it), Some(&label.text), false)
-        }
-        StatementKind::If(it) => {
-            is_terminating(&it.then.statements)
-                && it.otherwise.as_ref().is_some_and(|it| is_terminating(std::slice::from_ref(it)))
-        }
-        StatementKind::For(it) => {
-            let endless = matches!(&it.head, super::syntax::Head::Clauses { condition: None, .. });
-            endless && !breaks(&it.body.statements, None, true)
-        }
-        StatementKind::Switch(it) => {
-            let all = it
-                .cases
-                .iter()
-                .all(|it| is_terminating_case(&it.body) && !breaks(&it.body.statements, None, true));
-            all && it.cases.iter().any(|it| it.values.is_none())
-        }
-        StatementKind::Select(cases) => cases
-            .iter()
-            .all(|it| is_terminating(&it.body.statements) && !breaks(&it.body.statements, None, true)),
-        _ => false,
-    }
-}
-
-fn is_terminating_case(body: &Block) -> bool {
-    let falls =
-        matches!(body.statements.last().map(|it| &it.stmt), Some(StatementKind::Leave("fallthrough", _)));
-    falls || is_terminating(&body.statements)
-}
-
-/// Returns `true` if the statements contain a `break` out of the enclosing statement: one with `label`, or an
-/// unlabeled one if `plain` is set.
-fn breaks(items: &[Statement], label: Option<&str>, plain: bool) -> bool {
-    items.iter().any(|it| match &it.stmt {
-        StatementKind::Leave("break", None) => plain,
-        StatementKind::Leave("break", Some(name)) => label == Some(&*name.text),
-        StatementKind::Block(it) => breaks(&it.statements, label, plain),
-        StatementKind::Labeled(_, it) => breaks(std::slice::from_ref(it), label, plain),
-        StatementKind::If(it) => {
-            breaks(&it.then.statements, label, plain)
-                || it.otherwise.as_ref().is_some_and(|it| breaks(std::slice::from_ref(it), label, plain))
-        }
-        StatementKind::For(it) => breaks(&it.body.statements, label, false),
-        StatementKind::Switch(it) => it.cases.iter().any(|it| breaks(&it.body.statements, label, false)),
-        StatementKind::Select(cases) => cases.iter().any(|it| breaks(&it.body.statements, label, false)),
-        _ => false,
-    })
 }

@@ -1,9 +1,21 @@
-//! A compiler for the subset of Go that textbook examples of concurrency use.
+//! A compiler for one file of Go, and for the library packages in `src/go/library` that it imports.
 //!
 //! The source is tokenized, parsed and compiled to a bytecode program for `distlab_go::runtime`. Errors use
 //! the wording of Go's compiler, and an error about an unsupported feature lists the supported alternatives.
 //! Fragments as printed in books are accepted: `package main`, the imports and even the enclosing function
 //! may be missing. Go would reject these, so each omission produces a warning.
+//!
+//! Type checking and code generation are one pass over the syntax tree.
+//!
+//! | files | contents |
+//! |---|---|
+//! | `token`, `literal`, `parser`, `parse_*`, `syntax` | from text to the syntax tree |
+//! | `resolve`, `scope`, `library` | local names; package-level names; the library's files |
+//! | `types`, `type_exprs`, `generics`, `constant`, `value` | types, constants and assignability |
+//! | `compile`, `startup`, `builder` | the order of work; initialization; registers and instructions |
+//! | `expr`, `operators`, `composite`, `conversions`, `places`, `selectors` | expressions |
+//! | `functions`, `calls`, `builtins`, `intrinsics`, `interfaces` | functions, calls and method tables |
+//! | `statements`, `flow`, `ranges`, `labels`, `terminating` | statements |
 //!
 //! ```
 //! let text = "func main() {\n\tfmt.Println(1 + 2)\n}";
@@ -15,22 +27,36 @@ mod builder;
 mod builtins;
 mod calls;
 mod compile;
+mod composite;
+mod constant;
+mod conversions;
 mod diagnostic;
 mod expr;
 mod flow;
-mod format;
 mod functions;
+mod generics;
+mod interfaces;
+mod intrinsics;
+mod labels;
 mod library;
+mod literal;
+mod operators;
 mod parse_expr;
+mod parse_types;
 mod parser;
 mod places;
+mod ranges;
 mod resolve;
-mod standard;
+mod scope;
+mod selectors;
+mod startup;
 mod statements;
 mod syntax;
+mod terminating;
 #[cfg(test)]
 mod tests;
 mod token;
+mod type_exprs;
 mod types;
 mod value;
 
@@ -73,12 +99,10 @@ pub fn compile(text: &str, options: &Options) -> Result<Compiled, Diagnostic> {
             message: format!("the source is longer than {MAX_SOURCE_BYTES} bytes"),
         });
     }
-    let compiled =
-        token::tokens(text).and_then(|tokens| parser::Parser::new(tokens).file()).and_then(|file| {
-            let shared_loops = options.shared_loops || targets_go_before_1_22(text);
-            compile::compile(text, &file, shared_loops)
-        });
-    let (program, warnings) = compiled.map_err(|it| it.in_text(text))?;
+    let shared_loops = options.shared_loops || targets_go_before_1_22(text);
+    let compiled = library::Source::parse(text, 0).and_then(|it| compile::compile(text, &it, shared_loops));
+    let (program, warnings) = compiled.map_err(|it| library::blame(it).in_text(text))?;
+    let warnings = warnings.into_iter().map(|it| it.in_text(text)).collect();
     Ok(Compiled { program, warnings })
 }
 

@@ -70,11 +70,9 @@ impl Parser {
                 Token::Operator(".") => {
                     self.next();
                     if self.eat("(") {
-                        // `x.(type)` is represented by a placeholder type at source offset 0.
-                        let of =
-                            if self.eat("type") { Expr::new(0, Kind::AnyType)? } else { self.type_expr()? };
+                        let of = if self.eat("type") { None } else { Some(inner(self.type_expr()?)) };
                         self.expect(")", "")?;
-                        Kind::Assert(inner(found), inner(of))
+                        Kind::Assert(inner(found), of)
                     } else {
                         Kind::Select(inner(found), self.name()?)
                     }
@@ -101,10 +99,7 @@ impl Parser {
     fn operand(&mut self) -> CompileResult<Expr> {
         let at = self.at();
         let kind = match self.peek().clone() {
-            Token::Int(it) => Kind::Int(it),
-            Token::Float(it) => Kind::Float(it),
-            Token::Rune(it) => Kind::Rune(it),
-            Token::Text(it) => Kind::Text(it),
+            Token::Literal(it) => Kind::Literal(it),
             Token::Name(it) => Kind::Name(it),
             Token::Operator("(") => {
                 self.next();
@@ -125,7 +120,7 @@ impl Parser {
             }
             Token::Operator("[") | Token::Keyword("chan" | "map" | "struct" | "interface") => {
                 let of = self.type_expr()?;
-                if self.eat("{") {
+                if !matches!(of.kind, Kind::ChannelType(..) | Kind::InterfaceType(_)) && self.eat("{") {
                     return Expr::new(at, Kind::Composite(Some(Box::new(of)), self.values()?));
                 }
                 return Ok(of);
@@ -150,10 +145,16 @@ impl Parser {
             }
             colons += 1;
         }
+        let mut more = Vec::new();
+        while colons == 0 && self.eat(",") && !self.is("]") {
+            more.push(self.type_expr()?);
+        }
         self.expect("]", "")?;
         self.in_head = outer;
         match (colons, bounds) {
-            (0, [Some(index), ..]) => Ok(Kind::Index(Box::new(of), Box::new(index))),
+            (0, [Some(index), ..]) => {
+                Ok(Kind::Index(Box::new(of), [index].into_iter().chain(more).collect()))
+            }
             (0, _) => error(self.at(), "syntax error: expected operand"),
             (2, [_, None, _] | [_, _, None]) => {
                 error(self.at(), "middle and final index required in 3-index slice")
@@ -167,13 +168,15 @@ impl Parser {
         let outer = std::mem::take(&mut self.in_head);
         let mut spreads = false;
         let arguments = self.list(")", "argument list", |it| {
+            if spreads {
+                return error(it.at(), "can only use ... with final argument in list");
+            }
             let argument = it.expression()?;
             spreads |= it.eat("...");
             Ok(argument)
         })?;
         self.in_head = outer;
-        let end = self.at();
-        Ok(Kind::Call(Box::new(Call { callee, arguments, spreads, end })))
+        Ok(Kind::Call(Box::new(Call { callee, arguments, spreads })))
     }
 
     /// Parses the elements of a composite literal and their optional keys, after the `{`.
@@ -204,6 +207,7 @@ fn names_type(it: &Expr) -> bool {
     match &it.kind {
         Kind::Name(_) => true,
         Kind::Select(package, _) => matches!(package.kind, Kind::Name(_)),
+        Kind::Index(generic, _) => names_type(generic),
         _ => false,
     }
 }

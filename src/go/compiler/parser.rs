@@ -1,22 +1,27 @@
-//! The parser for declarations, types and statements. Expressions are parsed in `parse_expr.rs`.
+//! The parser for declarations and statements. `parse_expr.rs` and `parse_types.rs` have the rest.
 //!
 //! The parser is hand-written to save a heavy dependency, such as tree-sitter with its C runtime and generated Go grammar.
 use std::sync::Arc;
 
 use super::diagnostic::{CompileResult, error};
+use super::literal::Literal;
 use super::syntax::{
     Block, Case, Communication, Constants, Declaration, Expr, File, For, Function, Head, If, Kind, Name,
-    Parameter, Signature, Statement, StatementKind, Subject, Switch, Variables,
+    Signature, Statement, StatementKind, Subject, Switch, TypeDeclaration, Variables,
 };
 use super::token::{Spanned, Token};
 
 /// Maximum nesting depth of the source.
 const MAX_NESTING: u32 = 100;
+/// Maximum number of repeated tokens. Nested repetitions multiply.
+const MAX_REPEATED_TOKENS: usize = 1 << 20;
 
 pub(crate) struct Parser {
     tokens: Vec<Spanned>,
     position: usize,
     depth: u32,
+    /// Number of tokens that stand for several copies, such as the type in `a, b int`.
+    repeated: usize,
     /// Whether the parser is in the header of a statement such as `if x == y {`, where `{` begins the block
     /// and not a composite literal.
     pub(super) in_head: bool,
@@ -28,7 +33,7 @@ pub(crate) const STATEMENT_OUTSIDE_FUNCTION: &str =
 
 impl Parser {
     pub(crate) fn new(tokens: Vec<Spanned>) -> Self {
-        Self { tokens, position: 0, depth: 0, in_head: false }
+        Self { tokens, position: 0, depth: 0, repeated: 0, in_head: false }
     }
 
     // --- tokens ---------------------------------------------------------------------------------------
@@ -42,7 +47,41 @@ impl Parser {
     }
 
     pub(super) fn peek_second(&self) -> &Token {
-        &self.tokens[(self.position + 1).min(self.tokens.len() - 1)].token
+        self.peek_at(1)
+    }
+
+    pub(super) fn peek_at(&self, ahead: usize) -> &Token {
+        &self.tokens[(self.position + ahead).min(self.tokens.len() - 1)].token
+    }
+
+    /// Returns the token after the bracket that closes the one `ahead` tokens from here.
+    pub(super) fn peek_after_brackets(&self, ahead: usize) -> &Token {
+        let mut open = 0;
+        for (at, it) in self.tokens.iter().enumerate().skip(self.position + ahead) {
+            match it.token {
+                Token::Operator("(" | "[") => open += 1,
+                Token::Operator(")" | "]") => open -= 1,
+                _ => {}
+            }
+            if open == 0 {
+                return self.peek_at(at + 1 - self.position);
+            }
+        }
+        &Token::End
+    }
+
+    /// Returns the number of tokens so far, counting repetitions.
+    pub(super) fn size(&self) -> usize {
+        self.position + self.repeated
+    }
+
+    /// Accounts for a copy of a syntax tree of `size` tokens.
+    pub(super) fn repeat(&mut self, size: usize) -> CompileResult {
+        self.repeated += size;
+        if self.repeated > MAX_REPEATED_TOKENS {
+            return error(self.at(), format!("declarations repeat more than {MAX_REPEATED_TOKENS} tokens"));
+        }
+        Ok(())
     }
 
     pub(super) fn next(&mut self) -> Token {
@@ -85,7 +124,7 @@ impl Parser {
         }
     }
 
-    fn semicolon(&mut self, context: &str) -> CompileResult {
+    pub(super) fn semicolon(&mut self, context: &str) -> CompileResult {
         match self.peek() {
             Token::Semicolon(_) => {
                 self.next();
@@ -131,9 +170,8 @@ impl Parser {
         let mut file = File::default();
         self.skip_semicolons();
         if self.eat("package") {
-            self.name()?;
+            file.package = Some(self.name()?.text);
             self.semicolon(" after package clause")?;
-            file.package = true;
         }
         loop {
             self.skip_semicolons();
@@ -162,9 +200,9 @@ impl Parser {
                 if *self.peek() != Token::End {
                     return Err(problem);
                 }
-                let main = Name { at: u32::MAX, text: "main".into() };
-                let body = Block { statements, end: self.at() };
-                let function = Function { name: main, receiver: None, signature: Signature::default(), body };
+                let main = Name { at: 0, text: "main".into() };
+                let (body, signature) = (Some(Block { statements, end: self.at() }), Signature::default());
+                let function = Function { name: main, receiver: None, generics: Vec::new(), signature, body };
                 (file.declarations, file.snippet) = (vec![Declaration::Function(function)], true);
             }
             Err(problem) => return Err(problem),
@@ -172,17 +210,25 @@ impl Parser {
         Ok(file)
     }
 
-    fn skip_semicolons(&mut self) {
+    pub(super) fn skip_semicolons(&mut self) {
         while matches!(self.peek(), Token::Semicolon(_)) {
             self.next();
         }
     }
 
     fn import(&mut self) -> CompileResult<(u32, Option<Name>, Arc<str>)> {
+        if self.is(".") {
+            return error(
+                self.at(),
+                "dot imports are not supported; write the package's name before its members",
+            );
+        }
         let name = if let Token::Name(_) = self.peek() { Some(self.name()?) } else { None };
         let at = self.at();
         match self.next() {
-            Token::Text(path) => Ok((at, name, path.trim().into())),
+            Token::Literal(Literal::Text(path)) => {
+                Ok((at, name, String::from_utf8_lossy(&path).trim().into()))
+            }
             _ => error(at, "syntax error: missing import path; require quoted string"),
         }
     }
@@ -211,18 +257,7 @@ impl Parser {
     /// Returns `true` if `func (` begins a method declaration, that is, if a name follows the closing
     /// parenthesis.
     fn is_method(&self) -> bool {
-        let mut open = 0;
-        for (at, it) in self.tokens.iter().enumerate().skip(self.position + 1) {
-            match it.token {
-                Token::Operator("(") => open += 1,
-                Token::Operator(")") => open -= 1,
-                _ => {}
-            }
-            if open == 0 {
-                return matches!(self.tokens.get(at + 1).map(|it| &it.token), Some(Token::Name(_)));
-            }
-        }
-        false
+        matches!(self.peek_after_brackets(1), Token::Name(_))
     }
 
     fn function(&mut self) -> CompileResult<Function> {
@@ -238,15 +273,16 @@ impl Parser {
             None
         };
         let name = self.name()?;
-        if self.is("[") {
-            return error(self.at(), "type parameters (generics) are not supported");
+        if self.is("[") && receiver.is_some() {
+            return error(self.at(), "syntax error: method must have no type parameters");
         }
+        let generics = if self.eat("[") { self.type_parameters()? } else { Vec::new() };
         let signature = self.signature()?;
-        if !self.is("{") {
-            return error(name.at, "missing function body");
+        if matches!(self.peek(), Token::Semicolon(false)) && *self.peek_second() == Token::Operator("{") {
+            return error(self.at(), "syntax error: unexpected semicolon or newline before {");
         }
-        let body = self.block()?;
-        Ok(Function { name, receiver, signature, body })
+        let body = if self.is("{") { Some(self.block()?) } else { None };
+        Ok(Function { name, receiver, generics, signature, body })
     }
 
     /// Parses a `var`, `const` or `type` declaration, single or grouped.
@@ -258,12 +294,20 @@ impl Parser {
             return Ok(found);
         }
         self.skip_semicolons();
+        // The size of the last constant declaration with values, which the following ones may repeat.
+        let mut size = 0;
         while !self.eat(")") {
             let before = match found.last() {
                 Some(Declaration::Constants(it)) => Some(it.clone()),
                 _ => None,
             };
+            let begin = self.position;
             found.push(self.one_declaration(keyword, found.len() as i128, before)?);
+            if self.tokens[begin..self.position].iter().any(|it| it.token == Token::Operator("=")) {
+                size = self.position - begin;
+            } else if keyword == "const" {
+                self.repeat(size)?;
+            }
             self.semicolon(", expected semicolon, newline, or )")?;
             self.skip_semicolons();
         }
@@ -278,8 +322,10 @@ impl Parser {
     ) -> CompileResult<Declaration> {
         if keyword == "type" {
             let name = self.name()?;
-            self.eat("=");
-            return Ok(Declaration::Type(name, self.type_expr()?));
+            let generics =
+                if self.at_type_parameters() && self.eat("[") { self.type_parameters()? } else { Vec::new() };
+            let alias = self.eat("=");
+            return Ok(Declaration::Type(TypeDeclaration { name, generics, alias, of: self.type_expr()? }));
         }
         let mut names = vec![self.name()?];
         while self.eat(",") {
@@ -297,143 +343,6 @@ impl Parser {
             _ => (of, values),
         };
         Ok(Declaration::Constants(Constants { names, of, values, iota }))
-    }
-
-    // --- types ----------------------------------------------------------------------------------------
-
-    pub(super) fn signature(&mut self) -> CompileResult<Signature> {
-        let (parameters, variadic) = self.parameters()?;
-        let results = match self.peek() {
-            Token::Operator("(") => self.parameters()?.0,
-            Token::Operator("*" | "[" | "<-")
-            | Token::Name(_)
-            | Token::Keyword("chan" | "func" | "map" | "struct" | "interface") => {
-                vec![Parameter { name: None, of: self.type_expr()? }]
-            }
-            _ => Vec::new(),
-        };
-        Ok(Signature { parameters, results, variadic })
-    }
-
-    /// Parses a parameter list. Returns the parameters, and whether the last one is variadic. Either all
-    /// parameters are named or none is.
-    fn parameters(&mut self) -> CompileResult<(Vec<Parameter>, bool)> {
-        self.expect("(", "")?;
-        let mut variadic = false;
-        let given = self.list(")", "parameter list", |it| {
-            let first = if it.is("...") { None } else { Some(it.type_expr()?) };
-            let second = match it.peek() {
-                Token::Operator("," | ")") => None,
-                _ => {
-                    variadic |= it.eat("...");
-                    Some(it.type_expr()?)
-                }
-            };
-            Ok((first, second))
-        })?;
-        let named = given.iter().any(|it| it.0.is_some() && it.1.is_some());
-        let mut found: Vec<Parameter> = Vec::new();
-        let mut of = None;
-        for (first, second) in given.into_iter().rev() {
-            let (name, own) = match (first, second) {
-                (Some(first), second) if named => {
-                    let Kind::Name(text) = first.kind else {
-                        return error(first.at, "syntax error: mixed named and unnamed parameters");
-                    };
-                    of = second.or(of);
-                    (Some(Name { at: first.at, text }), of.clone())
-                }
-                (first, second) => (None, first.or(second)),
-            };
-            let Some(of) = own else { return self.unexpected(": mixed named and unnamed parameters") };
-            found.push(Parameter { name, of });
-        }
-        found.reverse();
-        Ok((found, variadic))
-    }
-
-    pub(super) fn type_expr(&mut self) -> CompileResult<Expr> {
-        self.nested(|it| {
-            let at = it.at();
-            let kind = match it.next() {
-                Token::Name(text) if it.eat(".") => {
-                    let package = Expr::new(at, Kind::Name(text))?;
-                    Kind::Select(Box::new(package), it.name()?)
-                }
-                Token::Name(text) => Kind::Name(text),
-                Token::Operator("*") => Kind::Star(Box::new(it.type_expr()?)),
-                Token::Operator("(") => {
-                    let inner = it.type_expr()?;
-                    it.expect(")", "")?;
-                    inner.kind
-                }
-                Token::Operator("[") => it.array_type()?,
-                Token::Operator("<-") => {
-                    it.expect("chan", "")?;
-                    Kind::ChannelType(false, true, Box::new(it.type_expr()?))
-                }
-                Token::Keyword("chan") => {
-                    let sends_only = it.eat("<-");
-                    Kind::ChannelType(true, !sends_only, Box::new(it.type_expr()?))
-                }
-                Token::Keyword("map") => {
-                    it.expect("[", "")?;
-                    let key = it.type_expr()?;
-                    it.expect("]", "")?;
-                    Kind::MapType(Box::new(key), Box::new(it.type_expr()?))
-                }
-                Token::Keyword("func") => Kind::FunctionType(Box::new(it.signature()?)),
-                Token::Keyword("struct") => Kind::StructType(it.fields()?),
-                Token::Keyword("interface") => {
-                    it.expect("{", "")?;
-                    if !it.eat("}") {
-                        return error(
-                            at,
-                            "interfaces with methods are not supported; supported interfaces: error, any",
-                        );
-                    }
-                    Kind::AnyType
-                }
-                token => return error(at, format!("syntax error: unexpected {token}, expected type")),
-            };
-            Expr::new(at, kind)
-        })
-    }
-
-    /// Parses a slice or array type, after the `[`.
-    pub(super) fn array_type(&mut self) -> CompileResult<Kind> {
-        if self.eat("]") {
-            return Ok(Kind::SliceType(Box::new(self.type_expr()?)));
-        }
-        let length = if self.eat("...") { None } else { Some(Box::new(self.expression()?)) };
-        self.expect("]", "")?;
-        Ok(Kind::ArrayType(length, Box::new(self.type_expr()?)))
-    }
-
-    fn fields(&mut self) -> CompileResult<Vec<Parameter>> {
-        self.expect("{", "")?;
-        let mut fields = Vec::new();
-        self.skip_semicolons();
-        while !self.eat("}") {
-            let embedded = !matches!(self.peek(), Token::Name(_))
-                || matches!(self.peek_second(), Token::Operator("." | "}") | Token::Semicolon(_));
-            if embedded {
-                fields.push(Parameter { name: None, of: self.type_expr()? });
-            } else {
-                let mut names = vec![self.name()?];
-                while self.eat(",") {
-                    names.push(self.name()?);
-                }
-                let of = self.type_expr()?;
-                fields.extend(names.into_iter().map(|name| Parameter { name: Some(name), of: of.clone() }));
-            }
-            if let Token::Text(_) = self.peek() {
-                self.next(); // ignore the field tag
-            }
-            self.semicolon(", expected semicolon, newline, or }")?;
-            self.skip_semicolons();
-        }
-        Ok(fields)
     }
 
     // --- statements -----------------------------------------------------------------------------------
@@ -470,12 +379,11 @@ impl Parser {
                 let ends = matches!(self.peek(), Token::Semicolon(_) | Token::Operator("}") | Token::End);
                 StatementKind::Return(if ends { Vec::new() } else { self.expressions()? })
             }
-            Token::Keyword(it @ ("break" | "continue" | "fallthrough")) => {
+            Token::Keyword(it @ ("break" | "continue" | "fallthrough" | "goto")) => {
                 self.next();
                 let label = if let Token::Name(_) = self.peek() { Some(self.name()?) } else { None };
                 StatementKind::Leave(it, label)
             }
-            Token::Keyword("goto") => return error(at, "goto is not supported"),
             Token::Operator("{") => StatementKind::Block(self.block()?),
             Token::Keyword("if") => StatementKind::If(Box::new(self.nested(Self::if_statement)?)),
             Token::Keyword("for") => StatementKind::For(Box::new(self.for_statement()?)),
@@ -484,12 +392,12 @@ impl Parser {
             Token::Name(_) if *self.peek_second() == Token::Operator(":") => {
                 let label = self.name()?;
                 self.next();
-                self.skip_semicolons();
-                if self.is("}") {
-                    StatementKind::Nothing
-                } else {
-                    StatementKind::Labeled(label, Box::new(self.nested(Self::statement)?))
-                }
+                let empty = self.is("}") || matches!(self.peek(), Token::Semicolon(_));
+                let nothing = Statement { at, stmt: StatementKind::Nothing };
+                StatementKind::Labeled(
+                    label,
+                    Box::new(if empty { nothing } else { self.nested(Self::statement)? }),
+                )
             }
             _ => self.simple()?,
         };
@@ -659,14 +567,12 @@ impl Parser {
         let subject = match subject.map(|it| (it.at, it.stmt)) {
             None => Subject::True,
             Some((_, StatementKind::Expression(it))) => match it.kind {
-                Kind::Assert(value, of) if of.kind == Kind::AnyType && of.at == 0 => {
-                    Subject::Type(None, *value)
-                }
+                Kind::Assert(value, None) => Subject::Type(None, *value),
                 _ => Subject::Value(it),
             },
             Some((at, StatementKind::Define(mut names, mut values))) => {
                 match (names.pop(), values.pop().map(|it| it.kind)) {
-                    (Some(name), Some(Kind::Assert(value, of))) if of.at == 0 && names.is_empty() => {
+                    (Some(name), Some(Kind::Assert(value, None))) if names.is_empty() => {
                         Subject::Type(Some(name), *value)
                     }
                     _ => return error(at, "syntax error: cannot use assignment as value in switch"),
@@ -676,16 +582,11 @@ impl Parser {
         };
         let mut cases = Vec::new();
         self.cases(|it, at, default| {
-            let values = if default { None } else { Some(it.case_values()?) };
+            let values = if default { None } else { Some(it.expressions()?) };
             cases.push(Case { at, values, body: it.case_body()? });
             Ok(())
         })?;
         Ok(Switch { first, subject, cases })
-    }
-
-    /// Parses the list of a `case`, which holds values or types.
-    fn case_values(&mut self) -> CompileResult<Vec<Expr>> {
-        self.expressions()
     }
 
     fn select(&mut self) -> CompileResult<Vec<Communication>> {

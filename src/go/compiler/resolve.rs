@@ -5,10 +5,10 @@
 //! reassigned. A captured variable that is never reassigned is copied into the closure.
 use std::sync::Arc;
 
-use distlab_sim::SortedMap;
+use distlab_sim::{SortedMap, SortedSet};
 
 use super::syntax::{
-    Block, Case, Constants, Declaration, Expr, For, Function, Head, Kind, Name, Signature, Statement,
+    Block, Case, Constants, Declaration, Expr, File, For, Head, Kind, Name, Parameter, Signature, Statement,
     StatementKind, Subject,
 };
 
@@ -20,6 +20,10 @@ pub(crate) struct Resolved {
     pub(crate) variables: SortedMap<u32, Variable>,
     /// Maps each function literal to the declarations that it captures, in order.
     pub(crate) captures: SortedMap<u32, Vec<u32>>,
+    /// The first name that is declared twice in one block.
+    pub(crate) redeclared: Option<Name>,
+    /// The names that are used but not declared locally, among them those of the packages in use.
+    pub(crate) free: SortedSet<Arc<str>>,
 }
 
 /// The ways in which a variable is used.
@@ -32,7 +36,7 @@ pub(crate) struct Variable {
     /// the next element of a `range`) set `steps` instead.
     assigned: bool,
     steps: bool,
-    /// Whether its address is taken. `has_methods_called` marks method calls, which may take it implicitly.
+    /// Whether its address is taken. `has_methods_called` marks selectors, which may take it implicitly.
     pub(crate) address_taken: bool,
     pub(crate) has_methods_called: bool,
 }
@@ -55,31 +59,53 @@ struct Resolver {
     functions: Vec<u32>,
     /// Whether the current code runs between iterations: in the condition or post statement of a loop.
     in_loop_header: bool,
+    /// The variables that the init statement of that loop declares.
+    loop_variables: Vec<u32>,
 }
 
-/// Resolves the names in all top-level functions and in the initializers of global variables.
-pub(crate) fn resolve(functions: &[&Function], globals: &[&Expr]) -> Resolved {
-    let mut resolver = Resolver::default();
-    for expr in globals {
-        resolver.functions = vec![0];
-        resolver.expr(expr);
-    }
-    for it in functions {
-        resolver.functions = vec![it.name.at];
-        resolver.scopes.clear();
-        resolver.scopes.push(Vec::new());
-        if let Some(name) = it.receiver.as_ref().and_then(|it| it.name.as_ref()) {
-            resolver.parameter(name);
+/// Resolves the local names of a file.
+pub(crate) fn resolve(file: &File) -> Resolved {
+    let mut resolver = Resolver { functions: vec![0], ..Resolver::default() };
+    for it in &file.declarations {
+        match it {
+            Declaration::Function(it) => {
+                resolver.types(&it.generics);
+                resolver.function(it.receiver.as_ref(), &it.signature, it.body.as_ref());
+            }
+            Declaration::Variables(it) => it.of.iter().chain(&it.values).for_each(|it| resolver.expr(it)),
+            Declaration::Constants(it) => it.of.iter().chain(&it.values).for_each(|it| resolver.expr(it)),
+            Declaration::Type(it) => {
+                resolver.types(&it.generics);
+                resolver.expr(&it.of);
+            }
         }
-        resolver.function(&it.signature, &it.body);
     }
     resolver.found
 }
 
+fn contains_function(it: &Expr) -> bool {
+    matches!(it.kind, Kind::Function(_)) || it.kind.operands().into_iter().any(contains_function)
+}
+
+/// Returns `true` if a simple statement contains a function literal.
+fn has_function_literal(it: &Statement) -> bool {
+    match &it.stmt {
+        StatementKind::Expression(it) | StatementKind::Update(_, _, it) => contains_function(it),
+        StatementKind::Send(_, it) => contains_function(it),
+        StatementKind::Assign(_, values) | StatementKind::Define(_, values) => {
+            values.iter().any(contains_function)
+        }
+        _ => false,
+    }
+}
+
 impl Resolver {
-    fn function(&mut self, signature: &Signature, body: &Block) {
+    /// Resolves a function. Its parameters and the outermost declarations of its body share one scope.
+    fn function(&mut self, receiver: Option<&Parameter>, signature: &Signature, body: Option<&Block>) {
+        let parameters = || receiver.into_iter().chain(&signature.parameters);
+        parameters().chain(&signature.results).for_each(|it| self.expr(&it.of));
         self.scopes.push(Vec::new());
-        for name in signature.parameters.iter().filter_map(|it| it.name.as_ref()) {
+        for name in parameters().filter_map(|it| it.name.as_ref()) {
             self.parameter(name);
         }
         for name in signature.results.iter().filter_map(|it| it.name.as_ref()) {
@@ -87,8 +113,12 @@ impl Resolver {
             // Every `return` assigns to a named result.
             self.variable(name.at).assigned = true;
         }
-        self.block(body);
+        body.iter().flat_map(|it| &it.statements).for_each(|it| self.statement(it));
         self.scopes.pop();
+    }
+
+    fn types(&mut self, items: &[Parameter]) {
+        items.iter().for_each(|it| self.expr(&it.of));
     }
 
     fn parameter(&mut self, name: &Name) {
@@ -103,15 +133,21 @@ impl Resolver {
     fn declare(&mut self, name: &Name) {
         let function = self.functions.len();
         let scope = self.scopes.last_mut().expect("there is a scope");
+        if &*name.text != "_" && scope.iter().any(|it| it.0 == name.text) {
+            self.found.redeclared.get_or_insert_with(|| name.clone());
+        }
         scope.push((Arc::clone(&name.text), name.at, function));
         self.variable(name.at).name = Arc::clone(&name.text);
     }
 
     /// Returns the declaration of a local name. Every function literal between the declaration and this use
     /// captures it.
-    fn look_up(&mut self, text: &str, at: u32) -> Option<u32> {
+    fn look_up(&mut self, text: &Arc<str>, at: u32) -> Option<u32> {
         let all = self.scopes.iter().rev().flat_map(|it| it.iter().rev());
-        let (_, declared, function) = all.into_iter().find(|it| &*it.0 == text)?.clone();
+        let Some((_, declared, function)) = all.into_iter().find(|it| it.0 == *text).cloned() else {
+            self.found.free.insert(Arc::clone(text));
+            return None;
+        };
         self.found.uses.insert(at, declared);
         for inner in &self.functions[function..] {
             let captures = self.found.captures.entry(*inner).or_default();
@@ -119,18 +155,17 @@ impl Resolver {
                 captures.push(declared);
             }
         }
-        let (captured, in_loop_header) = (function < self.functions.len(), self.in_loop_header);
+        let captured = function < self.functions.len();
         let variable = self.variable(declared);
         variable.captured |= captured;
-        variable.assigned |= captured && in_loop_header;
         Some(declared)
     }
 
-    fn assign(&mut self, text: &str, at: u32) {
-        let in_loop_header = self.in_loop_header;
+    fn assign(&mut self, text: &Arc<str>, at: u32) {
         if let Some(declared) = self.look_up(text, at) {
+            let steps = self.in_loop_header && self.loop_variables.contains(&declared);
             let variable = self.variable(declared);
-            if in_loop_header { variable.steps = true } else { variable.assigned = true }
+            if steps { variable.steps = true } else { variable.assigned = true }
         }
     }
 
@@ -161,9 +196,12 @@ impl Resolver {
                 values.iter().for_each(|it| self.expr(it));
                 for name in names {
                     let scope = self.scopes.last().expect("there is a scope");
+                    if &*name.text == "_" {
+                        continue;
+                    }
                     if scope.iter().any(|it| it.0 == name.text) {
                         self.assign(&name.text, name.at);
-                    } else if &*name.text != "_" {
+                    } else {
                         self.declare(name);
                     }
                 }
@@ -193,7 +231,7 @@ impl Resolver {
                 for case in cases {
                     self.scopes.push(Vec::new());
                     case.stmt.iter().for_each(|it| self.statement(it));
-                    self.block(&case.body);
+                    case.body.statements.iter().for_each(|it| self.statement(it));
                     self.scopes.pop();
                 }
             }
@@ -209,7 +247,7 @@ impl Resolver {
             self.declare(&Name { at: case.at, text: Arc::clone(&name.text) });
             self.variable(case.at).used = true;
         }
-        self.block(&case.body);
+        case.body.statements.iter().for_each(|it| self.statement(it));
         self.scopes.pop();
     }
 
@@ -218,10 +256,19 @@ impl Resolver {
         match &it.head {
             Head::Clauses { first, condition, after } => {
                 first.iter().for_each(|it| self.statement(it));
+                let own = self.scopes.last().into_iter().flatten().map(|it| it.1).collect();
+                let outer_variables = std::mem::replace(&mut self.loop_variables, own);
                 let outer = std::mem::replace(&mut self.in_loop_header, true);
                 condition.iter().for_each(|it| self.expr(it));
                 after.iter().for_each(|it| self.statement(it));
-                self.in_loop_header = outer;
+                (self.in_loop_header, self.loop_variables) = (outer, outer_variables);
+                // A closure that the header creates sees the updates of the header.
+                if first.iter().chain(after).any(has_function_literal)
+                    || condition.iter().any(contains_function)
+                {
+                    let own: Vec<u32> = self.scopes.last().into_iter().flatten().map(|it| it.1).collect();
+                    own.into_iter().for_each(|it| self.variable(it).assigned = true);
+                }
             }
             Head::Range { key, value, defines, over } => {
                 self.expr(over);
@@ -252,9 +299,9 @@ impl Resolver {
                     self.parameter(name);
                 }
             }
-            Declaration::Type(name, of) => {
-                self.parameter(name);
-                self.expr(of);
+            Declaration::Type(it) => {
+                self.parameter(&it.name);
+                self.expr(&it.of);
             }
             Declaration::Function(_) => {}
         }
@@ -282,7 +329,7 @@ impl Resolver {
                 self.found.captures.entry(it.at).or_default();
                 // The body of a function literal is not part of an enclosing loop header.
                 let outer = std::mem::replace(&mut self.in_loop_header, false);
-                self.function(&literal.0, &literal.1);
+                self.function(None, &literal.0, Some(&literal.1));
                 self.in_loop_header = outer;
                 self.functions.pop();
             }
@@ -294,9 +341,6 @@ impl Resolver {
                 });
             }
             Kind::Call(call) => {
-                if let Kind::Select(of, _) = &call.callee.kind {
-                    self.mark(of, |it| it.has_methods_called = true);
-                }
                 self.expr(&call.callee);
                 call.arguments.iter().for_each(|it| self.expr(it));
             }
@@ -304,31 +348,27 @@ impl Resolver {
                 self.mark(of, |it| it.address_taken = true);
                 self.expr(of);
             }
-            Kind::Select(of, _)
-            | Kind::Star(of)
-            | Kind::Unary(_, of)
-            | Kind::Grouped(of)
-            | Kind::Assert(of, _) => {
+            Kind::Select(of, _) => {
+                self.mark(of, |it| it.has_methods_called = true);
                 self.expr(of);
             }
-            Kind::Index(a, b) | Kind::Binary(_, a, b) | Kind::MapType(a, b) => {
+            Kind::Star(of) | Kind::Unary(_, of) | Kind::Grouped(of) => self.expr(of),
+            Kind::Assert(of, to) => [of].into_iter().chain(to).for_each(|it| self.expr(it)),
+            Kind::Index(..) | Kind::Slice(..) => it.kind.operands().into_iter().for_each(|it| self.expr(it)),
+            Kind::Binary(_, a, b) | Kind::MapType(a, b) => {
                 self.expr(a);
                 self.expr(b);
-            }
-            Kind::Slice(of, bounds) => {
-                self.expr(of);
-                bounds.iter().flatten().for_each(|it| self.expr(it));
             }
             Kind::ArrayType(length, of) => {
                 length.iter().for_each(|it| self.expr(it));
                 self.expr(of);
             }
             Kind::SliceType(of) | Kind::ChannelType(_, _, of) => self.expr(of),
-            Kind::StructType(fields) => fields.iter().for_each(|it| self.expr(&it.of)),
+            Kind::StructType(items) | Kind::InterfaceType(items) => self.types(items),
             Kind::FunctionType(it) => {
                 it.parameters.iter().chain(&it.results).for_each(|it| self.expr(&it.of));
             }
-            Kind::Int(_) | Kind::Float(_) | Kind::Rune(_) | Kind::Text(_) | Kind::AnyType => {}
+            Kind::Literal(_) => {}
         }
     }
 

@@ -1,21 +1,30 @@
 //! Code generation for blocks, declarations, assignments and other simple statements.
 use std::sync::Arc;
 
-use super::calls::CallMode;
-use super::compile::{Compiler, Symbol};
+use super::builder::BreakTarget;
+use super::calls::{Argument, CallMode};
+use super::compile::Compiler;
+use super::constant::Constant;
 use super::diagnostic::{CompileResult, error};
+use super::expr::Term;
 use super::places::Place;
-use super::syntax::{Block, Declaration, Expr, Kind, Name, Statement, StatementKind, Variables};
-use super::types::{Form, INT, Ty};
-use super::value::{Constant, Operand, Value, show};
-use crate::runtime::Instr;
+use super::scope::Symbol;
+use super::syntax::{Block, Declaration, Expr, Kind, Name, Statement, StatementKind, Variables, show};
+use super::types::{Form, Ty, UNTYPED_BOOL, UNTYPED_INT};
+use super::value::{Operand, Value};
+use crate::runtime::{Instr, Reg};
 
-impl Compiler {
+impl Compiler<'_> {
     pub(crate) fn block(&mut self, it: &Block) -> CompileResult {
+        self.statements(&it.statements)
+    }
+
+    /// Compiles statements that form a block.
+    pub(crate) fn statements(&mut self, items: &[Statement]) -> CompileResult {
         let mark = self.builder.scoped.len();
-        for statement in &it.statements {
-            self.statement(statement)?;
-        }
+        self.builder.labels.open_block();
+        items.iter().try_for_each(|it| self.statement(it))?;
+        self.builder.labels.close_block();
         self.builder.end_scope(mark);
         Ok(())
     }
@@ -33,70 +42,79 @@ impl Compiler {
             StatementKind::Nothing => Ok(()),
             StatementKind::Declares(items) => items.iter().try_for_each(|it| self.declaration(it)),
             StatementKind::Expression(of) => self.expression_statement(of),
-            StatementKind::Send(channel, value) => self.send(channel, value),
-            StatementKind::Step(target, by) => {
-                let one = Expr::new(target.at, Kind::Int(1))?;
-                self.update(target, if *by > 0 { "+" } else { "-" }, &one, it.at)
+            StatementKind::Send(channel, value) => {
+                let (channel, from, _) = self.sending(channel, value)?;
+                self.emit(Instr::Send { channel, from });
+                Ok(())
             }
-            StatementKind::Update(target, operator, value) => self.update(target, operator, value, it.at),
-            StatementKind::Assign(targets, values) => self.assign_all(targets, values, it.at),
+            StatementKind::Step(target, by) => self.update(target, if *by > 0 { "+" } else { "-" }, None),
+            StatementKind::Update(target, operator, value) => self.update(target, operator, Some(value)),
+            StatementKind::Assign(targets, values) => self.assign_all(targets, values),
             StatementKind::Define(names, values) => self.define(names, values, it.at),
             StatementKind::Go(call) => self.go_or_defer(CallMode::InGoroutine, call),
             StatementKind::Defer(call) => self.go_or_defer(CallMode::Deferred, call),
             StatementKind::Return(values) => self.return_statement(it.at, values),
             StatementKind::Leave(keyword, label) => self.branch_statement(keyword, label.as_ref(), it.at),
             StatementKind::Block(it) => self.block(it),
-            StatementKind::Labeled(label, it) => self.labeled(it, Some(Arc::clone(&label.text))),
-            StatementKind::If(it) => self.if_statement(it),
-            StatementKind::For(it) => self.for_statement(it, label),
-            StatementKind::Switch(of) => self.switch(of, label, it.at),
-            StatementKind::Select(cases) => self.select(cases, label, it.at),
+            StatementKind::Labeled(label, it) => {
+                let here = self.builder.here();
+                let jumps = self.builder.labels.define(label, here)?;
+                self.builder.patch_to(jumps, here);
+                self.set_position(it.at);
+                self.labeled(it, Some(Arc::clone(&label.text)))
+            }
+            StatementKind::If(it) => self.scoped(|compiler| compiler.if_statement(it)),
+            StatementKind::For(it) => self.scoped(|compiler| compiler.for_statement(it, label)),
+            StatementKind::Switch(of) => self.scoped(|compiler| compiler.switch(of, label, it.at)),
+            StatementKind::Select(cases) => {
+                self.scoped(|compiler| compiler.select_statement(cases, label, it.at))
+            }
         }
+    }
+
+    /// Compiles the implicit block of a statement or clause that may declare variables.
+    pub(crate) fn scoped(&mut self, work: impl FnOnce(&mut Self) -> CompileResult) -> CompileResult {
+        let mark = self.builder.scoped.len();
+        self.builder.labels.open_block();
+        self.nested(self.builder.at, 1, work)?;
+        self.builder.labels.close_block();
+        self.builder.end_scope(mark);
+        Ok(())
     }
 
     fn expression_statement(&mut self, of: &Expr) -> CompileResult {
-        let value = self.expr(of, None)?;
-        let inner = {
-            let mut inner = of;
-            while let Kind::Grouped(it) = &inner.kind {
-                inner = it;
-            }
-            inner
+        let values = self.expr_list(of)?;
+        let allowed = match &of.ungrouped().kind {
+            Kind::Call(call) => match self.symbol(&call.callee)? {
+                Some(Symbol::BuiltIn(name)) => values.is_empty() || matches!(name, "copy" | "recover"),
+                _ => !self.is_type(&call.callee)?,
+            },
+            kind => matches!(kind, Kind::Unary("<-", _)),
         };
-        match &inner.kind {
-            Kind::Call(_) | Kind::Unary("<-", _) => {
-                let built_in = matches!(&inner.kind, Kind::Call(it) if matches!(&it.callee.kind,
-                    Kind::Name(name) if ["append", "cap", "len", "make", "new"].contains(&&**name)));
-                if built_in && value.operand != Operand::Results(Vec::new()) {
-                    return error(
-                        of.at,
-                        format!("{} (value of type {}) is not used", show(of), self.types.name(value.of)),
-                    );
-                }
-                Ok(())
-            }
-            _ => error(of.at, format!("{} is not used", show(of))),
+        match values.first() {
+            Some(value) if !allowed => error(of.at, format!("{} is not used", self.describe(value, of))),
+            _ => Ok(()),
         }
     }
 
-    fn send(&mut self, channel: &Expr, value: &Expr) -> CompileResult {
-        let to = self.expr(channel, None)?;
-        let Form::Channel(sends, _, inner) = *self.types.form(to.of) else {
-            let description = self.describe(&to, channel);
-            return error(channel.at, format!("invalid operation: cannot send to non-channel {description}"));
+    /// Evaluates the operands of a send. Returns the registers of the channel and of the value, and its type.
+    pub(crate) fn sending(&mut self, channel: &Expr, value: &Expr) -> CompileResult<(Reg, Reg, Ty)> {
+        self.hoist([channel, value])?;
+        let to = self.expr(channel)?;
+        let inner = match *self.types.form(to.of) {
+            Form::Channel(true, _, inner) => inner,
+            Form::Channel(..) => {
+                return self.invalid(
+                    "invalid operation: cannot send to receive-only channel",
+                    &to,
+                    channel,
+                    "",
+                );
+            }
+            _ => return self.invalid("invalid operation: cannot send to non-channel", &to, channel, ""),
         };
-        if !sends {
-            let description = self.describe(&to, channel);
-            return error(
-                channel.at,
-                format!("invalid operation: cannot send to receive-only channel {description}"),
-            );
-        }
-        let given = self.expr(value, Some(inner))?;
-        let given = self.coerce(given, inner, value, "send")?;
-        let (channel, from) = (self.reg(&to)?, self.owned_reg(&given)?);
-        self.emit(Instr::Send { channel, from });
-        Ok(())
+        let given = self.expr_as(value, inner, "send")?;
+        Ok((self.reg(&to)?, self.owned_reg(&given)?, inner))
     }
 
     // --- declarations ---------------------------------------------------------------------------------
@@ -105,22 +123,13 @@ impl Compiler {
         match it {
             Declaration::Variables(it) => self.variables(it),
             Declaration::Constants(it) => {
-                for (name, value) in self.constants(it)? {
-                    self.local_symbols.insert(name.at, Symbol::Constant(value));
+                for (index, name) in it.names.iter().enumerate() {
+                    let value = self.constant(it, index)?;
+                    self.symbols.insert(name.at, Symbol::Constant(value));
                 }
                 Ok(())
             }
-            Declaration::Type(name, of) => {
-                let number = self.types.declare(&name.text);
-                self.local_symbols.insert(name.at, Symbol::Type(number));
-                let of = self.type_of(of)?;
-                let form = self.types.form(of).clone();
-                self.types.define(number, form);
-                if !self.types.is_finite(number) {
-                    return error(name.at, format!("invalid recursive type {}", name.text));
-                }
-                Ok(())
-            }
+            Declaration::Type(it) => self.local_type(it),
             Declaration::Function(it) => {
                 error(it.name.at, "a named function cannot be declared inside another function")
             }
@@ -133,71 +142,52 @@ impl Compiler {
             let Some(of) = of else { return error(it.names[0].at, "a variable needs a type or a value") };
             return it.names.iter().try_for_each(|name| self.declare(name, of, None));
         }
-        self.name_values(&it.names);
-        let values = self.values(&it.values, it.names.len(), of, it.names[0].at, "variable declaration")?;
-        self.declare_all(&it.names, values, of, "variable declaration")
+        let values = self.initial_values(&it.names, of, &it.values)?;
+        it.names.iter().zip(&values).try_for_each(|(name, value)| self.declare(name, value.of, Some(value)))
     }
 
-    /// Records the names of the variables being initialized, so that the objects allocated by their
-    /// initializers get these names in reports.
-    pub(crate) fn name_values(&mut self, names: &[Name]) {
-        self.names = names.iter().map(|it| Arc::clone(&it.text)).collect();
-    }
-
-    fn declare_all(
+    /// Compiles the values of a variable declaration, whose type is `of` if it is given.
+    pub(crate) fn initial_values(
         &mut self,
         names: &[Name],
-        values: Vec<(Value, &Expr)>,
         of: Option<Ty>,
-        context: &str,
-    ) -> CompileResult {
-        let mut coerced = Vec::new();
-        for (value, expr) in values {
-            let of = of.unwrap_or_else(|| self.default_type(value.of));
-            if of == super::types::NIL {
-                return error(expr.at, format!("use of untyped nil in {context}"));
-            }
-            let value = self.coerce(value, of, expr, context)?;
-            if matches!(value.operand, Operand::Register(_, false)) && self.types.holds_lock(of) {
-                self.warn(
-                    expr.at,
-                    &format!(
-                        "{context} copies lock value: {} contains a lock",
-                        self.types.name(of).to_owned()
-                    ),
-                );
-            }
-            coerced.push(value);
-        }
-        let coerced = self.snapshot(coerced)?;
-        names.iter().zip(&coerced).try_for_each(|(name, value)| self.declare(name, value.of, Some(value)))
+        exprs: &[Expr],
+    ) -> CompileResult<Vec<Value>> {
+        let targets: Vec<_> = names.iter().map(|it| (Some(Arc::clone(&it.text)), of)).collect();
+        let values = self.values(exprs, &targets, names[0].at, "variable declaration")?;
+        self.assignable(values, &targets, "variable declaration")
     }
 
     /// Compiles a short variable declaration such as `a, b := f()`. Variables that already exist are
     /// assigned.
     fn define(&mut self, names: &[Name], exprs: &[Expr], at: u32) -> CompileResult {
-        self.name_values(names);
-        let values = self.values(exprs, names.len(), None, at, "assignment")?;
-        let is_new = |compiler: &Self, name: &Name| {
-            !compiler.resolved.uses.contains_key(&name.at) && &*name.text != "_"
-        };
-        if !names.iter().any(|it| is_new(self, it)) {
+        let mut known = Vec::new();
+        for name in names {
+            let declared = self.resolved(at).uses.get(&name.at);
+            known.push(
+                declared.map(|it| self.builder.locals.get(it).copied().ok_or(())).transpose().or_else(
+                    |()| {
+                        error(
+                            name.at,
+                            format!("cannot assign to {0}, or {0} is repeated on left side of :=", name.text),
+                        )
+                    },
+                )?,
+            );
+        }
+        if names.iter().zip(&known).all(|(name, known)| known.is_some() || &*name.text == "_") {
             return error(at, "no new variables on left side of :=");
         }
-        if names.iter().all(|it| is_new(self, it)) {
-            return self.declare_all(names, values, None, "assignment");
-        }
-        let mut snapshot = Vec::new();
-        for (name, (value, expr)) in names.iter().zip(values) {
-            let known = self.resolved.uses.get(&name.at).and_then(|it| self.builder.locals.get(it)).copied();
-            let of = known.map_or_else(|| self.default_type(value.of), |it| it.of);
-            snapshot.push((known, self.coerce(value, of, expr, "assignment")?));
-        }
-        let (known, values): (Vec<_>, Vec<_>) = snapshot.into_iter().unzip();
-        let values = self.snapshot(values)?;
+        let targets: Vec<_> = names
+            .iter()
+            .zip(&known)
+            .map(|(name, it)| (Some(Arc::clone(&name.text)), it.map(|it| it.of)))
+            .collect();
+        let values = self.values(exprs, &targets, at, "assignment")?;
+        let values = self.assignable(values, &targets, "assignment")?;
         for ((name, known), value) in names.iter().zip(known).zip(&values) {
             match known {
-                Some(local) => self.store_local(local, value)?,
+                Some(local) => self.write(&self.local_place(local), value)?,
                 None => self.declare(name, value.of, Some(value))?,
             }
         }
@@ -206,184 +196,177 @@ impl Compiler {
 
     // --- assignments ----------------------------------------------------------------------------------
 
-    /// Compiles `count` values: from as many expressions, from one call with several results, or from a
-    /// comma-ok expression.
-    pub(crate) fn values<'a>(
+    /// Compiles one value for each target: from as many expressions, from one call with several results, or
+    /// from a comma-ok expression. A target has a name for the objects that it receives, and a type, if known.
+    pub(crate) fn values<'e>(
         &mut self,
-        exprs: &'a [Expr],
-        count: usize,
-        want: Option<Ty>,
+        exprs: &'e [Expr],
+        targets: &[Target],
         at: u32,
         context: &str,
-    ) -> CompileResult<Vec<(Value, &'a Expr)>> {
-        let names = std::mem::take(&mut self.names);
-        if let ([one], true) = (exprs, count > 1) {
-            if let (2, Some((value, ok))) = (count, self.with_ok(one)?) {
-                return Ok(vec![(value, one), (Value::fresh(super::types::BOOL, ok), one)]);
+    ) -> CompileResult<Vec<Argument<'e>>> {
+        let count = targets.len();
+        let counted =
+            |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+        let (found, source) = if let ([one], true) = (exprs, count > 1) {
+            let values = if count == 2 && context != "return statement" {
+                self.with_ok(one)?
+            } else {
+                self.expr_list(one)?
+            };
+            let source =
+                if let Kind::Call(_) = one.kind { format!("{} returns ", show(one)) } else { String::new() };
+            (values.into_iter().map(|it| (it, one)).collect(), source)
+        } else {
+            if exprs.len() > 1 {
+                self.hoist(exprs)?;
             }
-            let value = self.expr(one, want)?;
-            if let Operand::Results(items) = &value.operand
-                && items.len() == count
-            {
-                return Ok(items.iter().map(|(reg, of)| (Value::fresh(*of, *reg), one)).collect());
+            let mut found = Vec::new();
+            for (index, expr) in exprs.iter().enumerate() {
+                let (name, want) = targets.get(index).cloned().unwrap_or_default();
+                self.next_name = name;
+                found.push((self.expr_for(expr, want)?, expr));
+                self.next_name = None;
             }
-            let has = if let Operand::Results(items) = &value.operand { items.len() } else { 1 };
-            return error(
+            (found, String::new())
+        };
+        match (found.len(), context) {
+            (have, _) if have == count => Ok(found),
+            (have, "return statement") => {
+                let many = if have < count { "not enough" } else { "too many" };
+                error(at, format!("{many} return values: have {have}, want {count}"))
+            }
+            (have, _) => error(
                 at,
                 format!(
-                    "assignment mismatch: {count} variables but {} returns {has} value{}",
-                    show(one),
-                    if has == 1 { "" } else { "s" }
+                    "assignment mismatch: {} but {source}{}",
+                    counted(count, "variable"),
+                    counted(have, "value")
                 ),
-            );
+            ),
         }
-        if exprs.len() != count {
-            let message = match context {
-                "return statement" => format!(
-                    "{} return values: have {}, want {count}",
-                    if exprs.len() < count { "not enough" } else { "too many" },
-                    exprs.len()
-                ),
-                _ => format!(
-                    "assignment mismatch: {count} variable{} but {} value{}",
-                    if count == 1 { "" } else { "s" },
-                    exprs.len(),
-                    if exprs.len() == 1 { "" } else { "s" }
-                ),
-            };
-            return error(at, message);
-        }
-        let mut found = Vec::new();
-        for (place, expr) in exprs.iter().enumerate() {
-            self.next_name = names.get(place).filter(|it| !it.is_empty()).cloned();
-            let value = self.expr(expr, want)?;
-            self.next_name = None;
-            if let Operand::Results(items) = &value.operand {
-                let message = if items.is_empty() {
-                    "(no value)".to_owned()
-                } else {
-                    format!("({} values)", items.len())
-                };
-                return error(expr.at, format!("{} {message} used as value", show(expr)));
+    }
+
+    /// Compiles the comma-ok form of `<-c`, `m[k]` or `x.(T)`, or any other expression as it is.
+    fn with_ok(&mut self, it: &Expr) -> CompileResult<Vec<Value>> {
+        let (value, ok) = match &it.ungrouped().kind {
+            Kind::Unary("<-", of) => self.receive(of, true)?,
+            Kind::Assert(of, Some(to)) => {
+                let value = self.interface_operand(of)?;
+                self.assert(&value, to)?
             }
-            found.push((value, expr));
+            Kind::Index(..) => match self.term(it)? {
+                Term::Place(Place::Entry(map, key, of)) => self.read_entry(map, key, of)?,
+                term => return Ok(vec![self.single_value(term, it, None)?]),
+            },
+            _ => return self.expr_list(it),
+        };
+        Ok(vec![value, Value::fresh(UNTYPED_BOOL, ok)])
+    }
+
+    /// Converts values to the types of their targets. Several values are copied to temporaries, so that storing
+    /// one cannot change another.
+    pub(crate) fn assignable(
+        &mut self,
+        values: Vec<Argument>,
+        targets: &[Target],
+        context: &str,
+    ) -> CompileResult<Vec<Value>> {
+        let mut found = Vec::new();
+        for ((value, expr), (_, of)) in values.into_iter().zip(targets) {
+            let mut value = match of {
+                Some(of) => self.coerce(value, *of, expr, context)?,
+                None => self.typed(value, expr, context)?,
+            };
+            if matches!(value.operand, Operand::Register(_, false)) && self.types.holds_lock(value.of) {
+                let name = self.types.name(value.of);
+                self.warn(expr.at, &format!("{context} copies lock value: {name} contains a lock"));
+            }
+            if targets.len() > 1 && value.as_constant().is_none() {
+                let from = self.owned_reg(&value)?;
+                value = self.emit_value(value.of, |to| Instr::Copy { to, from })?;
+            }
+            found.push(value);
         }
         Ok(found)
     }
 
-    /// Compiles the comma-ok form of `<-c`, `m[k]` or `x.(T)`. Returns `None` for any other expression.
-    fn with_ok(&mut self, it: &Expr) -> CompileResult<Option<(Value, crate::runtime::Reg)>> {
-        match &it.kind {
-            Kind::Grouped(it) => self.with_ok(it),
-            Kind::Unary("<-", of) => self.receive(of, true).map(Some),
-            Kind::Assert(of, to) => self.assert(of, to, it).map(Some),
-            Kind::Index(..) => {
-                let Some(Place::Entry(map, key, of)) = self.place_if(it)? else { return Ok(None) };
-                let (to, ok) = (self.temporary(of)?, self.temporary(INT)?);
-                self.emit(Instr::MapGet { to, map, key });
-                self.emit(Instr::Also { to: ok });
-                if self.types.is_box(of) {
-                    let jump = self.builder.jump(Instr::JumpIf { is: ok, to: 0 });
-                    self.zero(to, of, "value", it.at)?;
-                    self.builder.patch_here([jump]);
-                }
-                Ok(Some((Value::aliased(of, to), ok)))
-            }
-            _ => Ok(None),
+    fn assign_all(&mut self, targets: &[Expr], exprs: &[Expr]) -> CompileResult {
+        self.hoist(targets)?;
+        let mut named = Vec::new();
+        for target in targets {
+            let name = matches!(target.kind, Kind::Name(_) | Kind::Select(..)).then(|| show(target).into());
+            // The type of a variable tells the type arguments of a generic function that is assigned to it.
+            let local = if let Some(Symbol::Local(at)) = self.symbol(target)? {
+                self.builder.locals.get(&at)
+            } else {
+                None
+            };
+            named.push((name, local.map(|it| it.of)));
         }
+        let values = self.values(exprs, &named, self.builder.at, "assignment")?;
+        self.assign_values(targets, values, "assignment")
     }
 
-    fn assign_all(&mut self, targets: &[Expr], exprs: &[Expr], at: u32) -> CompileResult {
+    /// Assigns evaluated values. All operands on the left are evaluated before the first one is stored.
+    pub(crate) fn assign_values(
+        &mut self,
+        targets: &[Expr],
+        values: Vec<Argument>,
+        context: &str,
+    ) -> CompileResult {
+        self.hoist(targets)?;
         let mut places = Vec::new();
         for target in targets {
-            places.push(self.target(target)?);
+            let place = self.target(target)?;
+            places.push(if targets.len() > 1 { self.freeze(place)? } else { place });
         }
-        let name = |it: &Expr| if let Kind::Name(name) = &it.kind { Arc::clone(name) } else { "".into() };
-        self.names = targets.iter().map(name).collect();
-        let want = if let [one] = &places[..] { one.of() } else { None };
-        let values = self.values(exprs, targets.len(), want, at, "assignment")?;
-        let mut coerced = Vec::new();
-        for ((value, expr), place) in values.into_iter().zip(&places) {
-            let of = place.of().unwrap_or_else(|| self.default_type(value.of));
-            coerced.push(self.coerce(value, of, expr, "assignment")?);
-        }
-        let coerced = self.snapshot(coerced)?;
-        places.iter().zip(&coerced).try_for_each(|(place, value)| self.write(place, value))
+        let types: Vec<Target> = places.iter().map(|it| (None, it.of())).collect();
+        let values = self.assignable(values, &types, context)?;
+        places.iter().zip(&values).try_for_each(|(place, value)| self.write(place, value))
     }
 
-    /// Compiles an assignment operation such as `x += 1` as a read followed by a write.
-    fn update(&mut self, target: &Expr, operator: &'static str, value: &Expr, at: u32) -> CompileResult {
+    /// Compiles `x op= value`, or `x++` or `x--` if there is no value, as a read followed by a write.
+    fn update(&mut self, target: &Expr, operator: &'static str, value: Option<&Expr>) -> CompileResult {
+        self.hoist([target].into_iter().chain(value))?;
         let place = self.target(target)?;
-        let Some(of) = place.of() else { return error(at, "cannot use _ as value") };
         let old = self.read(&place)?;
-        // The old value is the left operand. The target's location is evaluated only once.
-        let new = self.operate(operator, old, of, value, target)?;
+        let given = value.map_or(Ok(Value::constant(UNTYPED_INT, Constant::int(1))), |it| self.expr(it))?;
+        let (of, whole) =
+            (old.of, Expr { kind: Kind::Name(format!("{} {operator}= …", show(target)).into()), ..*target });
+        let new = self.apply_binary(operator, (old, target), (given, value.unwrap_or(target)), &whole)?;
+        let new = self.coerce(new, of, target, "assignment")?;
         self.write(&place, &new)
     }
 
-    fn operate(
-        &mut self,
-        operator: &'static str,
-        old: Value,
-        of: Ty,
-        value: &Expr,
-        target: &Expr,
-    ) -> CompileResult<Value> {
-        let shifts = matches!(operator, "<<" | ">>");
-        let given = self.expr(value, Some(of))?;
-        let want = if !shifts {
-            of
-        } else if given.as_int().is_some() {
-            INT
-        } else {
-            given.of
-        };
-        let description = self.types.name(given.of).to_owned();
-        if !shifts && given.of != of && !description.starts_with("untyped") {
-            let text = format!("{} {operator}= {}", show(target), show(value));
-            return error(
-                target.at,
-                format!(
-                    "invalid operation: {text} (mismatched types {} and {description})",
-                    self.types.name(of)
-                ),
-            );
-        }
-        let given = self.coerce(given, want, value, "assignment")?;
-        self.calculate(operator, old, &given, (target, target))
-    }
-
-    /// Compiles `break` or `continue`.
+    /// Compiles `break`, `continue` or `goto`.
     fn branch_statement(&mut self, keyword: &str, label: Option<&Name>, at: u32) -> CompileResult {
-        if keyword == "fallthrough" {
-            return error(at, "fallthrough statement out of place");
+        let jump = self.builder.jump(Instr::Jump { to: 0 });
+        match (keyword, label) {
+            ("fallthrough", _) => return error(at, "fallthrough statement out of place"),
+            ("goto", None) => return error(at, "syntax error: goto needs a label"),
+            ("goto", Some(label)) => {
+                let target = self.builder.labels.target(label, jump)?;
+                target.into_iter().for_each(|to| self.builder.patch_to([jump], to));
+                return Ok(());
+            }
+            _ => {}
         }
         let breaks = keyword == "break";
-        let jump = self.builder.jump(Instr::Jump { to: 0 });
-        let fits = |it: &&mut super::builder::BreakTarget| match label {
+        let fits = |it: &&mut BreakTarget| match label {
             Some(label) => it.label.as_ref() == Some(&label.text),
             None => breaks || it.is_loop,
         };
-        match self.builder.break_targets.iter_mut().rev().find(fits) {
-            Some(it) if breaks => it.breaks.push(jump),
-            Some(it) if it.is_loop => it.continues.push(jump),
-            _ => {
-                let message = match label {
-                    Some(label) => format!("invalid {keyword} label {}", label.text),
-                    None if breaks => "break is not in a loop, switch, or select".to_owned(),
-                    None => "continue is not in a loop".to_owned(),
-                };
-                return error(at, message);
-            }
+        match (self.builder.break_targets.iter_mut().rev().find(fits), label) {
+            (Some(it), _) if breaks => it.breaks.push(jump),
+            (Some(it), _) if it.is_loop => it.continues.push(jump),
+            (_, Some(label)) => return error(at, format!("invalid {keyword} label {}", label.text)),
+            _ if breaks => return error(at, "break is not in a loop, switch, or select"),
+            _ => return error(at, "continue is not in a loop"),
         }
         Ok(())
     }
-
-    /// Returns the value of a boolean constant, or `None` for any other value.
-    pub(crate) fn constant_bool(&self, value: &Value) -> Option<bool> {
-        match value.operand {
-            Operand::Constant(Constant::Bool(it)) => Some(it),
-            _ => None,
-        }
-    }
 }
+
+/// The receiver of a value: the name that reports use for an object allocated for it, and its type.
+pub(crate) type Target = (Option<Arc<str>>, Option<Ty>);

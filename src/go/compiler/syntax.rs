@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::diagnostic::{CompileResult, error};
+use super::literal::Literal;
 
 /// An identifier and its source offset.
 #[derive(Clone, Debug, PartialEq)]
@@ -14,8 +15,8 @@ pub(crate) struct Name {
 /// A source file.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct File {
-    /// Whether it has a package clause.
-    pub(crate) package: bool,
+    /// The name in the package clause, if there is one.
+    pub(crate) package: Option<Arc<str>>,
     /// The source offset, optional local name and path of each import.
     pub(crate) imports: Vec<(u32, Option<Name>, Arc<str>)>,
     pub(crate) declarations: Vec<Declaration>,
@@ -28,7 +29,17 @@ pub(crate) enum Declaration {
     Function(Function),
     Variables(Variables),
     Constants(Constants),
-    Type(Name, Expr),
+    Type(TypeDeclaration),
+}
+
+/// A type declaration, such as `type List[T any] []T` or `type Text = string`.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct TypeDeclaration {
+    pub(crate) name: Name,
+    /// The type parameters, each with its constraint.
+    pub(crate) generics: Vec<Parameter>,
+    pub(crate) alias: bool,
+    pub(crate) of: Expr,
 }
 
 /// A variable declaration, such as `var a, b int = 1, 2`.
@@ -52,8 +63,11 @@ pub(crate) struct Constants {
 pub(crate) struct Function {
     pub(crate) name: Name,
     pub(crate) receiver: Option<Parameter>,
+    /// The type parameters, each with its constraint.
+    pub(crate) generics: Vec<Parameter>,
     pub(crate) signature: Signature,
-    pub(crate) body: Block,
+    /// `None` for a library function that is written in Rust.
+    pub(crate) body: Option<Block>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -100,7 +114,7 @@ pub(crate) enum StatementKind {
     Go(Expr),
     Defer(Expr),
     Return(Vec<Expr>),
-    /// A `break`, `continue` or `fallthrough` statement: the keyword and the optional label.
+    /// A `break`, `continue`, `goto` or `fallthrough` statement: the keyword and the optional label.
     Leave(&'static str, Option<Name>),
     Block(Block),
     If(Box<If>),
@@ -170,6 +184,8 @@ pub(crate) struct Expr {
     pub(crate) at: u32,
     /// The height of the expression's tree; 1 for a leaf.
     pub(crate) height: u16,
+    /// Whether it contains a call, a conversion or a receive, outside of function literals.
+    pub(crate) has_calls: bool,
     pub(crate) kind: Kind,
 }
 
@@ -178,53 +194,62 @@ const MAX_EXPR_HEIGHT: u16 = 400;
 
 impl Expr {
     pub(crate) fn new(at: u32, kind: Kind) -> CompileResult<Self> {
-        let all = |items: &[Expr]| items.iter().map(|it| it.height).max().unwrap_or(0);
-        let below = match &kind {
-            Kind::Select(it, _)
-            | Kind::Star(it)
-            | Kind::Unary(_, it)
-            | Kind::Assert(it, _)
-            | Kind::Grouped(it) => it.height,
-            Kind::Index(a, b) | Kind::Binary(_, a, b) => a.height.max(b.height),
-            Kind::Slice(it, bounds) => {
-                bounds.iter().flatten().map(|it| it.height).max().unwrap_or(0).max(it.height)
-            }
-            Kind::Call(it) => it.callee.height.max(all(&it.arguments)),
-            Kind::Composite(_, values) => values
-                .iter()
-                .map(|(key, value)| key.as_ref().map_or(0, |it| it.height).max(value.height))
-                .max()
-                .unwrap_or(0),
-            _ => 0,
-        };
+        let operands = kind.operands();
+        let below = operands.iter().map(|it| it.height).max().unwrap_or(0);
+        let has_calls =
+            matches!(kind, Kind::Call(_) | Kind::Unary("<-", _)) || operands.iter().any(|it| it.has_calls);
         if below >= MAX_EXPR_HEIGHT {
             return error(at, format!("the expression is nested more than {MAX_EXPR_HEIGHT} levels deep"));
         }
-        Ok(Self { at, height: below + 1, kind })
+        Ok(Self { at, height: below + 1, has_calls, kind })
+    }
+
+    /// Returns the expression without its enclosing parentheses.
+    pub(crate) fn ungrouped(&self) -> &Self {
+        if let Kind::Grouped(it) = &self.kind { it.ungrouped() } else { self }
+    }
+
+    /// Returns `true` if the expression is the identifier `name`.
+    pub(crate) fn is_name(&self, name: &str) -> bool {
+        matches!(&self.ungrouped().kind, Kind::Name(it) if &**it == name)
+    }
+}
+
+impl Kind {
+    /// Returns the subexpressions that are evaluated with this one, from left to right.
+    pub(crate) fn operands(&self) -> Vec<&Expr> {
+        match self {
+            Self::Select(it, _) | Self::Star(it) | Self::Unary(_, it) | Self::Assert(it, _) => vec![it],
+            Self::Grouped(it) => vec![it],
+            Self::Binary(_, a, b) => vec![a, b],
+            Self::Index(it, indices) => [&**it].into_iter().chain(indices).collect(),
+            Self::Slice(it, bounds) => [&**it].into_iter().chain(bounds.iter().flatten()).collect(),
+            Self::Call(it) => [&it.callee].into_iter().chain(&it.arguments).collect(),
+            Self::Composite(_, values) => values.iter().flat_map(|it| it.0.iter().chain([&it.1])).collect(),
+            _ => Vec::new(),
+        }
     }
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Kind {
     Name(Arc<str>),
-    Int(i128),
-    Float(f64),
-    Rune(char),
-    Text(Arc<str>),
+    Literal(Literal),
     /// A composite literal, `T{key: value}`. The type may be omitted inside another composite literal.
     Composite(Option<Box<Expr>>, Vec<(Option<Expr>, Expr)>),
     /// A function literal.
     Function(Box<(Signature, Block)>),
     Select(Box<Expr>, Name),
-    Index(Box<Expr>, Box<Expr>),
+    /// An index expression, or a generic function or type with its type arguments.
+    Index(Box<Expr>, Vec<Expr>),
     Slice(Box<Expr>, Box<[Option<Expr>; 3]>),
     Call(Box<Call>),
     /// `*x`: a pointer indirection or a pointer type.
     Star(Box<Expr>),
     Unary(&'static str, Box<Expr>),
     Binary(&'static str, Box<Expr>, Box<Expr>),
-    /// A type assertion, `x.(T)`.
-    Assert(Box<Expr>, Box<Expr>),
+    /// A type assertion, `x.(T)`. The type is `None` for `x.(type)`.
+    Assert(Box<Expr>, Option<Box<Expr>>),
     Grouped(Box<Expr>),
 
     // --- types ---------------------------------------------------------------------------------------
@@ -236,8 +261,9 @@ pub(crate) enum Kind {
     ChannelType(bool, bool, Box<Expr>),
     FunctionType(Box<Signature>),
     StructType(Vec<Parameter>),
-    /// The empty interface, `interface{}`.
-    AnyType,
+    /// An interface type. An element with a name is a method. One without is an embedded type or a union,
+    /// which is written with the operators `|` and `~`.
+    InterfaceType(Vec<Parameter>),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -246,5 +272,60 @@ pub(crate) struct Call {
     pub(crate) arguments: Vec<Expr>,
     /// Whether the last argument is a slice that is expanded into the variadic parameter, as in `f(list...)`.
     pub(crate) spreads: bool,
-    pub(crate) end: u32,
+}
+
+/// Returns `true` if a name is visible outside its package.
+pub(crate) fn is_exported(name: &str) -> bool {
+    name.starts_with(char::is_uppercase)
+}
+
+/// Returns a short form of an expression for error messages, in the style of Go's compiler.
+pub(crate) fn show(it: &Expr) -> String {
+    let list = |items: &[Expr]| items.iter().map(show).collect::<Vec<_>>().join(", ");
+    match &it.kind {
+        Kind::Name(text) => text.to_string(),
+        Kind::Literal(it) => it.to_string(),
+        Kind::Select(of, name) => format!("{}.{}", show(of), name.text),
+        Kind::Index(of, indices) => format!("{}[{}]", show(of), list(indices)),
+        Kind::Call(it) => format!("{}({})", show(&it.callee), list(&it.arguments)),
+        Kind::Star(it) => format!("*{}", show(it)),
+        Kind::Unary(operator, it) => format!("{operator}{}", show(it)),
+        Kind::Binary(operator, a, b) => format!("{} {operator} {}", show(a), show(b)),
+        Kind::Grouped(it) => format!("({})", show(it)),
+        Kind::Assert(it, of) => format!("{}.({})", show(it), of.as_deref().map_or("type".into(), show)),
+        Kind::Slice(of, _) => format!("{}[…]", show(of)),
+        Kind::Composite(Some(of), _) => format!("{}{{…}}", show(of)),
+        Kind::SliceType(of) => format!("[]{}", show(of)),
+        Kind::MapType(key, value) => format!("map[{}]{}", show(key), show(value)),
+        Kind::ChannelType(_, _, of) => format!("chan {}", show(of)),
+        Kind::Function(_) => "func literal".to_owned(),
+        _ => "value".to_owned(),
+    }
+}
+
+impl Declaration {
+    /// Returns the names that the declaration introduces.
+    pub(crate) fn names(&self) -> &[Name] {
+        match self {
+            Self::Function(Function { name, .. }) | Self::Type(TypeDeclaration { name, .. }) => {
+                std::slice::from_ref(name)
+            }
+            Self::Variables(Variables { names, .. }) | Self::Constants(Constants { names, .. }) => names,
+        }
+    }
+}
+
+impl Parameter {
+    /// Returns the parts of a receiver's type `*Name[T, U]`: whether it is a pointer, the name, and the type
+    /// parameters.
+    pub(crate) fn receiver_type(&self) -> (bool, &Expr, &[Expr]) {
+        let (pointer, of) = match &self.of.kind {
+            Kind::Star(to) => (true, &**to),
+            _ => (false, &self.of),
+        };
+        match &of.kind {
+            Kind::Index(name, parameters) => (pointer, name, parameters),
+            _ => (pointer, of, &[]),
+        }
+    }
 }

@@ -1,7 +1,8 @@
 //! The lexer, including Go's automatic semicolon insertion.
 use std::sync::Arc;
 
-use super::diagnostic::{CompileResult, error};
+use super::diagnostic::{CompileError, CompileResult, error};
+use super::literal::{self, Literal};
 
 /// A lexical token.
 #[derive(Clone, Debug, PartialEq)]
@@ -11,10 +12,7 @@ pub(crate) enum Token {
     Keyword(&'static str),
     /// One of [`OPERATORS`].
     Operator(&'static str),
-    Int(i128),
-    Float(f64),
-    Rune(char),
-    Text(Arc<str>),
+    Literal(Literal),
     /// A semicolon: `true` if it is in the source, `false` if it was inserted at the end of a line.
     Semicolon(bool),
     End,
@@ -69,10 +67,7 @@ impl std::fmt::Display for Token {
             Self::Keyword(it) => write!(f, "keyword {it}"),
             Self::Operator(",") => write!(f, "comma"),
             Self::Operator(it) => write!(f, "{it}"),
-            Self::Int(it) => write!(f, "literal {it}"),
-            Self::Float(it) => write!(f, "literal {it}"),
-            Self::Rune(it) => write!(f, "literal {it:?}"),
-            Self::Text(it) => write!(f, "literal {it:?}"),
+            Self::Literal(it) => write!(f, "literal {it}"),
             Self::Semicolon(true) => write!(f, "semicolon"),
             Self::Semicolon(false) => write!(f, "newline"),
             Self::End => write!(f, "EOF"),
@@ -84,7 +79,7 @@ impl Token {
     /// Returns `true` if a semicolon is inserted when a line ends after this token.
     fn ends_statement(&self) -> bool {
         match self {
-            Self::Name(_) | Self::Int(_) | Self::Float(_) | Self::Rune(_) | Self::Text(_) => true,
+            Self::Name(_) | Self::Literal(_) => true,
             Self::Keyword(it) => ["break", "continue", "fallthrough", "return"].contains(it),
             Self::Operator(it) => ["++", "--", ")", "]", "}"].contains(it),
             Self::Semicolon(_) | Self::End => false,
@@ -92,8 +87,14 @@ impl Token {
     }
 }
 
-/// Splits the source into tokens.
-pub(crate) fn tokens(text: &str) -> CompileResult<Vec<Spanned>> {
+/// Splits the source into tokens. `base` is the offset of its first byte.
+pub(crate) fn tokens(text: &str, base: u32) -> CompileResult<Vec<Spanned>> {
+    let mut found = split(text).map_err(|it| CompileError { at: it.at + base, ..it })?;
+    found.iter_mut().for_each(|it| it.at += base);
+    Ok(found)
+}
+
+fn split(text: &str) -> CompileResult<Vec<Spanned>> {
     let mut found: Vec<Spanned> = Vec::new();
     let mut at = usize::from(text.starts_with('\u{feff}')) * 3;
     loop {
@@ -128,7 +129,7 @@ fn skip(text: &str, mut at: usize) -> CompileResult<(usize, Option<usize>)> {
         } else if rest.starts_with("//") {
             at += rest.find('\n').unwrap_or(rest.len());
         } else if rest.starts_with("/*") {
-            let Some(length) = rest.find("*/") else {
+            let Some(length) = rest[2..].find("*/").map(|it| it + 2) else {
                 return error(at as u32, "syntax error: comment not terminated");
             };
             if rest[..length].contains('\n') {
@@ -150,28 +151,10 @@ fn token(rest: &str, at: u32) -> CompileResult<(Token, usize)> {
         let keyword = KEYWORDS.iter().find(|it| **it == word);
         return Ok((keyword.map_or_else(|| Token::Name(word.into()), |it| Token::Keyword(it)), end));
     }
-    let after_point = rest[first.len_utf8()..].starts_with(|it: char| it.is_ascii_digit());
-    if first.is_ascii_digit() || first == '.' && after_point {
-        return number(rest, at);
+    if let Some((literal, length)) = literal::read(rest, at)? {
+        return Ok((Token::Literal(literal), length));
     }
     match first {
-        '"' | '\u{201c}' => quoted(rest, at),
-        '`' => {
-            let Some(length) = rest[1..].find('`') else {
-                return error(at, "syntax error: string not terminated");
-            };
-            Ok((Token::Text(rest[1..=length].replace('\r', "").into()), length + 2))
-        }
-        '\'' => {
-            let mut chars = rest[1..].char_indices();
-            let (_, inside) = chars.next().unwrap_or((0, '\n'));
-            let (rune, used) =
-                if inside == '\\' { escape(&rest[1..], at)? } else { (inside, inside.len_utf8()) };
-            if inside == '\n' || !rest[1 + used..].starts_with('\'') {
-                return error(at, "syntax error: more than one character in rune literal");
-            }
-            Ok((Token::Rune(rune), used + 2))
-        }
         ';' => Ok((Token::Semicolon(true), 1)),
         _ => match OPERATORS.iter().find(|it| rest.starts_with(**it)) {
             Some(operator) => Ok((Token::Operator(operator), operator.len())),
@@ -180,99 +163,12 @@ fn token(rest: &str, at: u32) -> CompileResult<(Token, usize)> {
     }
 }
 
-fn number(rest: &str, at: u32) -> CompileResult<(Token, usize)> {
-    let radix = match rest.get(..2).map(str::to_ascii_lowercase).as_deref() {
-        Some("0x") => 16,
-        Some("0b") => 2,
-        Some("0o") => 8,
-        _ => 10,
-    };
-    if radix != 10 {
-        let end = rest.find(|it: char| !it.is_ascii_alphanumeric() && it != '_').unwrap_or(rest.len());
-        let digits = rest[2..end].replace('_', "");
-        return match i128::from_str_radix(&digits, radix) {
-            Ok(it) => Ok((Token::Int(it), end)),
-            Err(_) => error(at, format!("invalid number {}", &rest[..end])),
-        };
-    }
-    let mut end = 0;
-    let mut last = ' ';
-    for (offset, it) in rest.char_indices() {
-        let operator = (it == '+' || it == '-') && (last == 'e' || last == 'E');
-        if !(it.is_ascii_digit() || it == '.' || it == '_' || it == 'e' || it == 'E' || operator) {
-            break;
-        }
-        (end, last) = (offset + 1, it);
-    }
-    let digits = rest[..end].replace('_', "");
-    if let Ok(it) = digits.parse::<i128>() {
-        // A leading zero means octal, as in C.
-        let octal = digits.len() > 1 && digits.starts_with('0');
-        let it = if octal { i128::from_str_radix(&digits, 8).ok() } else { Some(it) };
-        return it
-            .map_or_else(|| error(at, format!("invalid number {digits}")), |it| Ok((Token::Int(it), end)));
-    }
-    match digits.parse::<f64>() {
-        Ok(it) if it.is_finite() => Ok((Token::Float(it), end)),
-        _ => error(at, format!("invalid number {digits}")),
-    }
-}
-
-/// Reads an interpreted string literal. Typographic quotes, as printed in books, are accepted too.
-fn quoted(rest: &str, at: u32) -> CompileResult<(Token, usize)> {
-    let mut text = String::new();
-    let mut offset = rest.chars().next().map_or(1, char::len_utf8);
-    while let Some(it) = rest[offset..].chars().next() {
-        match it {
-            '"' | '\u{201d}' => return Ok((Token::Text(text.into()), offset + it.len_utf8())),
-            '\n' => break,
-            '\\' => {
-                let (escaped, used) = escape(&rest[offset..], at + offset as u32)?;
-                text.push(escaped);
-                offset += used;
-            }
-            _ => {
-                text.push(it);
-                offset += it.len_utf8();
-            }
-        }
-    }
-    error(at, "syntax error: newline in string")
-}
-
-/// Returns the character of the escape sequence at the start of `rest`, and the sequence's length.
-fn escape(rest: &str, at: u32) -> CompileResult<(char, usize)> {
-    let letter = rest[1..].chars().next().unwrap_or(' ');
-    let simple = [
-        ('n', '\n'),
-        ('t', '\t'),
-        ('r', '\r'),
-        ('\\', '\\'),
-        ('"', '"'),
-        ('\'', '\''),
-        ('a', '\x07'),
-        ('0', '\0'),
-    ];
-    if let Some((_, it)) = simple.iter().find(|it| it.0 == letter && letter != '0') {
-        return Ok((*it, 2));
-    }
-    let digits = match letter {
-        'x' => 2,
-        'u' => 4,
-        'U' => 8,
-        _ => return error(at, "unknown escape"),
-    };
-    let code =
-        rest.get(2..2 + digits).and_then(|it| u32::from_str_radix(it, 16).ok()).and_then(char::from_u32);
-    code.map_or_else(|| error(at, "escape is invalid Unicode code point"), |it| Ok((it, 2 + digits)))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn token_list(text: &str) -> String {
-        tokens(text).unwrap().iter().map(|it| it.token.to_string()).collect::<Vec<_>>().join(" ")
+        split(text).unwrap().iter().map(|it| it.token.to_string()).collect::<Vec<_>>().join(" ")
     }
 
     #[test]
@@ -284,22 +180,10 @@ mod tests {
     }
 
     #[test]
-    fn literals_have_their_go_values() {
-        let first = |text: &str| tokens(text).unwrap()[0].token.clone();
-        assert_eq!(first("0x1F"), Token::Int(31));
-        assert_eq!(first("010"), Token::Int(8));
-        assert_eq!(first("1_000"), Token::Int(1000));
-        assert_eq!(first("2.5e-1"), Token::Float(0.25));
-        assert_eq!(first(r#""a\n\u00e9""#), Token::Text("a\né".into()));
-        assert_eq!(first("'\\n'"), Token::Rune('\n'));
-        assert_eq!(first("`a\\n`"), Token::Text("a\\n".into()));
-    }
-
-    #[test]
     fn unterminated_tokens_are_reported_at_their_start() {
         for text in ["\"abc", "x /* y", "'ab'", "`a", "0x", "#", "\"\\q\""] {
-            assert!(tokens(text).is_err(), "{text}");
+            assert!(split(text).is_err(), "{text}");
         }
-        assert_eq!(tokens("x := \"abc").unwrap_err().at, 5);
+        assert_eq!(split("x := \"abc").unwrap_err().at, 5);
     }
 }

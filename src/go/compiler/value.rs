@@ -1,24 +1,10 @@
 //! Compile-time descriptions of values (constants and registers), and the rules for assignability.
-use std::sync::Arc;
-
 use super::compile::Compiler;
+use super::constant::{Constant, Misfit, show_number, to_float};
 use super::diagnostic::{CompileResult, error};
-use super::syntax::{Expr, Kind};
-use super::types::{
-    ANY, BOOL, FLOAT, Form, INT, INT32, NIL, TEXT, Ty, UNTYPED_BOOL, UNTYPED_FLOAT, UNTYPED_INT,
-    UNTYPED_RUNE, UNTYPED_TEXT,
-};
+use super::syntax::{Expr, Kind, show};
+use super::types::{Form, INT, NIL, Ty, UNTYPED_BOOL, default_type};
 use crate::runtime::{Instr, Reg};
-
-/// A value that is known at compile time.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Constant {
-    Int(i128),
-    Float(f64),
-    Text(Arc<str>),
-    Bool(bool),
-    Nil,
-}
 
 /// A compiled expression: its type, and the constant or registers that hold its value.
 #[derive(Clone, Debug, PartialEq)]
@@ -35,6 +21,9 @@ pub(crate) enum Operand {
     Register(Reg, bool),
     /// The results of a call that returns no value or several.
     Results(Vec<(Reg, Ty)>),
+    /// An untyped operation that is not constant, such as `1 << n`: its operator and its one or two operands.
+    /// It is compiled when the context has determined its type.
+    Pending(&'static str, Vec<Value>),
 }
 
 impl Value {
@@ -52,34 +41,36 @@ impl Value {
         Self { of, operand: Operand::Register(reg, true) }
     }
 
+    /// Returns the value of a call with these results.
+    pub(crate) fn results(items: Vec<(Reg, Ty)>) -> Self {
+        match items[..] {
+            [(reg, of)] => Self::fresh(of, reg),
+            _ => Self { of: NIL, operand: Operand::Results(items) },
+        }
+    }
+
     pub(crate) fn nothing() -> Self {
-        Self { of: NIL, operand: Operand::Results(Vec::new()) }
+        Self::results(Vec::new())
+    }
+
+    /// Returns the results of a call one by one, or any other value alone.
+    pub(crate) fn spread(self) -> Vec<Self> {
+        match self.operand {
+            Operand::Results(items) => items.into_iter().map(|(reg, of)| Self::fresh(of, reg)).collect(),
+            _ => vec![self],
+        }
+    }
+
+    pub(crate) fn as_constant(&self) -> Option<&Constant> {
+        if let Operand::Constant(it) = &self.operand { Some(it) } else { None }
     }
 
     pub(crate) fn as_int(&self) -> Option<i128> {
-        match &self.operand {
-            Operand::Constant(Constant::Int(it)) => Some(*it),
-            Operand::Constant(Constant::Float(it)) if it.fract() == 0.0 && it.abs() < 1e18 => {
-                Some(*it as i128)
-            }
-            _ => None,
-        }
+        self.as_constant()?.as_int()
     }
 }
 
-impl Compiler {
-    /// Returns the default type of an untyped constant, and any other type unchanged.
-    pub(crate) fn default_type(&self, of: Ty) -> Ty {
-        match of {
-            UNTYPED_INT => INT,
-            UNTYPED_RUNE => INT32,
-            UNTYPED_FLOAT => FLOAT,
-            UNTYPED_TEXT => TEXT,
-            UNTYPED_BOOL => BOOL,
-            _ => of,
-        }
-    }
-
+impl Compiler<'_> {
     /// Converts `value` implicitly to the type `want`, or fails if it is not assignable. `context` names the
     /// construct in the error message.
     pub(crate) fn coerce(
@@ -92,114 +83,82 @@ impl Compiler {
         if value.of == want {
             return Ok(value);
         }
-        if let Operand::Results(items) = &value.operand {
-            let count = if items.is_empty() {
-                "(no value) used as value"
-            } else {
-                "(more than one value) used as value"
-            };
-            return error(of.at, format!("{} {count}", show(of)));
-        }
-        if let Operand::Constant(constant) = &value.operand
-            && self.types.name(value.of).starts_with("untyped")
-            && want != ANY
-        {
-            return self.coerce_constant(constant.clone(), want, of, context);
-        }
-        if want == ANY {
-            return self.boxed_any(value, of);
-        }
-        if self.is_assignable(value.of, want) {
+        if value.of == NIL && self.types.has_nil(want) {
             return Ok(Value { of: want, ..value });
         }
-        let description = self.describe(&value, of);
-        let hint = match (self.types.form(value.of), self.types.form(want)) {
-            (Form::Array(..), Form::Slice(_)) => format!("; to slice it, write {}[:]", show(of)),
-            _ => String::new(),
-        };
-        error(
-            of.at,
-            format!("cannot use {description} as {} value in {context}{hint}", self.types.name(want)),
-        )
-    }
-
-    /// Returns `true` if values of type `from` are assignable to the different type `to`.
-    fn is_assignable(&self, from: Ty, to: Ty) -> bool {
-        let (a, b) = (self.types.form(from), self.types.form(to));
-        let one_has_no_name = !self.types.is_named(from) || !self.types.is_named(to);
-        match (a, b) {
-            (Form::Channel(true, true, a), Form::Channel(_, _, b)) => a == b && one_has_no_name,
-            _ => a == b && one_has_no_name,
+        if self.types.is_interface(want) && value.of != NIL {
+            let value = self.typed(value, of, context)?;
+            return self.interface_value(value, want, of, context);
         }
-    }
-
-    fn coerce_constant(&mut self, it: Constant, want: Ty, of: &Expr, context: &str) -> CompileResult<Value> {
-        let form = self.types.form(want).clone();
-        let coerced = match (&it, &form) {
-            (Constant::Int(number), Form::Int { bytes, signed }) => {
-                let bits = u32::from(*bytes) * 8;
-                let (min, max) =
-                    if *signed { (-(1 << (bits - 1)), (1 << (bits - 1)) - 1) } else { (0, (1 << bits) - 1) };
-                if !(min..=max).contains(number) {
-                    let name = self.types.name(want);
-                    return error(
-                        of.at,
-                        format!(
-                            "cannot use {} (untyped int constant {number}) as {name} value in {context} (overflows)",
-                            show(of)
-                        ),
-                    );
-                }
-                Some(it.clone())
-            }
-            (Constant::Int(number), Form::Duration) if i64::try_from(*number).is_ok() => Some(it.clone()),
-            (Constant::Int(number), Form::Float) => Some(Constant::Float(*number as f64)),
-            (Constant::Float(number), Form::Int { .. } | Form::Duration)
-                if number.fract() == 0.0 && number.abs() < 9e18 =>
+        let untyped = self.types.is_untyped(value.of);
+        match value.operand {
+            Operand::Constant(it) if untyped => self.coerce_constant(&it, value.of, want, of, context),
+            Operand::Pending(operator, operands) => self.complete_pending(operator, operands, want, of),
+            _ if value.of == UNTYPED_BOOL && self.types.is_bool(want)
+                || self.is_assignable(value.of, want) =>
             {
-                return self.coerce_constant(Constant::Int(*number as i128), want, of, context);
+                Ok(Value { of: want, ..value })
             }
-            (Constant::Float(number), Form::Int { .. } | Form::Duration) => {
-                let name = self.types.name(want);
-                return error(
-                    of.at,
-                    format!(
-                        "cannot use {} (untyped float constant {number}) as {name} value in {context} (truncated)",
-                        show(of)
-                    ),
-                );
+            _ => {
+                let hint = match (self.types.form(value.of), self.types.form(want)) {
+                    (Form::Array(..), Form::Slice(_)) => format!("; to slice it, write {}[:]", show(of)),
+                    (Form::Interface(_), _) => ": need type assertion".to_owned(),
+                    _ => String::new(),
+                };
+                let (description, want) = (self.describe(&value, of), self.types.name(want));
+                error(of.at, format!("cannot use {description} as {want} value in {context}{hint}"))
             }
-            (Constant::Float(_), Form::Float)
-            | (Constant::Text(_), Form::Text)
-            | (Constant::Bool(_), Form::Bool) => Some(it.clone()),
-            (Constant::Nil, _) if self.types.has_nil(want) => Some(it.clone()),
-            _ => None,
-        };
-        if let Some(coerced) = coerced {
-            return Ok(Value::constant(want, coerced));
         }
-        let what = match it {
-            Constant::Nil => "nil".to_owned(),
-            Constant::Int(_) => format!("{} (untyped int constant)", show(of)),
-            Constant::Float(_) => format!("{} (untyped float constant)", show(of)),
-            Constant::Text(_) => format!("{} (untyped string constant)", show(of)),
-            Constant::Bool(_) => format!("{} (untyped bool constant)", show(of)),
-        };
-        error(of.at, format!("cannot use {what} as {} value in {context}", self.types.name(want)))
     }
 
-    /// Converts a value to `any`, which stores its dynamic type.
-    fn boxed_any(&mut self, value: Value, of: &Expr) -> CompileResult<Value> {
-        if value.operand == Operand::Constant(Constant::Nil) {
-            return Ok(Value::constant(ANY, Constant::Nil));
+    /// Gives an untyped value its default type.
+    pub(crate) fn typed(&mut self, value: Value, of: &Expr, context: &str) -> CompileResult<Value> {
+        if value.of == NIL {
+            return error(of.at, format!("use of untyped nil in {context}"));
         }
-        let default = self.default_type(value.of);
-        let value = self.coerce(value, default, of, "assignment")?;
-        let from = self.owned_reg(&value)?;
-        let to = self.temporary(ANY)?;
-        let Ok(of) = u16::try_from(default) else { return error(of.at, "too many types") };
-        self.emit(Instr::Any { to, from, of });
-        Ok(Value::fresh(ANY, to))
+        let want = default_type(value.of);
+        self.coerce(value, want, of, context)
+    }
+
+    /// Compiles an expression, and converts it implicitly to the type `want`.
+    pub(crate) fn expr_as(&mut self, it: &Expr, want: Ty, context: &str) -> CompileResult<Value> {
+        let value = self.expr_for(it, Some(want))?;
+        self.coerce(value, want, it, context)
+    }
+
+    /// Returns `true` if values of type `from` are assignable to `to` without a change of representation.
+    pub(crate) fn is_assignable(&self, from: Ty, to: Ty) -> bool {
+        let one_has_no_name = !self.types.is_named(from) || !self.types.is_named(to);
+        from == to
+            || match (self.types.form(from), self.types.form(to)) {
+                (Form::Channel(true, true, a), Form::Channel(_, _, b)) => a == b && one_has_no_name,
+                (a, b) => a == b && one_has_no_name,
+            }
+    }
+
+    /// Converts a constant of type `from` to the basic type `want`, or fails if that cannot represent it.
+    pub(crate) fn coerce_constant(
+        &self,
+        it: &Constant,
+        from: Ty,
+        want: Ty,
+        of: &Expr,
+        context: &str,
+    ) -> CompileResult<Value> {
+        let misfit = match it.fit(self.types.form(want)) {
+            Ok(it) => return Ok(Value::constant(want, it)),
+            Err(misfit) => misfit,
+        };
+        let (shown, from, want) = (show(of), self.types.name(from), self.types.name(want));
+        let (what, why) = match (it, misfit) {
+            (Constant::Nil, _) => ("nil".to_owned(), ""),
+            (Constant::Number(it), Misfit::Overflows | Misfit::Truncated) => (
+                format!("{shown} ({from} constant {})", show_number(it)),
+                if misfit == Misfit::Overflows { " (overflows)" } else { " (truncated)" },
+            ),
+            _ => (format!("{shown} ({from} constant)"), ""),
+        };
+        error(of.at, format!("cannot use {what} as {want} value in {context}{why}"))
     }
 
     // --- registers ------------------------------------------------------------------------------------
@@ -210,11 +169,11 @@ impl Compiler {
             Operand::Register(reg, _) => Ok(*reg),
             Operand::Constant(it) => {
                 let to = self.temporary(value.of)?;
-                self.load_constant(to, it)?;
+                self.load_constant(to, it, value.of);
                 Ok(to)
             }
-            Operand::Results(_) => {
-                error(self.builder.at, "a call that does not return exactly one value is used as a value")
+            Operand::Results(_) | Operand::Pending(..) => {
+                error(self.builder.at, "an expression without a single typed value is used as a value")
             }
         }
     }
@@ -231,18 +190,32 @@ impl Compiler {
         Ok(reg)
     }
 
-    pub(crate) fn load_constant(&mut self, to: Reg, it: &Constant) -> CompileResult {
+    /// Emits an instruction that produces a value of type `of` in a new temporary.
+    pub(crate) fn emit_value(&mut self, of: Ty, instr: impl FnOnce(Reg) -> Instr) -> CompileResult<Value> {
+        let to = self.emit_reg(of, instr)?;
+        Ok(Value::fresh(of, to))
+    }
+
+    /// Like `emit_value`, but returns the temporary.
+    pub(crate) fn emit_reg(&mut self, of: Ty, instr: impl FnOnce(Reg) -> Instr) -> CompileResult<Reg> {
+        let to = self.temporary(of)?;
+        self.emit(instr(to));
+        Ok(to)
+    }
+
+    /// Returns a temporary that holds an integer.
+    pub(crate) fn int_reg(&mut self, value: i32) -> CompileResult<Reg> {
+        self.emit_reg(INT, |to| Instr::Int { to, value })
+    }
+
+    pub(crate) fn load_constant(&mut self, to: Reg, it: &Constant, of: Ty) {
         let word = match it {
-            Constant::Int(it) => i64::try_from(*it).unwrap_or(*it as u64 as i64),
+            Constant::Number(it) if self.types.is_float(of) => to_float(it).to_bits() as i64,
+            Constant::Number(_) => it.as_int().unwrap_or_default() as i64,
             Constant::Bool(it) => (*it).into(),
-            Constant::Float(it) => it.to_bits() as i64,
             Constant::Nil => 0,
             Constant::Text(text) if text.is_empty() => 0,
-            Constant::Text(text) => {
-                let index = self.text_index(text);
-                self.emit(Instr::Text { to, index });
-                return Ok(());
-            }
+            Constant::Text(text) => return self.load_text(to, text),
         };
         if let Ok(value) = i32::try_from(word) {
             self.emit(Instr::Int { to, value });
@@ -250,7 +223,6 @@ impl Compiler {
             self.program.constants.push(word);
             self.emit(Instr::Constant { to, index: self.program.constants.len() as u32 - 1 });
         }
-        Ok(())
     }
 
     // --- descriptions for error messages --------------------------------------------------------------
@@ -264,28 +236,9 @@ impl Compiler {
         };
         format!("{} ({what} of type {name})", show(of))
     }
-}
 
-/// Returns a short form of an expression for error messages, in the style of Go's compiler.
-pub(crate) fn show(it: &Expr) -> String {
-    let list = |items: &[Expr]| items.iter().map(show).collect::<Vec<_>>().join(", ");
-    match &it.kind {
-        Kind::Name(text) => text.to_string(),
-        Kind::Int(it) => it.to_string(),
-        Kind::Float(it) => it.to_string(),
-        Kind::Rune(it) => format!("{it:?}"),
-        Kind::Text(it) => format!("{it:?}"),
-        Kind::Select(of, name) => format!("{}.{}", show(of), name.text),
-        Kind::Index(of, index) => format!("{}[{}]", show(of), show(index)),
-        Kind::Call(it) => format!("{}({})", show(&it.callee), list(&it.arguments)),
-        Kind::Star(it) => format!("*{}", show(it)),
-        Kind::Unary(operator, it) => format!("{operator}{}", show(it)),
-        Kind::Binary(operator, a, b) => format!("{} {operator} {}", show(a), show(b)),
-        Kind::Grouped(it) => format!("({})", show(it)),
-        Kind::Slice(of, _) => format!("{}[…]", show(of)),
-        Kind::Composite(Some(of), _) => format!("{}{{…}}", show(of)),
-        Kind::SliceType(of) => format!("[]{}", show(of)),
-        Kind::Function(_) => "func literal".to_owned(),
-        _ => "value".to_owned(),
+    /// Returns an error whose message is the description of a value between two texts.
+    pub(crate) fn invalid<T>(&self, before: &str, value: &Value, of: &Expr, after: &str) -> CompileResult<T> {
+        error(of.at, format!("{before} {}{after}", self.describe(value, of)))
     }
 }

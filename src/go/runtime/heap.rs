@@ -128,6 +128,16 @@ impl Default for Heap {
 }
 
 impl Heap {
+    /// Appends `count` slots that stay unused until they are released.
+    pub(super) fn reserve(&mut self, count: usize) {
+        self.objects.resize(self.objects.len() + count, Object::Free);
+    }
+
+    /// Makes a reserved slot the one that the next object gets.
+    pub(super) fn release(&mut self, slot: u32) {
+        self.free.push(slot);
+    }
+
     /// Stores an object and returns a reference to it.
     pub(super) fn add(&mut self, it: Object) -> Word {
         let size = it.size();

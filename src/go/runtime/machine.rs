@@ -201,7 +201,10 @@ impl Machine {
             omitted: None,
             counters: None,
         };
-        for site in &program.globals {
+        // Global variable `n` is object `n + 1`, and the structs and locks nested in it come after all globals.
+        machine.heap.reserve(program.globals.len());
+        for (index, site) in program.globals.iter().enumerate() {
+            machine.heap.release(index as u32 + 1);
             let global = machine.make(program, *site);
             machine.share(program, global);
         }

@@ -1,6 +1,8 @@
 // Conversions of strings, and other operations for which the compiler generates a call.
 package builtin
 
+import "strconv"
+
 func runeToString(r int64) string
 func bytesToString(b []byte) string
 func runesToString(r []rune) string
@@ -36,4 +38,12 @@ func maxFloat(a, b float64) float64 {
 		return a
 	}
 	return b
+}
+
+// checkArrayLength panics unless a slice is long enough for a conversion to an array.
+func checkArrayLength(have, want int) {
+	if have < want {
+		panic(runtimeError("runtime error: cannot convert slice with length " + strconv.Itoa(have) +
+			" to array or pointer to array with length " + strconv.Itoa(want)))
+	}
 }
