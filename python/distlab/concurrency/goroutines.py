@@ -32,7 +32,9 @@ Timing = Literal["asynchronous", "synchronous"]
 
 _TIMINGS = ("asynchronous", "synchronous")
 _COSTS = ("goroutine", "thread", "step")
-_UNTRACKED = "the race detector tracks 4,096 goroutines at a time: this run had more, and may have races that are not reported"
+_UNTRACKED = (
+    "the race detector tracks 4,096 goroutines at a time: this run had more, and may have races that are not reported"
+)
 
 
 @savable

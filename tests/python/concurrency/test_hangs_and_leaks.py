@@ -65,7 +65,9 @@ def test_a_loop_that_prints_until_it_ends_leaves_the_search_incomplete():
         found.raise_if_bad()
 
 
-@pytest.mark.parametrize("name", ["mutexes_take_turns", "timer_unlocks", "timer_function_sends", "heartbeat_is_no_leak"])
+@pytest.mark.parametrize(
+    "name", ["mutexes_take_turns", "timer_unlocks", "timer_function_sends", "heartbeat_is_no_leak"]
+)
 def test_correct_programs_are_clean_at_every_step_of_a_run_and_in_samples(name):
     run = dl.Goroutines(source(name))
     while run.step():
@@ -76,7 +78,9 @@ def test_correct_programs_are_clean_at_every_step_of_a_run_and_in_samples(name):
 
 
 def test_a_double_lock_is_a_deadlock_only_where_the_unlock_is_missing():
-    text = "var mu sync.Mutex\nfunc main() { mu.Lock(); go func() { if rand.Intn(2) == 0 { mu.Unlock() } }(); mu.Lock() }"
+    text = (
+        "var mu sync.Mutex\nfunc main() { mu.Lock(); go func() { if rand.Intn(2) == 0 { mu.Unlock() } }(); mu.Lock() }"
+    )
     found = dl.Goroutines(text).explore(threads=1)
     ((cycle, order),) = found.deadlocks.items()
     assert ends(found) == {"exit", "deadlock"} and cycle.locks == ("mu",)
