@@ -404,9 +404,9 @@ pub(super) fn control_state_hash(program: &Program, it: &Goroutine, lane: u64) -
     if let Some(frame) = it.frames.last().filter(|_| it.foreign.is_none()) {
         // A goroutine pauses before an instruction that panics, whose operands may be in the argument area.
         let function = &program.functions[frame.function as usize];
-        let operands = match function.code[frame.pc as usize] {
-            Instr::SliceOf { .. } | Instr::Reslice { .. } => 3,
-            Instr::MakeSlice { .. } | Instr::TextPart { .. } => 2,
+        let operands = match function.code.get(frame.pc as usize) {
+            Some(Instr::SliceOf { .. } | Instr::Reslice { .. }) => 3,
+            Some(Instr::MakeSlice { .. } | Instr::TextPart { .. }) => 2,
             _ => 0,
         };
         let area = &it.stack[frame.base as usize + function.registers.len()..];

@@ -269,7 +269,7 @@ impl Machine {
             return foreign.pending_instr().map(|it| (it, &goroutine.stack[..]));
         }
         let frame = goroutine.frames.last()?;
-        let instr = program.functions[frame.function as usize].code[frame.pc as usize];
+        let instr = *program.functions[frame.function as usize].code.get(frame.pc as usize)?;
         Some((instr, &goroutine.stack[frame.base as usize..]))
     }
 
