@@ -285,22 +285,17 @@ fn invalid_source_is_reported_with_its_position() {
     assert!(main("a := [2]int{}; copy(make([]int, 2), a)").ends_with("write a[:]"));
     assert!(main("n := 2; time.Sleep(n * time.Second)").contains("mismatched types int and time.Duration"));
     assert!(main("var x int = \"a\"").contains("cannot use \"a\" (untyped string constant) as int value"));
+    let unknown = main("fmt.Scanner()");
     assert!(
-        main("fmt.Scan()")
-            .starts_with("line 3, column 5: fmt.Scan is not supported; supported members of fmt: Errorf, ")
+        unknown.starts_with("line 3, column 5: fmt.Scanner is not supported; supported members of fmt: ")
     );
     assert!(main("undefined()").ends_with("undefined: undefined"));
-    assert!(main("println(1)").contains("println is not supported; supported built-in functions: append, "));
-    assert!(
-        main("x := strconv.Itoa(5)").contains("package strconv is not supported; supported packages: fmt, ")
-    );
-    assert!(
-        main("var b strings.Builder").contains("package strings is not supported; supported packages: fmt, ")
-    );
+    assert!(main("x := 2i").ends_with("complex numbers are not supported"));
+    assert!(main("json.Marshal(5)").contains("package json is not supported; supported packages: bufio, "));
     assert!(main("x := 1 / 0").contains("division by zero"));
     assert!(
-        diagnostic("package main\nimport \"net/rpc\"\nfunc main() {}")
-            .contains("package net/rpc is not supported")
+        diagnostic("package main\nimport \"os/exec\"\nfunc main() {}")
+            .contains("package os/exec is not supported")
     );
     assert!(
         diagnostic("task1() {\n lockA.lock() ... lockB.lock()\n}")
