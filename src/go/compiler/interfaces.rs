@@ -166,6 +166,7 @@ impl Compiler<'_> {
             worklist.extend(self.types.components(of).into_iter().filter(|it| self.tables.types.insert(*it)));
         }
         let before = self.tables.size();
+        self.fill_remote_methods(&Vec::from_iter(self.tables.types.iter().copied()))?;
         let names: SortedSet<Arc<str>> = self.tables.selectors.keys().map(|it| Arc::clone(&it.0)).collect();
         let mut tables = Vec::new();
         for of in self.tables.types.clone() {

@@ -46,6 +46,7 @@ mod parse_types;
 mod parser;
 mod places;
 mod ranges;
+mod remote;
 mod resolve;
 mod scope;
 mod selectors;

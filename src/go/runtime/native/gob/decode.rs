@@ -1,5 +1,5 @@
 //! Storing a message into a Go value. Whatever the message omits keeps its old contents.
-use super::types::{Matcher, base, is_time, name};
+use super::types::{Matcher, base, name};
 use super::{Coded, Problem, Value, deeper, error};
 use crate::runtime::heap::{Name, Object, Slice};
 use crate::runtime::machine::{Context, Machine};
@@ -57,6 +57,10 @@ impl Decoder<'_> {
         let (cx, program) = (self.cx, self.cx.program);
         let place = Place { remote: base(program, place.remote), ..place };
         let word = match (program.shape(place.local), value) {
+            // The location of a time is sent as nil.
+            (Shape::Pointer { .. }, Value::Number(_)) if name(program, place.local) == "*time.Location" => {
+                NIL
+            }
             (Shape::Pointer { to }, _) => {
                 let mut pointer = self.machine.load(cx, place.pointer, 0)?;
                 if pointer == NIL {
@@ -107,12 +111,7 @@ impl Decoder<'_> {
                 for (field, item) in sent.iter().zip(items).filter(|it| !matches!(it.1, Value::Omitted)) {
                     let Some(at) = wanted.iter().position(|it| it.name == field.name) else { continue };
                     let pointer = self.machine.part_address(program, wanted[at].of, place.pointer, at)?;
-                    match item {
-                        Value::Number(word) if is_time(program, place.local) => {
-                            self.machine.store(cx, pointer, 0, *word)?;
-                        }
-                        _ => self.store(Place::new(field.of, wanted[at].of, pointer, &field.name), item)?,
-                    }
+                    self.store(Place::new(field.of, wanted[at].of, pointer, &field.name), item)?;
                 }
                 Ok(())
             }

@@ -4,7 +4,7 @@ use super::{Coded, Problem, Value, deeper, error};
 use crate::runtime::budget::words_of;
 use crate::runtime::heap::Object;
 use crate::runtime::machine::{Context, Machine};
-use crate::runtime::program::{Field, Kind, Shape, TypeId};
+use crate::runtime::program::{Field, Shape, TypeId};
 use crate::runtime::races::AccessKind;
 use crate::runtime::word::{NIL, Word};
 
@@ -61,7 +61,7 @@ impl Encoder<'_> {
                 self.grow(self.machine.text(program, word).len() / 4)?;
                 Value::Text(self.machine.text(program, word).into())
             }
-            Shape::Struct(fields) if is_time(program, of) => self.time(fields, word)?,
+            Shape::Struct(_) if is_time(program, of) => self.time(word)?,
             Shape::Struct(fields) => {
                 let values = fields.iter().enumerate().map(|(at, it)| self.field(it, word, at, depth));
                 Value::List(values.collect::<Coded<_>>()?)
@@ -110,16 +110,17 @@ impl Encoder<'_> {
         Ok(if is_zero { Value::Omitted } else { value })
     }
 
-    fn time(&mut self, fields: &[Field], time: Word) -> Coded<Value> {
-        let mut parts = Vec::new();
-        for (at, field) in fields.iter().enumerate() {
-            let word = self.read(field.of, time, at)?;
-            if self.cx.program.kind(field.of) != Kind::Plain && word != NIL {
-                return Err(Problem::Unsupported("a time with a location in an RPC message".to_owned()));
-            }
-            parts.push(Value::Number(word));
+    /// Encodes a `time.Time`. As in Go, it loses its monotonic clock reading.
+    fn time(&mut self, time: Word) -> Coded<Value> {
+        const BILLION: Word = 1_000_000_000;
+        const ZONE_OFFSET: usize = 2;
+        let [seconds, nanoseconds, location] = [0, 1, 3].map(|at| self.machine.load(self.cx, time, at));
+        let (seconds, nanoseconds, location) = (seconds?, nanoseconds?, location?);
+        if location != NIL && self.machine.inner(location, ZONE_OFFSET)? != 0 {
+            return Err(Problem::Unsupported("a time zone other than UTC in an RPC message".to_owned()));
         }
-        Ok(Value::List(parts))
+        let seconds = seconds.wrapping_add(nanoseconds.div_euclid(BILLION));
+        Ok(Value::List([seconds, nanoseconds.rem_euclid(BILLION), 0, NIL].map(Value::Number).into()))
     }
 
     fn elements(&mut self, of: TypeId, array: Word, length: u32, depth: usize) -> Coded<Value> {
