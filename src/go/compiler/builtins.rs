@@ -234,7 +234,13 @@ impl Compiler<'_> {
     }
 
     /// Allocates a slice of type `of`, given its length and optional capacity.
-    fn make_slice(&mut self, of: Ty, inner: Ty, sizes: &[Option<Reg>; 2], at: u32) -> CompileResult<Reg> {
+    pub(crate) fn make_slice(
+        &mut self,
+        of: Ty,
+        inner: Ty,
+        sizes: &[Option<Reg>; 2],
+        at: u32,
+    ) -> CompileResult<Reg> {
         let name = self.name_for(of);
         let site = self.site(&name, at, inner)?;
         self.pass_bounds(sizes)?;

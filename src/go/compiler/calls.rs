@@ -9,7 +9,7 @@ use super::scope::Symbol;
 use super::syntax::{Call, Expr, Kind, show};
 use super::types::{Form, NIL, Signature, Ty};
 use super::value::{Operand, Value};
-use crate::runtime::{Instr, Reg};
+use crate::runtime::{Instr, NO_REG, Reg};
 
 /// The target of a call.
 enum Callee {
@@ -286,6 +286,7 @@ impl<'a> Compiler<'a> {
             compiler.parameter_values(&types)?;
             if name == "recover" {
                 compiler.warn(it.at, "recover stops a panic only if a deferred function calls it");
+                compiler.emit(Instr::Recover { to: NO_REG });
             } else {
                 compiler.built_in_with(name, &arguments, it)?;
             }

@@ -4,7 +4,7 @@ use super::constant::Constant;
 use super::diagnostic::{CompileResult, error};
 use super::library::BUILTIN;
 use super::syntax::{Call, Expr};
-use super::types::{Form, INT, NIL, Ty, default_type};
+use super::types::{Form, INT, NIL, TEXT, Ty, default_type};
 use super::value::{Operand, Value};
 use crate::runtime::{Instr, Unary};
 
@@ -66,15 +66,19 @@ impl Compiler<'_> {
         if self.is_number(value.of) && self.is_number(to) {
             return self.convert_number(value, to).map(Some);
         }
-        let letters = |inner: &Ty| match self.types.form(*inner) {
-            Form::Int { bytes: 1, signed: false } => Some(["bytesToString", "stringToBytes"]),
-            Form::Int { bytes: 4, signed: true } => Some(["runesToString", "stringToRunes"]),
+        let is_byte = |inner: &Ty| match self.types.form(*inner) {
+            Form::Int { bytes: 1, signed: false } => Some(true),
+            Form::Int { bytes: 4, signed: true } => Some(false),
             _ => None,
         };
         let function = match &forms {
             [Form::Int { .. }, Form::Text] => Some("runeToString"),
-            [Form::Slice(inner), Form::Text] => letters(inner).map(|it| it[0]),
-            [Form::Text, Form::Slice(inner)] => letters(inner).map(|it| it[1]),
+            [Form::Slice(inner), Form::Text] => {
+                is_byte(inner).map(|it| if it { "bytesToString" } else { "runesToString" })
+            }
+            [Form::Text, Form::Slice(inner)] => {
+                return is_byte(inner).map(|it| self.string_to_slice(value, to, *inner, it)).transpose();
+            }
             [Form::Slice(inner), Form::Array(length, same)] if inner == same => {
                 return self.slice_to_array(value, to, *length).map(Some);
             }
@@ -87,6 +91,24 @@ impl Compiler<'_> {
         Ok(Some(Value { of: to, ..self.call_library(BUILTIN, function, std::slice::from_ref(value))? }))
     }
 
+    /// Converts a string to a slice of bytes or of runes. The array is allocated here and not by the library,
+    /// so that reports name it after the program's variable.
+    fn string_to_slice(&mut self, value: &Value, to: Ty, inner: Ty, bytes: bool) -> CompileResult<Value> {
+        let from = self.reg(&Value { of: TEXT, ..value.clone() })?;
+        let text = Value::aliased(TEXT, from);
+        let length = if bytes {
+            self.emit_reg(INT, |to| Instr::TextLength { to, from })?
+        } else {
+            let name = self.next_name.take();
+            let count = self.call_library(BUILTIN, "countRunes", std::slice::from_ref(&text))?;
+            self.next_name = name;
+            self.reg(&count)?
+        };
+        let slice = Value::fresh(to, self.make_slice(to, inner, &[Some(length), None], self.builder.at)?);
+        self.call_library(BUILTIN, if bytes { "fillBytes" } else { "fillRunes" }, &[slice.clone(), text])?;
+        Ok(slice)
+    }
+
     fn convert_number(&mut self, value: &Value, of: Ty) -> CompileResult<Value> {
         let op = match (self.types.is_float(value.of), self.types.is_float(of)) {
             (false, true) if self.types.is_unsigned(value.of) => Some(Unary::UnsignedToFloat),
@@ -94,7 +116,10 @@ impl Compiler<'_> {
             (true, false) if *self.types.form(of) == (Form::Int { bytes: 8, signed: false }) => {
                 Some(Unary::ToUnsigned)
             }
-            (true, false) => Some(Unary::ToInt),
+            (true, false) => Some(match self.types.form(of) {
+                Form::Int { bytes: 1 | 2, .. } | Form::Int { bytes: 4, signed: true } => Unary::ToInt32,
+                _ => Unary::ToInt,
+            }),
             _ => None,
         };
         let from = self.reg(value)?;

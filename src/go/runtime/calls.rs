@@ -7,6 +7,7 @@ use super::budget::words_of;
 use super::foreign::FOREIGN;
 use super::goroutine::Deferred;
 use super::heap::{Closure, Object};
+use super::instr::{Instr, NO_REG};
 use super::interpret::{Flow, Stop};
 use super::machine::{ChoiceSource, Context, ExecResult, Failure, Machine, Mode, Registers};
 use super::output::Printed;
@@ -105,6 +106,9 @@ impl Machine {
                 Err(self.fail(Failure::NilDeferred))
             }
             Some(call) => {
+                if cx.program.functions[call.function as usize].code[0] == (Instr::Recover { to: NO_REG }) {
+                    self.recover(cx);
+                }
                 self.handed = call.arguments;
                 Ok(Flow::EnterAgain(call.function, 0))
             }

@@ -161,6 +161,7 @@ impl Machine {
                 regs[to] = self.heap.add(Object::Closure(Closure { function, captured }));
             }
             Instr::Panic { value } => return Err(self.raise(regs[value])),
+            Instr::Recover { to: NO_REG } => {}
             Instr::Recover { to } => regs[to] = self.recover(cx),
             Instr::Goexit => return Err(self.fail(Failure::Goexit)),
             Instr::New { to, site } => regs[to] = self.make(program, site),

@@ -152,6 +152,7 @@ pub enum Instr {
     Panic {
         value: Reg,
     },
+    /// With `NO_REG`, it is the body of `defer recover()`, and acts for the function that deferred it.
     Recover {
         to: Reg,
     },
@@ -641,6 +642,8 @@ pub enum Unary {
     Bound,
     /// Clamps an unsigned 64-bit shift count to 64, so that it is not taken as negative.
     ShiftCount,
+    /// Like `ToInt`, for the types whose values all fit into an `int32`.
+    ToInt32,
 }
 
 /// A comparison of strings.

@@ -548,6 +548,7 @@ fn unary(op: Unary, it: Word) -> Word {
             float @ ..TWO_TO_THE_63 => truncate(float),
             float => truncate(float - TWO_TO_THE_63) | Word::MIN,
         },
+        Unary::ToInt32 => i32::try_from(truncate(f64::from_bits(it as u64))).unwrap_or(i32::MIN).into(),
         Unary::Int8 => (it as i8).into(),
         Unary::Int16 => (it as i16).into(),
         Unary::Int32 => (it as i32).into(),

@@ -70,7 +70,6 @@ impl Machine {
         // have blocked new readers.
         if !explores {
             self.wait(me, waits);
-            self.detect_deadlock(cx.program, me);
         }
         Ok(Flow::Again)
     }
@@ -229,7 +228,6 @@ impl Machine {
             if !acquired {
                 if !explores {
                     self.wait(me, Waits::Once(word));
-                    self.detect_deadlock(cx.program, me);
                 }
                 return Ok(Flow::Again);
             }

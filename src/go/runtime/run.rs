@@ -510,6 +510,10 @@ impl Run {
             Stop::OutOfFuel if self.rounds == 0 => return Err(self.livelock(me)),
             Stop::OutOfFuel => {}
             Stop::Blocked => {
+                if matches!(self.machine.goroutines[me as usize].status, Status::Waits(it) if it.is_for_lock())
+                {
+                    self.machine.detect_deadlock(&self.program, me);
+                }
                 let sleeps = matches!(self.machine.goroutines[me as usize].status, Status::Waits(it) if !it.needs_others());
                 self.end_turn(index, me, if sleeps { StopReason::Sleeps } else { StopReason::Waits });
             }

@@ -60,5 +60,6 @@ func main() {
 	fmt.Println(a == b)
 
 	big := 1e19
+	fmt.Println(int32(big/1e9), uint32(big/1e9), int16(big/1e9), uint8(big/1e16))
 	fmt.Println(int64(big), int64(-big), int64(zero/zero), uint64(big), uint64(big*10), uint64(zero-1))
 }

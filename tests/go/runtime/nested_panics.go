@@ -91,5 +91,11 @@ func main() {
 		defer report("nil")
 		panic(nil)
 	}()
+	func() {
+		defer report("after a deferred recover")
+		defer func() { defer recover() }()
+		defer recover()
+		panic("stopped")
+	}()
 	report("none left")
 }

@@ -19,12 +19,6 @@ func stringToBytes(s string) []byte {
 	return bytes
 }
 
-func stringToRunes(s string) []rune {
-	runes := make([]rune, countRunes(s))
-	fillRunes(runes, s)
-	return runes
-}
-
 // minFloat propagates NaN, and takes negative zero as less than zero.
 func minFloat(a, b float64) float64 {
 	if a != a || a < b || a == b && 1/a < 0 {
