@@ -408,7 +408,12 @@ impl Types {
             Form::WaitGroup => Shape::WaitGroup,
             Form::Once => Shape::Once,
             Form::Struct(fields) => {
-                let field = |it: &Field| runtime::Field { name: Arc::clone(&it.name), of: it.of };
+                let field = |it: &Field| runtime::Field {
+                    name: Arc::clone(&it.name),
+                    of: it.of,
+                    embedded: it.embedded,
+                    hidden: it.hidden,
+                };
                 Shape::Struct(fields.iter().map(field).collect())
             }
             Form::Array(length, of) => Shape::Array { length: *length, of: *of },

@@ -208,6 +208,12 @@ pub struct Field {
     pub name: Arc<str>,
     /// The field's type.
     pub of: TypeId,
+    /// Whether it is an embedded field.
+    #[serde(default)]
+    pub embedded: bool,
+    /// Whether it is an unexported field of a library type, which need not be the same as in Go.
+    #[serde(default)]
+    pub hidden: bool,
 }
 
 /// An allocation site: a place in the source that creates a heap object.

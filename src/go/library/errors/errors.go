@@ -96,3 +96,9 @@ func As(err error, target any) bool {
 		return ok && custom.As(target)
 	})
 }
+
+func AsType[E error](err error) (E, bool) {
+	var target E
+	found := As(err, &target)
+	return target, found
+}

@@ -5,7 +5,7 @@
 //! they may block or panic.
 mod addresses;
 pub(super) mod float;
-mod locks;
+mod library;
 mod pieces;
 pub(super) mod quote;
 pub(super) mod spec;

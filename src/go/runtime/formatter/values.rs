@@ -1,4 +1,5 @@
 //! Walks through a value, and prints its parts.
+use super::library::has_fields_of_go;
 use super::pieces::{duration, format_time};
 use super::spec::Spec;
 use super::{Call, Printer, Value};
@@ -40,13 +41,11 @@ impl Position {
         Self { depth: self.depth + 1, visibility, frozen }
     }
 
-    fn field(self, program: &Program, field: &Field) -> Self {
+    fn field(self, field: &Field) -> Self {
         let visibility = match self.visibility {
             Visibility::Unexported => Visibility::Unexported,
             _ if field.name.starts_with(char::is_uppercase) => Visibility::Exported,
-            _ if program.types[field.of as usize].name.rsplit('.').next() == Some(&field.name) => {
-                Visibility::Embedded
-            }
+            _ if field.embedded => Visibility::Embedded,
             _ => Visibility::Unexported,
         };
         Self { depth: self.depth + 1, visibility, ..self }
@@ -292,11 +291,19 @@ impl<'a> Printer<'a> {
     }
 
     fn fields(&mut self, (of, word): Value, fields: &[Field], spec: Spec, position: Position) {
-        self.open(self.type_name(of), "{", spec);
+        let name = self.type_name(of);
+        if name == "time.Time" && !spec.go_syntax {
+            let words = [0, 1, 2, 3].map(|at| self.word(fields[at].of, word + at as Word, position));
+            return self.time_fields(words, spec);
+        }
+        if fields.iter().any(|it| it.hidden) && !has_fields_of_go(name, spec) {
+            self.layout.failure = Some(Failure::Unsupported(format!("printing the fields of {name}").into()));
+        }
+        self.open(name, "{", spec);
         for (at, field) in fields.iter().enumerate() {
             self.begin_part(at, Some(&field.name), spec);
             let word = self.word(field.of, word + at as Word, position);
-            self.value((field.of, word), spec, position.field(self.program, field));
+            self.value((field.of, word), spec, position.field(field));
         }
         self.push("}");
     }

@@ -1,14 +1,33 @@
-//! Prints the types of `sync` that are written in Rust, with the fields that they have in Go 1.26.
+//! Prints library types whose fields differ from those that they have in Go 1.26.
 //!
-//! The state shows who holds a lock and the counter of a wait group, but not the goroutines that wait.
+//! The state of a lock or wait group shows its holders or its counter, but not the goroutines that wait.
 use super::spec::Spec;
 use super::{Printer, Value};
 use crate::runtime::heap::Object;
+use crate::runtime::machine::Failure;
+use crate::runtime::word::{NIL, Word};
 
-/// A struct with its type and fields, or an integer of a type.
+/// The seconds from year 1 to 1885, from which Go counts in a time with a monotonic reading.
+const WALL_EPOCH: i128 = 59_453_308_800;
+
+/// The seconds from year 1 to the start of a program.
+const START_SECONDS: i128 = 62_135_596_800 + 1_257_894_000;
+
+/// Returns `true` if a library struct with unexported fields prints as it does in Go.
+pub(super) fn has_fields_of_go(name: &str, spec: Spec) -> bool {
+    match name.split_once('.') {
+        Some(("errors", _) | ("fmt", "wrapError" | "wrapErrors") | ("atomic", "Value")) => true,
+        Some(("context", "backgroundCtx" | "todoCtx")) => !spec.go_syntax && !spec.field_names,
+        Some(("atomic", name)) => !spec.go_syntax && !name.starts_with("Pointer"),
+        _ => false,
+    }
+}
+
+/// A struct with its type and fields, an integer of a type, or a pointer to the location of a time.
 enum Node {
     Struct(&'static str, Vec<(&'static str, Node)>),
     Integer(&'static str, i128),
+    Location { is_nil: bool },
 }
 
 fn marker(name: &'static str) -> Node {
@@ -53,7 +72,7 @@ fn fields_of(object: &Object) -> Vec<(&'static str, Node)> {
         ],
         _ => match mutex(matches!(object, Object::Mutex(it) if it.1.owner != 0)) {
             Node::Struct(_, fields) => fields,
-            Node::Integer(..) => Vec::new(),
+            _ => Vec::new(),
         },
     }
 }
@@ -64,12 +83,39 @@ impl Printer<'_> {
         self.nodes(&program.types[of as usize].name, &fields_of(self.machine.heap.get(word)), spec);
     }
 
+    /// Prints a `time.Time` whose methods cannot be called, given the fields that it has in `library/time`.
+    pub(super) fn time_fields(&mut self, [seconds, nanos, monotonic, location]: [Word; 4], spec: Spec) {
+        let (seconds, nanos) = (i128::from(seconds), i128::from(nanos));
+        let (wall, ext) = if monotonic == 0 {
+            (nanos, seconds)
+        } else {
+            (
+                1 << 63 | (seconds - WALL_EPOCH) << 30 | nanos,
+                (seconds - START_SECONDS) * 1_000_000_000 + nanos,
+            )
+        };
+        let location = Node::Location { is_nil: location == NIL && monotonic == 0 };
+        let fields = [
+            ("wall", Node::Integer("uint64", wall)),
+            ("ext", Node::Integer("int64", ext)),
+            ("loc", location),
+        ];
+        self.nodes("time.Time", &fields, spec);
+    }
+
     fn nodes(&mut self, name: &str, fields: &[(&str, Node)], spec: Spec) {
         self.open(name, "{", spec);
         for (at, (field, node)) in fields.iter().enumerate() {
             self.begin_part(at, Some(field), spec);
             match node {
                 Node::Struct(name, fields) => self.nodes(name, fields, spec),
+                Node::Location { is_nil } if spec.letter == 'v' => {
+                    spec.pad(&mut self.layout.text, if *is_nil { b"<nil>" } else { b"0x5a0000" });
+                }
+                Node::Location { .. } => {
+                    let what = format!("printing the fields of time.Time with %{}", spec.letter);
+                    self.layout.failure = Some(Failure::Unsupported(what.into()));
+                }
                 Node::Integer(of, value) => {
                     let unsigned = of.starts_with('u');
                     if !spec.integer(&mut self.layout.text, *value, unsigned) {
