@@ -4,6 +4,7 @@
 //! not finish, the search starts again with partial-order reduction, unless the program has a data race. After
 //! each pass, the cycles of the state graph are checked for hangs and leaks. A search that reaches a limit is
 //! followed by random schedules, which get further into the program than a breadth-first search.
+use std::cell::Cell;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -93,8 +94,24 @@ pub(super) fn explore_in_passes<'a>(
         refuted: AtomicBool::new(false),
         prints_forever: AtomicBool::new(false),
     };
+    // States count as equal if their clocks differ only beyond the horizon, so a longer one voids the search.
+    let (horizon, cancelled) = (Cell::new(start.horizon()), Cell::new(false));
+    let watch = &mut |it: &Progress| {
+        cancelled.set(cancelled.get() || !watch(it));
+        !cancelled.get() && start.horizon() == horizon.get()
+    };
     let mut search = Search { model, watch, progress: Progress::default(), deepest: Vec::new() };
     let mut stopped = search.all_passes(options, first_states)?;
+    while horizon.replace(start.horizon()) != start.horizon() {
+        if cancelled.get() {
+            stopped = Some(Stopped::Cancelled);
+            break;
+        }
+        let model = &mut search.model;
+        (model.results, model.refuted, model.prints_forever) = Default::default();
+        model.pass = Pass { interruptions, ..Pass::default() };
+        stopped = search.all_passes(options, first_states)?;
+    }
     let Search { model, progress, .. } = search;
     let mut results = std::mem::take(&mut *locked(&model.results));
     model.with_host(|host| results.findings.confirm_deadlocks(program, &start, host));

@@ -130,7 +130,7 @@ fn follow(
         if schedule.len() > MAX_STEPS || !wanted.outcome.printed.starts_with(state.output()) {
             return Ok(None);
         }
-        let deviation = deviations.get(&counts.key()).filter(|it| steps.contains(it));
+        let deviation = deviations.get(&counts.key()).filter(|it| state.allows(program, &steps, **it));
         let step = deviation.copied().unwrap_or_else(|| default_step(&steps, counts.1));
         state.apply(program, host, step)?;
         counts.add(step);

@@ -22,7 +22,7 @@ macro_rules! packages {
 
 packages! {
     "bufio": "reader" "scanner" "writer";
-    "builtin": "convert" "errors" "print";
+    "builtin": "convert" "errors" "print" "random";
     "bytes": "buffer" "bytes" "reader";
     "cmp": "cmp";
     "container/heap": "heap";
@@ -54,7 +54,7 @@ packages! {
     "sync": "cond" "generic" "map" "mutex" "pool" "step";
     "sync/atomic": "functions" "generic" "types" "value";
     "testing": "run" "testing";
-    "time": "calendar" "duration" "format" "time" "timer";
+    "time": "calendar" "duration" "format" "parse" "time" "timer";
     "unicode": "unicode";
     "unicode/utf8": "utf8";
 }

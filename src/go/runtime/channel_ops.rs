@@ -276,6 +276,9 @@ impl Machine {
         for case in select.cases.iter().filter(|it| it.sends) {
             self.record_channel_access(cx, regs[case.channel], AccessKind::Read);
         }
+        if ready.len() > 1 && self.explores() && !std::mem::take(&mut self.choosing) {
+            return Ok(Flow::Again); // the step began at an earlier instruction, so it has no choice for this one
+        }
         if !ready.is_empty() {
             let number =
                 if ready.len() == 1 { ready[0] } else { ready[self.choose(ready.len() as u64) as usize] };

@@ -112,7 +112,7 @@ impl Counters {
     }
 }
 
-fn is_marker(word: &Word) -> bool {
+pub(super) fn is_marker(word: &Word) -> bool {
     word >> 32 == MARKER >> 32
 }
 

@@ -48,7 +48,6 @@ impl Machine {
             | OnceBegin { .. }
             | OnceEnd { .. }
             | Select { .. }
-            | Random { .. }
             | Print { .. }
             | Exit { .. } => true,
             Send { .. }
@@ -61,6 +60,8 @@ impl Machine {
             | StopTimer { .. }
             | ResetTimer { .. }
             | Goroutines { .. } => self.has_company(),
+            Random { .. } => self.is_draw_visible(program),
+            Now { .. } => self.symbols.zone.is_some(),
             Native { op, .. } => self.is_native_visible(program, regs, op),
             _ => false,
         }
@@ -101,6 +102,12 @@ impl Machine {
             Instr::Atomic { .. } => self.atomic(cx, regs, instr)?,
             Instr::Sleep { duration } => return Ok(self.sleep(me, regs[duration], Waits::Sleep)),
             Instr::Network { duration } => return Ok(self.sleep(me, regs[duration], Waits::Network)),
+            // Work takes no time in model checking, unless the program can notice that.
+            Instr::Work { duration } | Instr::Io { duration }
+                if self.explores() && cx.program.reads_time() =>
+            {
+                return Ok(self.sleep(me, regs[duration], Waits::Sleep));
+            }
             Instr::Work { duration } | Instr::Io { duration } if self.explores() || regs[duration] <= 0 => {}
             Instr::Work { duration } => return Ok(Flow::Stop(Stop::Works(regs[duration] as u64))),
             Instr::Io { duration } => return Ok(Flow::Stop(Stop::Syscall(regs[duration] as u64))),
@@ -283,7 +290,7 @@ impl Machine {
             Instr::ResetTimer { to, timer, duration } => {
                 regs[to] = self.reset_timer(cx, regs[timer], regs[duration])?.into();
             }
-            Instr::Now { to } => regs[to] = self.now as Word,
+            Instr::Now { to } => regs[to] = self.read_clock(),
             Instr::Goroutines { to } => regs[to] = self.alive.into(),
             Instr::Processors { to, count } => {
                 let before = self.processors.into();
@@ -291,6 +298,9 @@ impl Machine {
                     self.processors = regs[count].min(MAX_PROCESSORS.into()) as u32;
                 }
                 regs[to] = before;
+            }
+            Instr::Random { to, below } if regs[below] > 0 && !cx.program.is_foreign() => {
+                regs[to] = self.draw((0, regs[below] - 1));
             }
             Instr::Random { to, below } if regs[below] > 0 => {
                 regs[to] = self.choose(regs[below] as u64) as Word

@@ -11,20 +11,22 @@
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 
-use distlab_sim::Fingerprint;
+use distlab_sim::{Fingerprint, SortedMap};
 
 use super::channel::{Channel, Waiter};
+use super::choices::bounds_in_argument_area;
 use super::equality::Part;
-use super::goroutine::{Goroutine, Status, Waits};
-use super::heap::{Cells, Key, Map, Object};
-use super::instr::Instr;
+use super::goroutine::{Goroutine, Status};
+use super::heap::{Cells, Form, Key, Map, Object};
 use super::lock::{Mutex, Semaphore};
 use super::machine::{Machine, Mode};
 use super::program::{Kind, Program};
 use super::races::{Access, Clock, Shadow};
 use super::state::State;
-use super::timer::Timer;
+use super::symbols::{Node, is_symbol};
+use super::timer::{NUMBER, Timer};
 use super::word::{NIL, Word, is_reference, literal_index, object, place, reference};
+use super::zone::{Event, Moment, START};
 
 impl State {
     /// Returns a hash that is equal for states that differ only in the numbering of goroutines and objects.
@@ -49,6 +51,7 @@ impl State {
         }
         hasher.goroutines();
         hasher.reachable();
+        hasher.clock();
         hasher.happens_before();
         hasher.hash.finish()
     }
@@ -74,6 +77,9 @@ struct StateHasher<'a> {
     /// All vector clocks visited so far. `open` holds the accesses that a future access may still race with.
     clocks: Vec<&'a Clock>,
     open: Vec<Access>,
+    /// The symbols and the readings of the clock, in the order of their first visit.
+    symbols: SortedMap<Word, usize>,
+    readings: Vec<usize>,
 }
 
 impl<'a> StateHasher<'a> {
@@ -102,6 +108,8 @@ impl<'a> StateHasher<'a> {
             clocks: Vec::new(),
             live_clocks,
             open: Vec::new(),
+            symbols: SortedMap::new(),
+            readings: Vec::new(),
         }
     }
 
@@ -111,8 +119,61 @@ impl<'a> StateHasher<'a> {
         match kind {
             Kind::Reference => self.reference(word),
             Kind::Tagged if is_reference(word) => self.reference(word),
-            _ => self.hash.write_i64(word),
+            _ => self.number(word),
         }
+    }
+
+    /// Hashes a number, or the expression of a symbol.
+    fn number(&mut self, word: Word) {
+        let Some(node) = self.machine.symbols.node(word) else { return self.hash.write_i64(word) };
+        let count = self.symbols.len();
+        let rank = *self.symbols.entry(word).or_insert(count);
+        (word >> 32, rank).hash(&mut self.hash);
+        match node {
+            _ if rank < count => {}
+            Node::Elapsed { later, earlier, plus } => {
+                ([later, earlier].map(|it| self.reading_rank(it)), plus).hash(&mut self.hash);
+            }
+            _ => {
+                node.map(|_| 0).hash(&mut self.hash);
+                node.operands().into_iter().for_each(|it| self.number(it));
+            }
+        }
+    }
+
+    fn reading_rank(&mut self, reading: usize) -> usize {
+        if reading != START && !self.readings.contains(&reading) {
+            self.readings.push(reading);
+        }
+        self.readings.iter().position(|it| *it == reading).map_or(0, |it| it + 1)
+    }
+
+    /// Hashes the constraints on the clock, as far as a comparison can tell them apart.
+    fn clock(&mut self) {
+        let symbols = &self.machine.symbols;
+        let (Some(zone), Some(horizon @ 0..)) = (&symbols.zone, symbols.horizon.as_ref().map(|it| it.get()))
+        else {
+            return;
+        };
+        let mut readings = std::mem::take(&mut self.readings);
+        readings.extend(symbols.horizon.iter().filter(|it| it.includes_start()).map(|_| START));
+        let mut goroutines = Vec::from_iter(self.machine.live_goroutines());
+        goroutines.sort_by_key(|it| self.ranks[it.0 as usize]);
+        let timers = self.machine.timers.set.keys().map(|it| Event::Timer(it.1));
+        let events = goroutines.iter().map(|it| Event::Step(it.1.number)).chain(timers);
+        let mut write = |moment: &Moment, floor: &Moment| {
+            for it in &readings {
+                self.hash.write_i64(moment.0[*it].max(floor.0[*it]).clamp(-horizon - 1, horizon + 1));
+            }
+        };
+        readings.iter().for_each(|it| write(&zone.readings[*it], &zone.readings[*it]));
+        write(&zone.present, &zone.present);
+        for event in events {
+            let moment = zone.pending.get(&event).unwrap_or(&zone.present);
+            // The next deadline of a ticker depends on this one, even if this one has passed.
+            write(moment, if matches!(event, Event::Step(_)) { &zone.present } else { moment });
+        }
+        self.hash.write_u8(symbols.loose.into());
     }
 
     fn reference(&mut self, word: Word) {
@@ -151,28 +212,21 @@ impl<'a> StateHasher<'a> {
             for frame in &goroutine.frames {
                 let function = &self.program.functions[frame.function as usize];
                 for (register, kind) in function.registers.iter().enumerate() {
-                    if *kind != Kind::Plain && function.is_live(frame.pc, register) {
-                        self.word(*kind, goroutine.stack[frame.base as usize + register]);
+                    let word = goroutine.stack[frame.base as usize + register];
+                    if (*kind != Kind::Plain || is_symbol(word)) && function.is_live(frame.pc, register) {
+                        self.word(*kind, word);
                     }
                 }
             }
             for (kind, word) in goroutine.deferred.iter().flat_map(|it| it.words(self.program)) {
                 self.word(kind, word);
             }
-            if let Status::Waits(
-                Waits::Send(it)
-                | Waits::Receive(it)
-                | Waits::Group(it)
-                | Waits::Cond(it)
-                | Waits::Socket(it)
-                | Waits::Mutex(it)
-                | Waits::Reader(it)
-                | Waits::Writer(it)
-                | Waits::Once(it),
-            ) = goroutine.status
-            {
-                self.reference(it);
+            if let Some(frame) = goroutine.frames.last().filter(|_| !self.machine.symbols.nodes.is_empty()) {
+                let area =
+                    frame.base as usize + self.program.functions[frame.function as usize].registers.len();
+                goroutine.stack[area..].iter().filter(|it| is_symbol(**it)).for_each(|it| self.number(*it));
             }
+            goroutine.awaited().into_iter().for_each(|it| self.reference(it));
             goroutine.lines.iter().for_each(|it| self.reference(*it));
             for panic in goroutine.panics() {
                 (&panic.text, panic.recovered, panic.aborted, panic.printing).hash(&mut self.hash);
@@ -202,7 +256,7 @@ impl<'a> StateHasher<'a> {
                 }
             }
         }
-        if self.program.reads_time() {
+        if self.program.reads_time() && !self.machine.is_asynchronous() {
             self.hash.write_u64(self.machine.now);
         }
         for global in 1..=self.program.globals.len() as u32 {
@@ -327,8 +381,16 @@ impl<'a> StateHasher<'a> {
         if it.shared {
             self.hash.write_u8(1);
         }
+        let is_timer = it.words.len() <= 3
+            && it.form == Form::Struct
+            && matches!(&*self.program.types[it.of as usize].name, "time.Timer" | "time.Ticker");
         for (at, word) in it.words.iter().enumerate() {
-            self.word(it.kind_at(self.program, at), *word);
+            if is_timer && at == NUMBER && *word != 0 {
+                // Each restart gives a timer a new number.
+                self.machine.timers.set.keys().position(|it| it.1 == *word as u64).hash(&mut self.hash);
+            } else {
+                self.word(it.kind_at(self.program, at), *word);
+            }
         }
         it.shadows.iter().for_each(|it| self.shadow(it));
     }
@@ -390,6 +452,8 @@ impl<'a> StateHasher<'a> {
 /// Returns a hash of a goroutine's control state and non-reference registers.
 pub(super) fn control_state_hash(program: &Program, it: &Goroutine, lane: u64) -> u64 {
     let mut hash = Fingerprint::new(lane);
+    // The index of a symbol is not canonical.
+    let unless_symbol = |word: Word| if is_symbol(word) { word >> 32 << 32 } else { word };
     for frame in &it.frames {
         hash.write_u64(
             u64::from(frame.unwinds) << 63 | u64::from(frame.function) << 32 | u64::from(frame.pc),
@@ -397,20 +461,16 @@ pub(super) fn control_state_hash(program: &Program, it: &Goroutine, lane: u64) -
         let function = &program.functions[frame.function as usize];
         for (register, kind) in function.registers.iter().enumerate() {
             if *kind == Kind::Plain && function.is_live(frame.pc, register) {
-                hash.write_i64(it.stack[frame.base as usize + register]);
+                hash.write_i64(unless_symbol(it.stack[frame.base as usize + register]));
             }
         }
     }
     if let Some(frame) = it.frames.last().filter(|_| it.foreign.is_none()) {
         // A goroutine pauses before an instruction that panics, whose operands may be in the argument area.
         let function = &program.functions[frame.function as usize];
-        let operands = match function.code.get(frame.pc as usize) {
-            Some(Instr::SliceOf { .. } | Instr::Reslice { .. }) => 3,
-            Some(Instr::MakeSlice { .. } | Instr::TextPart { .. }) => 2,
-            _ => 0,
-        };
+        let operands = function.code.get(frame.pc as usize).copied().map_or(0, bounds_in_argument_area);
         let area = &it.stack[frame.base as usize + function.registers.len()..];
-        area.iter().take(operands).for_each(|it| hash.write_i64(*it));
+        area.iter().take(operands).for_each(|it| hash.write_i64(unless_symbol(*it)));
     }
     for deferred in &it.deferred {
         hash.write_u64(u64::from(deferred.depth) << 32 | u64::from(deferred.function));

@@ -157,6 +157,16 @@ impl Goroutine {
         self.number != 0
     }
 
+    /// Returns the object that the goroutine is blocked on, unless it is blocked in a `select`.
+    pub(super) fn awaited(&self) -> Option<Word> {
+        use Waits::*;
+        match self.status {
+            Status::Waits(Send(it) | Receive(it) | Group(it) | Cond(it)) => Some(it),
+            Status::Waits(Mutex(it) | Reader(it) | Writer(it) | Once(it)) => Some(it),
+            _ => None,
+        }
+    }
+
     pub(super) fn is_ready(&self) -> bool {
         self.is_alive() && self.status == Status::Ready
     }

@@ -173,6 +173,10 @@ impl Heap {
         &self.objects
     }
 
+    pub(super) fn objects_mut(&mut self) -> &mut [Object] {
+        &mut self.objects
+    }
+
     /// Records that `words` words were allocated or copied, which brings the next memory audit closer. See
     /// [`super::budget`].
     #[inline]

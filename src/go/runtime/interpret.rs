@@ -7,6 +7,7 @@ use std::sync::Arc;
 use distlab_sim::Time;
 
 use super::budget::{MAX_WORDS, MEMORY};
+use super::choices::Symbolic;
 use super::counters::Abstracted;
 use super::foreign::Host;
 use super::goroutine::{Frame, Goroutine};
@@ -335,6 +336,22 @@ impl Machine {
         let mask = if function.library { 0 } else { u32::MAX };
         let exit = loop {
             let instr = code[pc];
+            if STEPWISE && !self.symbols.nodes.is_empty() {
+                match self.execute_symbolic(cx, regs, instr) {
+                    Symbolic::No => {}
+                    Symbolic::Done => {
+                        pc += 1;
+                        continue;
+                    }
+                    Symbolic::Jumps(to) => {
+                        if std::mem::replace(&mut pc, to) >= to && self.runs_out(fuel) {
+                            break FrameExit::OutOfFuel;
+                        }
+                        continue;
+                    }
+                    Symbolic::Waits => break FrameExit::Stepped,
+                }
+            }
             let visible = STEPWISE && self.section.is_none() && self.is_visible(cx.program, regs, instr);
             if visible {
                 if fuel.steps == 0 {
@@ -356,6 +373,9 @@ impl Machine {
                     Abstracted::Refuted => break FrameExit::OutOfFuel,
                 }
             }
+            if STEPWISE && self.probe.is_some() {
+                self.trace(Context { location: function.location(pc), ..cx }, regs, instr);
+            }
             let to = match instr {
                 Instr::Jump { to } => to as usize,
                 Instr::JumpIf { is, to } if regs[is] != 0 => to as usize,
@@ -364,6 +384,11 @@ impl Machine {
                 Instr::JumpUnlessLess { a, b, to } if regs[a] >= regs[b] => to.into(),
                 Instr::Call { function } => break FrameExit::Call(function),
                 Instr::Return => break FrameExit::Return,
+                Instr::NextKey { .. }
+                    if STEPWISE && self.explores() && !self.choose_key(cx.program, function, pc, regs.0) =>
+                {
+                    break FrameExit::Stepped;
+                }
                 Instr::Gosched if !self.explores() => break FrameExit::Yields,
                 _ if execute_local(cx.program, regs, instr) => {
                     pc += 1;
@@ -485,7 +510,7 @@ fn execute_local(program: &Program, regs: &mut Registers, instr: Instr) -> bool 
 
 /// Applies a binary operator. Returns `None` for a division by zero or a negative shift count.
 #[inline]
-fn binary(op: Binary, a: Word, b: Word) -> Option<Word> {
+pub(super) fn binary(op: Binary, a: Word, b: Word) -> Option<Word> {
     let float = |it: Word| f64::from_bits(it as u64);
     let bits = |it: f64| it.to_bits() as Word;
     let shift = |by: fn(Word, u32) -> Option<Word>, beyond: Word| {
@@ -535,7 +560,7 @@ fn truncate(float: f64) -> Word {
 }
 
 #[inline]
-fn unary(op: Unary, it: Word) -> Word {
+pub(super) fn unary(op: Unary, it: Word) -> Word {
     match op {
         Unary::Not => (it == 0).into(),
         Unary::Negate => it.wrapping_neg(),

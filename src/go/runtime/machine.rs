@@ -17,10 +17,13 @@ use super::heap::{Heap, Object};
 use super::instr::Reg;
 use super::native::Section;
 use super::output::Output;
+use super::probe::Probe;
 use super::program::Program;
 use super::races::{Clock, Races};
+use super::symbols::Symbols;
 use super::timer::Timers;
 use super::word::{NIL, Word};
+use super::zone::Event;
 
 /// Maximum number of live goroutines.
 const MAX_GOROUTINES: u32 = 1 << 20;
@@ -67,6 +70,15 @@ pub(super) struct Machine {
     /// The indivisible section of library code that the running goroutine is in, if any.
     #[serde(skip)]
     pub(super) section: Option<Section>,
+    /// The random numbers and clock readings whose value is open. Only model checking has any.
+    #[serde(skip)]
+    pub(super) symbols: Symbols,
+    /// Whether the current step of model checking has a choice that it has not used yet.
+    #[serde(skip)]
+    pub(super) choosing: bool,
+    /// The traces of the current window, while a run checks whether its goroutines only spin.
+    #[serde(default)]
+    pub(super) probe: Option<Box<Probe>>,
     /// The reason why the last instruction failed.
     #[serde(skip)]
     pub(super) trouble: Option<Failure>,
@@ -197,6 +209,9 @@ impl Machine {
             also: NIL,
             handed: SmallVec::new(),
             section: None,
+            symbols: Symbols::default(),
+            choosing: false,
+            probe: None,
             trouble: None,
             omitted: None,
             counters: None,
@@ -248,6 +263,7 @@ impl Machine {
         let place = if self.races.on { self.races.enter(&mut clock) } else { None };
         if let Some(by) = by {
             self.tick(by.me);
+            self.delay(Event::Step(self.births.len() as u32), by.me, 0);
         }
         let goroutine = &mut self.goroutines[me as usize];
         (goroutine.number, goroutine.status) = (self.births.len() as u32, Status::Ready);
@@ -360,10 +376,17 @@ impl Machine {
         let mut visit = |word: Word| roots.push(word);
         for (_, goroutine) in self.live_goroutines() {
             goroutine.references(program, &mut visit);
+            goroutine.lines.iter().copied().chain(goroutine.awaited()).for_each(&mut visit);
         }
-        self.timers.references(&mut visit);
+        // In model checking, a timer whose channel has become unreachable is removed.
+        self.timers.references(&mut |it| {
+            if !self.explores() || !matches!(self.heap.get(it), Object::Channel(_)) {
+                visit(it);
+            }
+        });
         self.handles.values().for_each(|it| visit(*it));
         self.heap.collect(program, roots);
+        self.remove_unreachable_timers();
         self.addresses.forget_freed(&self.heap);
         self.atomics.retain(|at, _| !matches!(self.heap.get(*at), Object::Free));
         if !self.heap.needs_audit() {

@@ -19,16 +19,21 @@
 //! | `channel`, `channel_ops`; `lock`, `lock_ops`; `timer` | channels; locks; timers |
 //! | `races`, `deadlock` | detection of data races, deadlocks and goroutine leaks |
 //! | `run`, `time`, `kernel`, `timeline`, `inspect` | the scheduler and the record of one run |
+//! | `busy`, `probe` | busy-waiting in a run |
 //! | `state`, `fingerprint`, `spin`, `omission`, `reduction`, `replay` | model checking |
 //! | `lookahead`, `counters` | bounded searches that prove hangs and leaks |
+//! | `symbols`, `interval`, `zone`, `clock`, `choices`, `map_order`, `tidy` | random numbers, time and map order in model checking |
 //! | `threads` | scheduling of tasks on cores, without a program |
 
 mod atomics;
 mod budget;
+mod busy;
 mod bytes;
 mod calls;
 mod channel;
 mod channel_ops;
+mod choices;
+mod clock;
 mod counters;
 mod deadlock;
 mod equality;
@@ -42,17 +47,20 @@ mod inspect;
 mod instr;
 mod interfaces;
 mod interpret;
+mod interval;
 mod kernel;
 mod lock;
 mod lock_ops;
 mod lookahead;
 mod machine;
+mod map_order;
 mod memory;
 mod native;
 mod old_names;
 mod omission;
 mod output;
 mod panics;
+mod probe;
 mod program;
 mod races;
 mod reduction;
@@ -61,12 +69,15 @@ mod run;
 mod slices;
 mod spin;
 mod state;
+mod symbols;
 mod text;
 pub mod threads;
+mod tidy;
 mod time;
 mod timeline;
 mod timer;
 mod word;
+mod zone;
 
 #[doc(hidden)]
 pub use self::CreationSite as Birth;

@@ -131,6 +131,9 @@ pub struct Function {
     first: u32,
     #[serde(skip)]
     reads_time: bool,
+    /// Whether it is a method of `time.Time`.
+    #[serde(skip)]
+    inspects_time: bool,
 }
 
 /// The representation of a value in a word.
@@ -374,6 +377,7 @@ impl Program {
             let function = &mut self.functions[index];
             (function.live, function.first) = (live, first);
             function.reads_time = function.code.iter().any(|it| matches!(it, Instr::Now { .. }));
+            function.inspects_time = function.name.starts_with("(time.Time).");
             first += function.code.len() as u32;
         }
         self
@@ -393,6 +397,11 @@ impl Program {
     /// Returns `true` if the program contains an instruction that reads the clock.
     pub(super) fn reads_time(&self) -> bool {
         self.functions.iter().any(|it| it.reads_time)
+    }
+
+    /// Returns `true` if the program can observe the time, also by calling a method of a timer's value.
+    pub(super) fn uses_times(&self) -> bool {
+        self.functions.iter().any(|it| it.reads_time || it.inspects_time)
     }
 
     /// Returns `true` if the program's goroutines are executed by a host such as Python. A program-wide
@@ -470,7 +479,7 @@ impl Program {
 
 impl Instr {
     /// Returns the possible next instructions: the fall-through and the jump target.
-    fn successors(self, pc: usize) -> (Option<usize>, Option<usize>) {
+    pub(super) fn successors(self, pc: usize) -> (Option<usize>, Option<usize>) {
         match self {
             Self::Jump { to } => (None, Some(to as usize)),
             Self::JumpIf { to, .. } | Self::JumpUnless { to, .. } => (Some(pc + 1), Some(to as usize)),

@@ -23,7 +23,8 @@ impl Reduction {
         use Instr::*;
         let has = |wanted: fn(&Instr) -> bool| program.functions.iter().any(|it| it.code.iter().any(wanted));
         // The local instructions that follow a step must not communicate with other goroutines.
-        let observes = program.reads_time() || has(|it| matches!(it, Goroutines { .. } | Processors { .. }));
+        let times = if start.is_synchronous() { program.reads_time() } else { start.horizon().is_some() };
+        let observes = times || has(|it| matches!(it, Goroutines { .. } | Processors { .. }));
         let races = &start.machine.races;
         let unlocks = !has(|it| matches!(it, TryLock { .. } | TryReadLock { .. } | TryWriteLock { .. }));
         (races.on && races.found.is_empty() && !observes && !program.is_foreign()).then_some(Self { unlocks })
@@ -44,6 +45,7 @@ impl Reduction {
         }
         let mut ready = machine.live_goroutines().map(|it| it.1).filter(|it| it.is_ready());
         let found = ready.find(|goroutine| match machine.next_instr(program, goroutine) {
+            _ if machine.awaited_split(program, goroutine).is_some() => false,
             Some((Load { .. } | LoadAt { .. } | LoadItem { .. } | Clone { .. } | Same { .. }, _)) => true,
             Some((
                 Store { .. } | StoreAt { .. } | StoreItem { .. } | Assign { .. } | CopyItems { .. },

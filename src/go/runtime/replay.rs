@@ -72,6 +72,9 @@ impl State {
             let panics = goroutine.and_then(|it| it.panic.as_ref()).map(|it| it.value != NIL);
             return panics.map_or("", |it| if it { "panics" } else { "exits" }).to_owned();
         };
+        if let Some(split) = goroutine.and_then(|it| self.machine.awaited_split(program, it)) {
+            return if split.is_random { "draws a random number" } else { "checks the time" }.to_owned();
+        }
         let at = |register: Reg, place: u16| {
             let word = regs[usize::from(register)];
             if word <= 0 { "nil".to_owned() } else { self.name_at(program, word, place) }
@@ -120,6 +123,8 @@ impl State {
             Instr::Print { .. } => "prints".to_owned(),
             Instr::Random { .. } => "draws a random number".to_owned(),
             Instr::Native { op: Native::Net(op), .. } => self.machine.describe_net(program, regs, op),
+            Instr::Now { .. } => "reads the clock".to_owned(),
+            Instr::NextKey { .. } => "takes the next key of a map".to_owned(),
             Instr::Return => "returns".to_owned(),
             Instr::Exit { .. } => "exits".to_owned(),
             Instr::Panic { .. } => "panics".to_owned(),
@@ -151,7 +156,7 @@ impl Run {
         let (mut races, mut deadlocks) = (self.machine.races.found.clone(), self.machine.deadlocks.clone());
         for (index, step) in steps.iter().enumerate() {
             let possible = state.steps(&self.program)?;
-            if !possible.contains(step) {
+            if !state.allows(&self.program, &possible, *step) {
                 return Err(ReplayError::Impossible(index, possible));
             }
             let before = state.describe(&self.program, *step);

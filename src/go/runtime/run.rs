@@ -18,6 +18,7 @@ use distlab_sim::SortedMap;
 use distlab_sim::{Fingerprint, Invalid, Purpose, Rng, Time};
 
 use super::budget::variables_fit;
+use super::busy::Spinning;
 use super::execute::MAX_PROCESSORS;
 use super::foreign::Host;
 use super::goroutine::{Status, Waits};
@@ -208,6 +209,8 @@ pub struct Run {
     pub(super) moments: u64,
     pub(super) timeline: Timeline,
     pub(super) trail: Fingerprint,
+    #[serde(default)]
+    pub(super) spinning: Spinning,
 }
 
 /// A processor (a P in Go's runtime): the scheduling context that runs one goroutine at a time.
@@ -292,6 +295,7 @@ impl Run {
             moments: 0,
             timeline: Timeline::default(),
             trail: Fingerprint::new(settings.seed),
+            spinning: Spinning::default(),
             settings,
         };
         run.resize();
@@ -331,7 +335,9 @@ impl Run {
             if left == Some(0) {
                 return Ok(Pause::Steps);
             }
-            if let Some(processor) = self.next_processor() {
+            if self.spinning.until.is_none()
+                && let Some(processor) = self.next_processor()
+            {
                 let stepwise = steps.is_some() || self.processors.len() > 1 || self.settings.costs.step > 0;
                 let progress = self.run_processor(host, processor, stepwise, &mut watch)?;
                 turns += 1;
@@ -342,13 +348,18 @@ impl Run {
                 }
                 continue;
             }
-            match (self.next_event(), until) {
+            match (self.spinning.until.or_else(|| self.next_event().filter(|_| !self.only_ticks())), until) {
                 (Some(time), Some(until)) if time > until => {
                     self.advance_to(until)?;
                     return Ok(Pause::Time);
                 }
                 (Some(time), _) => {
-                    self.advance_to(time)?;
+                    if self.spinning.until.is_some() {
+                        self.spin_until(time)?;
+                    } else {
+                        self.stop_spinning();
+                        self.advance_to(time)?;
+                    }
                     if until.is_none() && steps.is_none() && self.instants - first > MAX_INSTANTS {
                         return Err(Error::Endless { instants: MAX_INSTANTS, now: self.machine.now });
                     }
@@ -387,6 +398,7 @@ impl Run {
         let mut run =
             Self { machine, end, processors, kernel, rounds, rng: stream(settings.seed, 1), ..self.clone() };
         (run.threads, run.timeline, run.trail) = (0, Timeline::default(), Fingerprint::new(settings.seed));
+        run.spinning = Spinning::default();
         run.global.clear();
         run.network.clear();
         run.calls.clear();
@@ -475,11 +487,7 @@ impl Run {
         };
         let rounds = POLL_INTERVAL_ROUNDS.min(self.rounds);
         let mut fuel = Fuel { steps: if stepwise { 1 } else { u32::MAX }, rounds };
-        let stop = if stepwise {
-            self.machine.resume::<true>(&self.program, host, me, &mut fuel, watch)
-        } else {
-            self.machine.resume::<false>(&self.program, host, me, &mut fuel, watch)
-        };
+        let stop = self.resume_probed(host, (me, stepwise), &mut fuel, watch);
         self.rounds -= rounds - fuel.rounds;
         // On one processor, pausing between steps must not change the fingerprint.
         let alone = self.processors.len() == 1 && self.settings.costs.step == 0;
@@ -496,6 +504,7 @@ impl Run {
         if self.machine.processors as usize != self.processors.len() {
             self.resize();
         }
+        self.plan_advance();
         Ok(if out_of_fuel { Progress::OutOfFuel } else { Progress::Step })
     }
 
@@ -507,7 +516,7 @@ impl Run {
                 self.processors[at].state = State::Works(me, self.settings.costs.step);
             }
             Stop::Stepped => {}
-            Stop::OutOfFuel if self.rounds == 0 => return Err(self.livelock(me)),
+            Stop::OutOfFuel if self.rounds == 0 && !self.assumes_spinning() => return Err(self.livelock(me)),
             Stop::OutOfFuel => {}
             Stop::Blocked => {
                 if matches!(self.machine.goroutines[me as usize].status, Status::Waits(it) if it.is_for_lock())
@@ -521,7 +530,7 @@ impl Run {
                 self.end_turn(index, me, StopReason::Yielded);
                 self.global.push_back(me);
                 self.rounds = self.rounds.saturating_sub(1);
-                if self.rounds == 0 {
+                if self.rounds == 0 && !self.assumes_spinning() {
                     return Err(self.livelock(me));
                 }
             }

@@ -14,19 +14,21 @@ use super::instr::Instr;
 use super::interpret::Stop;
 use super::lock_ops::LockMode;
 use super::machine::{ChoiceSource, Machine, Mode, Registers};
+use super::map_order::Orders;
 use super::omission::Omission;
 use super::program::Program;
 use super::races::Race;
 use super::run::{End, Error, Run};
 use super::timer::Timer;
 use super::word::Word;
+use super::zone::Event;
 
 /// Maximum number of loop iterations and calls that a goroutine may execute within one step.
 const MAX_ROUNDS_PER_STEP: u64 = 10_000_000;
 /// Heap size, in words, at or above which `heap_bytes` measures a state instead of estimating its size.
 const LARGE_HEAP_WORDS: usize = 1 << 12;
-/// Maximum number of nondeterministic choices in one step.
-const MAX_CHOICES: u64 = 256;
+/// Maximum number of nondeterministic choices in one step. Larger numbers are seeds; see [`State::randomized`].
+pub(super) const MAX_CHOICES: u64 = 256;
 
 /// A state of a program in model checking.
 #[derive(Clone, Debug, PartialEq)]
@@ -81,6 +83,7 @@ impl State {
         machine.mode = Mode::Explores { synchronous };
         machine.chance = ChoiceSource::Given(0);
         machine.woken.clear();
+        machine.probe = None;
         machine.enter_exploration(&run.program, synchronous);
         Self { machine, end: run.end.clone(), max_rounds: MAX_ROUNDS_PER_STEP, spinning: Vec::new() }
     }
@@ -121,7 +124,7 @@ impl State {
         };
         let due = timers.iter().take_while(|((due, _), _)| *due <= latest);
         steps.extend(due.filter(|(_, it)| self.machine.has_effect(it)).map(|(key, _)| Step::Timer(key.1)));
-        if synchronous && steps.is_empty() && !timers.is_empty() {
+        if synchronous && steps.is_empty() && timers.values().any(|it| self.machine.has_effect(it)) {
             // Only ticks that will be dropped are left, so advance time to the next one.
             steps.extend(timers.keys().next().map(|it| Step::Timer(it.1)));
         }
@@ -146,9 +149,7 @@ impl State {
                     .expect("the goroutine is alive")
                     .0;
                 line = self.machine.line_of(program, &self.machine.goroutines[me as usize]);
-                self.machine.chance = ChoiceSource::Given(choice);
-                self.run_goroutine(program, host, me, 1)?;
-                self.machine.chance = ChoiceSource::Given(0);
+                self.step_goroutine(program, host, me, choice)?;
             }
             Step::Timer(number) => {
                 let key =
@@ -174,6 +175,53 @@ impl State {
         Ok(Found { races, deadlocks: std::mem::take(&mut self.machine.deadlocks), omitted })
     }
 
+    fn step_goroutine(
+        &mut self,
+        program: &Program,
+        host: &mut dyn Host,
+        me: u32,
+        choice: u32,
+    ) -> Result<(), Error> {
+        let machine = &mut self.machine;
+        let goroutine = &machine.goroutines[me as usize];
+        // The choice of a value or a key is a whole step. The instruction that needs it may be the next step.
+        let only_chooses = machine.awaited_split(program, goroutine).is_some()
+            || machine.awaited_orders(program, goroutine).is_some();
+        machine.choosing = only_chooses || machine.choice_count(program, goroutine) > 1;
+        machine.chance = ChoiceSource::Given(choice);
+        if !only_chooses {
+            machine.reach(Event::Step(machine.goroutines[me as usize].number), None);
+        }
+        let result = self.run_goroutine(program, host, me, u32::from(!only_chooses));
+        (self.machine.choosing, self.machine.chance) = (false, ChoiceSource::Given(0));
+        result
+    }
+
+    /// If `step` decides a random number or the order of a large map, returns a step that does so at random,
+    /// from `seed` and among all possible values. Otherwise returns `step`.
+    pub fn randomized(&self, program: &Program, step: Step, seed: u32) -> Step {
+        let Step::Go(number, _) = step else { return step };
+        let is_random = self.machine.numbered(number).is_some_and(|it| {
+            self.machine.awaited_split(program, it).is_some_and(|it| it.is_random)
+                || self.machine.awaited_orders(program, it) == Some(Orders::Two)
+        });
+        if is_random { Step::Go(number, seed.max(MAX_CHOICES as u32)) } else { step }
+    }
+
+    /// Returns `true` if `step` is among the enabled `steps`, or is a randomized form of one.
+    pub fn allows(&self, program: &Program, steps: &[Step], step: Step) -> bool {
+        steps.contains(&step)
+            || matches!(step, Step::Go(number, seed)
+                if steps.contains(&Step::Go(number, 0)) && self.randomized(program, Step::Go(number, 0), seed) == step)
+    }
+
+    /// Returns the longest duration with which this state or any that derives from it has compared the clock, in
+    /// nanoseconds, and whether one was measured from the start of the program. Fingerprints ignore longer durations, so a search must start
+    /// again if the result changes.
+    pub fn horizon(&self) -> Option<(i64, bool)> {
+        self.machine.symbols.horizon.as_ref().map(|it| (it.get(), it.includes_start())).filter(|it| it.0 >= 0)
+    }
+
     /// Runs each new or woken goroutine up to its next step.
     pub(super) fn settle(&mut self, program: &Program, host: &mut dyn Host) -> Result<(), Error> {
         while self.end.is_none()
@@ -184,6 +232,12 @@ impl State {
             }
         }
         self.machine.woken.clear();
+        self.machine.tidy(program);
+        if std::mem::take(&mut self.machine.symbols.narrowed) && self.end.is_none() {
+            // A goroutine that waited for the same value need not choose any more.
+            self.machine.woken = self.machine.live_goroutines().map(|it| it.0).collect();
+            return self.settle(program, host);
+        }
         Ok(())
     }
 
@@ -302,10 +356,20 @@ impl Machine {
     }
 
     /// Returns the number of nondeterministic choices in a goroutine's next step.
-    fn choice_count(&self, program: &Program, goroutine: &Goroutine) -> u64 {
+    pub(super) fn choice_count(&self, program: &Program, goroutine: &Goroutine) -> u64 {
+        if let Some(split) = self.awaited_split(program, goroutine) {
+            return split.parts.len().max(1) as u64;
+        }
         let Some((instr, regs)) = self.next_instr(program, goroutine) else { return 1 };
         match instr {
-            Instr::Random { below, .. } => regs[usize::from(below)].max(1) as u64,
+            Instr::Random { below, .. } if goroutine.foreign.is_some() => {
+                regs[usize::from(below)].max(1) as u64
+            }
+            Instr::NextKey { .. } => match self.awaited_orders(program, goroutine) {
+                Some(Orders::Any(count)) => count.into(),
+                Some(Orders::Two) => 2,
+                None => 1,
+            },
             Instr::Select { index, .. } => {
                 let outside = goroutine.foreign.as_ref().and_then(|it| it.select.as_deref());
                 let select = outside.unwrap_or_else(|| &program.selects[index as usize]);
@@ -329,6 +393,9 @@ impl Machine {
     /// Prepares the machine of a run for model checking. Goroutines queued at a lock become runnable and
     /// retry. Unless `synchronous`, sleeping goroutines are woken too.
     pub(super) fn enter_exploration(&mut self, program: &Program, synchronous: bool) {
+        if !synchronous && program.uses_times() {
+            self.start_zone();
+        }
         self.heap.clear_wait_queues();
         for index in 0..self.goroutines.len() {
             let goroutine = &self.goroutines[index];
@@ -356,6 +423,7 @@ impl Machine {
     /// Prepares a machine from model checking for a run: marks all runnable goroutines as woken, in order of
     /// their numbers.
     pub(super) fn leave_exploration(&mut self, program: &Program) {
+        self.remove_symbols();
         self.heap.clear_wait_queues();
         self.woken.clear();
         for index in 0..self.goroutines.len() {

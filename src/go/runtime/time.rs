@@ -4,6 +4,7 @@ use distlab_sim::Time;
 use super::kernel::Kernel;
 use super::run::{Error, Run, SYSCALL_RETAKE_DELAY, State, TIME_SLICE};
 use super::timeline::{MAX_TURNS, RunInterval, StopReason};
+use super::timer::Timer;
 
 impl Run {
     /// Returns the time of the next event, or `None` if nothing is pending. Call this only when no processor
@@ -39,15 +40,26 @@ impl Run {
         next
     }
 
+    /// Returns `true` if only tickers and timers that no goroutine waits for could keep the clock running. As in
+    /// Go, they do not prevent a deadlock.
+    pub(super) fn only_ticks(&self) -> bool {
+        let timers = &self.machine.timers.set;
+        timers.values().all(|it| self.machine.is_unwatched(it))
+            && timers.values().any(|it| matches!(it, Timer::Send { every: Some(_), .. }))
+            && self.calls.is_empty()
+            && self.processors.iter().all(|it| it.state == State::Idle)
+            && !self.has_runnable()
+    }
+
     /// Returns `true` if some goroutine could run if it had a processor.
-    fn has_runnable(&self) -> bool {
+    pub(super) fn has_runnable(&self) -> bool {
         !self.global.is_empty()
             || !self.network.is_empty()
             || self.machine.timers.first().is_some_and(|it| it <= self.machine.now)
             || self.processors.iter().any(|it| it.next.is_some() || !it.queue.is_empty())
     }
 
-    fn is_on_core(&self, processor: u32) -> bool {
+    pub(super) fn is_on_core(&self, processor: u32) -> bool {
         self.kernel.as_ref().is_none_or(|it: &Kernel| it.runs(processor, self.machine.now))
     }
 

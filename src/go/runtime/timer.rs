@@ -8,10 +8,11 @@ use super::budget::words_of;
 use super::goroutine::Waits;
 use super::heap::{Name, Object};
 use super::interpret::{Flow, Stop};
-use super::machine::{Context, ExecResult, Machine, Mode};
+use super::machine::{Context, ExecResult, Machine};
 use super::program::{Kind, Program};
 use super::races::Clock;
 use super::word::{NIL, Word};
+use super::zone::Event;
 
 /// All pending timers, sorted by deadline. Timers with equal deadlines fire in the order in which they were
 /// set.
@@ -36,7 +37,7 @@ pub(super) enum Timer {
 
 /// Offsets of the fields in a `time.Timer` or `time.Ticker` struct. Only a timer has a function.
 const CHANNEL: usize = 0;
-const NUMBER: usize = 1;
+pub(super) const NUMBER: usize = 1;
 const FUNCTION: usize = 2;
 
 /// The Unix time at which programs start: 2009-11-10 23:00:00 UTC, as in the Go playground.
@@ -88,13 +89,14 @@ impl Timers {
 
 impl Machine {
     fn after(&self, duration: Word) -> Time {
-        self.now.saturating_add(duration.max(0) as Time)
+        self.now.saturating_add(self.shortest(duration).max(0) as Time)
     }
 
     /// Blocks a goroutine for `duration`. In asynchronous model checking a sleep may be arbitrarily short, so
-    /// it does nothing.
+    /// it only delays the clock readings that follow the goroutine's next step.
     pub(super) fn sleep(&mut self, me: u32, duration: Word, what: Waits) -> Flow {
-        if duration <= 0 || self.mode == (Mode::Explores { synchronous: false }) {
+        if duration <= 0 || self.is_asynchronous() {
+            self.delay(Event::Step(self.goroutines[me as usize].number), me, duration);
             return Flow::Next;
         }
         let due = self.after(duration);
@@ -113,7 +115,7 @@ impl Machine {
             it.timer = true;
         }
         let clock = self.goroutines[cx.me as usize].clock.clone();
-        let every = every.then_some(duration as Time);
+        let every = every.then_some(self.shortest(duration) as Time);
         self.arm(cx, timer, duration, Timer::Send { channel, every, clock })
     }
 
@@ -138,6 +140,7 @@ impl Machine {
         let due = self.after(duration);
         self.heap.spend(what.words());
         let number = self.timers.add(due, what);
+        self.delay(Event::Timer(number), cx.me, duration);
         match self.heap.get_mut(timer) {
             Object::Cells(cells) => cells.words[NUMBER] = number as Word,
             _ => return Err(self.nil_pointer()),
@@ -178,11 +181,37 @@ impl Machine {
         }
     }
 
+    pub(super) fn is_ticker(&self, program: &Program, timer: Word) -> bool {
+        matches!(self.heap.get(timer), Object::Cells(it) if &*program.types[it.of as usize].name == "time.Ticker")
+    }
+
+    /// Returns `true` if a timer will send on a channel that no goroutine is blocked on.
+    pub(super) fn has_unwatched_timer(&self) -> bool {
+        self.timers.set.values().any(|it| self.is_unwatched(it))
+    }
+
+    pub(super) fn is_unwatched(&self, timer: &Timer) -> bool {
+        let Timer::Send { channel, .. } = timer else { return false };
+        matches!(self.heap.get(*channel), Object::Channel(it) if it.receivers.is_empty())
+    }
+
+    /// Removes the timers whose channel the garbage collector has just freed.
+    pub(super) fn remove_unreachable_timers(&mut self) {
+        let Timers { set, stoppable, .. } = &mut self.timers;
+        set.retain(|(_, number), timer| {
+            let is_freed =
+                matches!(timer, Timer::Send { channel, .. } if *self.heap.get(*channel) == Object::Free);
+            if is_freed {
+                stoppable.remove(number);
+            }
+            !is_freed
+        });
+    }
+
     /// Restarts a timer or ticker with a new duration. Returns the same as [`Self::stop_timer`].
     pub(super) fn reset_timer(&mut self, cx: Context, timer: Word, duration: Word) -> ExecResult<bool> {
         let channel = self.inner(timer, CHANNEL)?;
-        let ticks = matches!(self.heap.get(timer), Object::Cells(it)
-            if &*cx.program.types[it.of as usize].name == "time.Ticker");
+        let ticks = self.is_ticker(cx.program, timer);
         if ticks && duration <= 0 {
             return Err(self.panic("non-positive interval for Ticker.Reset"));
         }
@@ -201,7 +230,8 @@ impl Machine {
 
     /// Returns the current time as an element of a timer's channel.
     fn time_value(&mut self, program: &Program, channel: Word) -> Word {
-        let now = self.now as Word;
+        // A time that the program cannot observe must not make states differ.
+        let now = if self.explores() && !program.uses_times() { 0 } else { self.read_clock() };
         let Object::Channel(it) = self.heap.get(channel) else { return NIL };
         if it.kind == Kind::Plain {
             return now; // save format 2
@@ -217,6 +247,7 @@ impl Machine {
     /// Fires the timer with this key, which is its deadline and its number.
     pub(super) fn fire_timer(&mut self, program: &Program, key: (Time, u64)) -> ExecResult {
         let timer = self.timers.set.remove(&key).expect("the timer is pending");
+        self.reach(Event::Timer(key.1), if let Timer::Send { every, .. } = timer { every } else { None });
         match timer {
             Timer::Wake(goroutine) => self.wake(goroutine),
             Timer::Send { channel, every, clock } => {

@@ -97,7 +97,7 @@ func (l *Logger) SetOutput(w io.Writer) {
 func (s settings) line(depth int, message string) string {
 	header := ""
 	if s.flags&(Ldate|Ltime|Lmicroseconds) != 0 {
-		now := time.Now()
+		now := time.Now().shown()
 		if s.flags&Ldate != 0 {
 			year, month, day := now.Date()
 			header = fmt.Sprintf("%04d/%02d/%02d ", year, int(month), day)

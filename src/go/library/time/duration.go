@@ -77,6 +77,7 @@ func (d Duration) roundNearLimit(m Duration) Duration {
 }
 
 func (d Duration) String() string {
+	d = Duration(displayed(int64(d)))
 	sign, n := "", uint64(d)
 	if d < 0 {
 		sign, n = "-", -n

@@ -76,6 +76,7 @@ func element(layout string) string {
 }
 
 func (t Time) Format(layout string) string {
+	t = t.shown()
 	text := ""
 	for layout != "" {
 		if name := element(layout); name != "" {
@@ -94,7 +95,7 @@ func (t Time) formatElement(name string) string {
 	case "2006":
 		return padded(t.Year(), 4)
 	case "06":
-		return padded(max(t.Year(), 0)%100, 2)
+		return padded(max(t.Year(), -t.Year())%100, 2)
 	case "January":
 		return t.Month().String()
 	case "Jan":
@@ -175,6 +176,7 @@ func (t Time) formatOffset(name string) string {
 }
 
 func (t Time) String() string {
+	t = t.shown()
 	text := t.Format("2006-01-02 15:04:05.999999999 -0700 MST")
 	if !t.monotonic {
 		return text
@@ -188,6 +190,7 @@ func (t Time) String() string {
 }
 
 func (t Time) GoString() string {
+	t = t.shown()
 	text := "time.Date(" + padded(t.Year(), 1) + ", time." + t.Month().String()
 	for _, n := range [...]int{t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond()} {
 		text += ", " + padded(n, 1)

@@ -27,6 +27,16 @@ func now() int64
 // isSymbolic reports whether model checking has left the value of n open.
 func isSymbolic(n int64) bool
 
+// displayed returns n, which only becomes text. In model checking, a time that is still open is shown as early
+// as it can be, and stays open.
+func displayed(n int64) int64
+
+// shown returns t for use in text.
+func (t Time) shown() Time {
+	t.nsec = displayed(t.nsec)
+	return t
+}
+
 func Now() Time             { return Time{sec: programStart, nsec: now(), monotonic: true} }
 func Since(t Time) Duration { return Now().Sub(t) }
 func Until(t Time) Duration { return t.Sub(Now()) }
@@ -40,6 +50,9 @@ func divide(a, b int64) (int64, int64) {
 }
 
 func instant(sec, nsec int64, loc *Location) Time {
+	if isSymbolic(nsec) {
+		return Time{sec: sec, nsec: nsec, loc: loc} // like a reading of the clock, it must stay comparable
+	}
 	carry, nsec := divide(nsec, 1e9)
 	return Time{sec: sec + carry, nsec: nsec, loc: loc}
 }
@@ -47,12 +60,18 @@ func instant(sec, nsec int64, loc *Location) Time {
 // wall returns t without its monotonic reading, so that nsec is less than a second.
 func (t Time) wall() Time {
 	if t.monotonic {
-		return instant(t.sec, t.nsec, Local)
+		return t.Local()
 	}
 	return t
 }
 
-func Unix(sec, nsec int64) Time { return instant(sec+unixEpoch, nsec, Local) }
+func Unix(sec, nsec int64) Time {
+	if sec == 0 && isSymbolic(nsec) {
+		return instant(programStart, nsec-(programStart-unixEpoch)*1e9, Local)
+	}
+	return instant(sec+unixEpoch, nsec, Local)
+}
+
 func UnixMilli(msec int64) Time { return Unix(msec/1e3, msec%1e3*1e6) }
 func UnixMicro(usec int64) Time { return Unix(usec/1e6, usec%1e6*1e3) }
 
@@ -62,15 +81,17 @@ func (t Time) UnixMicro() int64 { return t.since1970(1e3) }
 func (t Time) UnixNano() int64  { return (t.sec-unixEpoch)*1e9 + t.nsec }
 
 func (t Time) since1970(unit int64) int64 {
-	units, _ := divide(t.nsec, unit)
-	return (t.sec-unixEpoch)*(1e9/unit) + units
+	// The offset makes the division round down without a branch.
+	const offset = 3e18
+	return (t.sec-unixEpoch)*(1e9/unit) + (t.nsec+offset)/unit - offset/unit
 }
 
 func (t Time) IsZero() bool { return t.sec == 0 && t.nsec == 0 }
 
 func (t Time) Add(d Duration) Time {
 	const limit = 1 << 61
-	if nsec := t.nsec + int64(d); t.monotonic && -limit < d && d < limit && -limit < nsec && nsec < limit {
+	nsec := t.nsec + int64(d)
+	if (t.monotonic || isSymbolic(nsec)) && -limit < d && d < limit && -limit < nsec && nsec < limit {
 		t.nsec = nsec
 		return t
 	}

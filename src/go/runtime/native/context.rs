@@ -4,7 +4,7 @@ use distlab_data::{Deserialize, Serialize};
 use crate::runtime::heap::Object;
 use crate::runtime::interpret::Flow;
 use crate::runtime::machine::{Context, ExecResult, Machine, Registers};
-use crate::runtime::word::Word;
+use crate::runtime::zone::Event;
 
 /// A native function of the package `context`. Its Go declaration documents it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -21,7 +21,10 @@ impl Machine {
                 regs[1] = self.new_text(cx.program.types[*of as usize].name.to_string());
             }
             Op::StartTime if self.explores() && !cx.program.reads_time() => regs[0] = 0,
-            Op::StartTime => regs[0] = self.now as Word,
+            Op::StartTime => {
+                self.reach(Event::Step(self.goroutines[cx.me as usize].number), None);
+                regs[0] = self.read_clock();
+            }
         }
         Ok(Flow::Next)
     }

@@ -118,10 +118,10 @@ impl Machine {
         match op {
             Native::Atomic(op) => self.is_atomic_visible(op),
             Native::Builtin(op) => self.is_builtin_visible(regs, op),
+            Native::Time(op) => op == time::Op::Bits && self.is_draw_visible(program),
             Native::Sort(op) => self.is_sort_visible(regs, op),
             Native::Bits(_)
             | Native::Math(_)
-            | Native::Time(_)
             | Native::Strconv(_)
             | Native::Strings(_)
             | Native::Unicode(_) => false,

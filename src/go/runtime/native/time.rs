@@ -3,6 +3,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use crate::runtime::interpret::Flow;
 use crate::runtime::machine::{Context, Machine, Registers};
+use crate::runtime::symbols::is_symbol;
 use crate::runtime::timer::START_UNIX_SECONDS;
 use crate::runtime::word::Word;
 
@@ -13,6 +14,7 @@ const MAX_SEED_OFFSET: u64 = 1 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Op {
     IsSymbolic,
+    Displayed,
     Bits,
     IsFromClock,
 }
@@ -20,9 +22,13 @@ pub enum Op {
 impl Machine {
     pub(super) fn execute_time(&mut self, cx: Context, regs: &mut Registers, op: Op) -> Flow {
         match op {
-            Op::IsSymbolic => regs[1] = 0,
-            Op::Bits => regs[0] = (self.choose(1 << 32) << 32 | self.choose(1 << 32)) as Word,
-            Op::IsFromClock => regs[1] = (cx.program.reads_time() && self.is_timestamp(regs[0])).into(),
+            Op::IsSymbolic => regs[1] = is_symbol(regs[0]).into(),
+            Op::Displayed => regs[1] = regs[0],
+            Op::Bits => regs[0] = self.draw((Word::MIN, Word::MAX)),
+            Op::IsFromClock => {
+                regs[1] =
+                    { (is_symbol(regs[0]) || cx.program.reads_time() && self.is_timestamp(regs[0])).into() }
+            }
         }
         Flow::Next
     }
