@@ -16,6 +16,7 @@ type scanner struct {
 	rest      []rune
 	token     string // the runes of the current operand
 	multiline bool   // whether a newline counts as a space
+	percent   bool   // whether the literal text since the last verb has a %%
 	err       error  // the first failure
 }
 
@@ -42,6 +43,7 @@ func Sscanf(str string, format string, a ...any) (n int, err error) {
 		} else if len(pattern.rest) == 1 && pattern.accept("%") {
 			s.fail("missing verb: % at end of format string")
 		} else if !pattern.accept("%") || pattern.rest[0] == '%' {
+			s.percent = s.percent || pattern.rest[0] == '%'
 			s.matchRune(pattern.next())
 		} else if s.verb(pattern, a[n:]) {
 			n++
@@ -113,6 +115,9 @@ func (s *scanner) matchRune(want rune) {
 	if len(s.rest) == 0 {
 		s.check(io.ErrUnexpectedEOF)
 	} else if s.next() != want {
+		if s.percent {
+			builtin.unsupported("scanning input that does not match a format with %%")
+		}
 		s.fail("input does not match format")
 	}
 }
@@ -139,7 +144,7 @@ func (s *scanner) matchSpace(pattern *scanner) {
 
 // verb scans the first of the operands, with the width and verb at the start of the pattern.
 func (s *scanner) verb(pattern *scanner, operands []any) bool {
-	pattern.token = ""
+	pattern.token, s.percent = "", false
 	pattern.acceptRun(decimal)
 	width, noWidth := strconv.Atoi(pattern.token)
 	if len(pattern.rest) == 0 || pattern.rest[0] == '%' {

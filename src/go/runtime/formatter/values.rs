@@ -123,7 +123,7 @@ impl<'a> Printer<'a> {
                 self.elements(of, (*element, word, *length as usize), spec, position);
             }
             Shape::Slice { .. } | Shape::Map { .. } if spec.go_syntax && word == NIL => {
-                self.push([self.literal_name(of, position), "(nil)"].concat());
+                self.push([self.literal_name(of, spec, position), "(nil)"].concat());
             }
             Shape::Slice { of: element } => {
                 let slice = self.machine.slice(word);
@@ -150,9 +150,9 @@ impl<'a> Printer<'a> {
     }
 
     /// Returns the type of a composite literal. An operand of type `[]byte` is spelled that way.
-    fn literal_name(&self, of: TypeId, position: Position) -> &'a str {
+    fn literal_name(&self, of: TypeId, spec: Spec, position: Position) -> &'a str {
         match self.type_name(of) {
-            "[]uint8" if position.depth == 0 => "[]byte",
+            "[]uint8" if position.depth == 0 && spec.letter == 'v' => "[]byte",
             name => name,
         }
     }
@@ -167,7 +167,7 @@ impl<'a> Printer<'a> {
             return false;
         }
         let has = |name: &&str| program.has_method(of, name, "func() string");
-        if spec.letter == 'w' && self.literal_name(of, position) != "[]byte" {
+        if spec.letter == 'w' && (self.type_name(of) != "[]uint8" || position.depth > 0) {
             if !(self.wraps && has(&"Error")) {
                 self.bad_verb(value, spec, position);
                 return true;
@@ -319,7 +319,7 @@ impl<'a> Printer<'a> {
             spec.string(&mut self.layout.text, &bytes);
             return;
         }
-        self.open(self.literal_name(of, position), "[", spec);
+        self.open(self.literal_name(of, spec, position), "[", spec);
         for at in 0..length {
             if self.has_stopped() {
                 return;
