@@ -231,10 +231,11 @@ impl Machine {
     ) -> Option<Stop> {
         let goroutine = &mut self.goroutines[me as usize];
         let exits = goroutine.panic.as_ref().is_none_or(|it| it.is_goexit());
+        let printer_failed = goroutine.panics().any(|it| it.printing == Printing::Running);
         let unprinted = goroutine.panics_mut().rfind(|it| it.printing != Printing::Done);
         let abort = match (unprinted, program.panic_printer) {
             _ if exits => None,
-            (Some(panic), Some(function)) if panic.printing == Printing::Needed => {
+            (Some(panic), Some(function)) if !printer_failed => {
                 panic.printing = Printing::Running;
                 enter(program, stack, frames, Frame { function, unwinds: true, ..Frame::default() });
                 stack[0] = panic.value;

@@ -19,16 +19,18 @@ def with_tests(source: str) -> dl.Goroutines:
     [
         ("s := []any{nil}; s[0] = s; fmt.Print(s)", "nesting"),
         ("m := map[int]any{}; m[0] = m; fmt.Print(m)", "nesting"),
-        pytest.param(
-            'var v any; for range 80 { v = []any{v, v} }; fmt.Printf("%9999v", []any{v, 1})',
-            "bytes of output",
-            marks=pytest.mark.slow,
-        ),
+        ('var v any = 1; for range 80 { v = []any{v, v} }; fmt.Printf("%999999v", v)', "bytes of output"),
     ],
 )
 def test_endless_value_reaches_a_limit(body, limit):
     with pytest.raises(dl.DistlabError, match=limit):
         program("fmt", body).run()
+
+
+def test_panic_value_whose_string_method_panics_with_itself_is_fatal():
+    run = program("", "panic(loop{})", "type loop struct{}\nfunc (l loop) String() string { panic(l) }").run()
+    assert run.ended == "fatal"
+    assert "panic while printing panic value" in run.message
 
 
 def test_addresses_do_not_depend_on_the_order_of_allocations():

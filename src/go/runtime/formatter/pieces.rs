@@ -1,4 +1,4 @@
-//! What only programs of save format 2 print: formats that the compiler parsed, durations and times.
+//! Prints parsed formats, durations and times, which only programs of save format 2 have.
 use super::Printer;
 use crate::runtime::machine::{Context, ExecResult, Machine, Registers};
 use crate::runtime::program::{Piece, Shape};

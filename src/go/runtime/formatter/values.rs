@@ -14,7 +14,7 @@ const MAX_DEPTH: u32 = 250;
 /// The approximate memory of a [`Call`] and its copy on the heap, in bytes.
 const CALL_BYTES: usize = 256;
 
-/// Where a value is within its operand.
+/// The position of a value within its operand.
 #[derive(Clone, Copy, Default)]
 struct Position {
     depth: u32,
