@@ -100,7 +100,7 @@ impl<'a> Walk<'a> {
                 Scheduler::Priorities(_) => self.highest(&steps, changes.contains(&(index as usize))),
             };
             let step = self.state.randomized(program, step, self.rng.below(u32::MAX as usize) as u32);
-            if self.state.returns_from_main(program, step) && self.state.goroutines().count() > 1 {
+            if self.state.is_exit(program, step) && self.state.goroutines().count() > 1 {
                 // The exit is taken anyway, so an error in this detour is not one of this schedule.
                 let _ = self.delay_exit(host, step, findings);
             }

@@ -20,6 +20,8 @@ use super::state::{State, Step};
 const DEFAULT_STATES: usize = 2_000;
 /// Number of steps for which the goroutines of a run continue after its exit.
 const STEPS_AFTER_EXIT: usize = 5_000;
+/// Number of bytes that all attempts of a search may copy together, for each state of its budget.
+const BYTES_PER_STATE: usize = 128 << 10;
 /// Maximum total size of the states of one search, in bytes.
 const MAX_BYTES: usize = 256 << 20;
 /// Maximum number of loop iterations and calls in one step of a search.
@@ -57,6 +59,8 @@ struct Search<'a> {
     is_decided: &'a dyn Fn(&Future) -> bool,
     future: Future,
     omits: bool,
+    /// Number of bytes that may still be copied. This bounds the time if the states keep growing.
+    bytes_left: usize,
 }
 
 impl Search<'_> {
@@ -102,7 +106,9 @@ impl Search<'_> {
             let Ok(steps) = self.steps(&state) else { return false };
             for step in steps {
                 loop {
-                    if known.len() >= budget || self.omits || (self.is_decided)(&self.future) {
+                    self.bytes_left = self.bytes_left.saturating_sub(state.heap_bytes());
+                    let is_spent = known.len() >= budget || self.bytes_left == 0;
+                    if is_spent || self.omits || (self.is_decided)(&self.future) {
                         return false;
                     }
                     let mut next = state.clone();
@@ -139,10 +145,14 @@ impl Search<'_> {
     }
 
     fn run(mut self, budget: usize) -> Future {
+        // The exact search gets a quarter of the work, so that some is left if it does not finish.
+        let for_counters = self.bytes_left / 4 * 3;
+        self.bytes_left -= for_counters;
         if self.walk(budget).is_ok() {
             self.future.exhaustive = self.visit_all(&mut None, budget);
         }
         if !self.future.exhaustive && !self.program.is_foreign() {
+            self.bytes_left = for_counters;
             self.future.counts = self.visit_all_without_counters(budget);
             self.future.exhaustive = self.future.counts;
         }
@@ -182,7 +192,9 @@ impl State {
         // Each step also looks up every watched goroutine.
         let bytes = start.heap_bytes() + 16 * start.machine.births.len() + blocked.len().pow(2) * 8;
         let future = Future { can_end: self.end.is_some(), blocked, ..Future::default() };
-        Search { program, host, start, is_decided, future, omits: false }.run(budget.min(MAX_BYTES / bytes))
+        let bytes_left = budget.saturating_mul(BYTES_PER_STATE);
+        Search { program, host, start, is_decided, future, omits: false, bytes_left }
+            .run(budget.min(MAX_BYTES / bytes))
     }
 
     /// Returns a copy without output and race detection, which continues if `main` has exited.
@@ -199,11 +211,13 @@ impl State {
         self.outlive_main();
     }
 
-    /// Returns `true` if `step`, which must be enabled, is the return of the main function.
-    pub fn returns_from_main(&self, program: &Program, step: Step) -> bool {
-        let is_last = |it: &&Goroutine| it.frames.len() == 1;
-        let main = (step == Step::Go(1, 0)).then(|| self.machine.numbered(1).filter(is_last)).flatten();
-        main.and_then(|it| self.machine.next_instr(program, it)).is_some_and(|it| it.0 == Instr::Return)
+    /// Returns `true` if the main goroutine returns or calls `os.Exit` in `step`, which must be enabled.
+    pub fn is_exit(&self, program: &Program, step: Step) -> bool {
+        let main = (step == Step::Go(1, 0)).then(|| self.machine.numbered(1)).flatten();
+        main.is_some_and(|it| match self.machine.next_instr(program, it) {
+            Some((Instr::Return, _)) => it.frames.len() == 1,
+            next => matches!(next, Some((Instr::Exit { .. }, _))),
+        })
     }
 
     /// Undoes the end of the program if the main goroutine has caused it by exiting.

@@ -7,7 +7,7 @@ use super::machine::Machine;
 pub struct Omission {
     /// The source line; 0 if there is none.
     pub line: u32,
-    /// A sentence that says what was left out.
+    /// A description of the behavior that was left out.
     pub reason: &'static str,
 }
 

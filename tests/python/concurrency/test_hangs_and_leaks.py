@@ -116,3 +116,8 @@ def test_a_goroutine_that_blocks_only_after_the_exit_has_leaked(name):
 def test_a_sleeper_that_blocks_after_the_exit_has_leaked_with_synchronous_timing():
     program = dl.Goroutines("func main() { c := make(chan int); go func() { time.Sleep(time.Hour); c <- 1 }() }")
     assert program.explore(timing="synchronous").leaks and program.run().leaks
+
+
+def test_samples_find_leaks_of_a_program_that_calls_exit():
+    text = "func main() { c := make(chan int); go func() { for range 30 { fmt.Print() }; c <- 1 }(); os.Exit(0) }"
+    assert dl.Goroutines(text).sample(1).leaks
