@@ -4,71 +4,21 @@ use distlab_sim::{Purpose, Rng};
 use super::{Options, cases, compile};
 use crate::runtime::{NoHost, Run, Settings};
 
-/// The fragments from which random source texts are assembled.
-const PIECES: [&str; 62] = [
-    "func ",
-    "main",
-    "(",
-    ")",
-    "{",
-    "}",
-    "[",
-    "]",
-    "\n",
-    ";",
-    ",",
-    ".",
-    ":=",
-    "=",
-    "+",
-    "-",
-    "*",
-    "/",
-    "%",
-    "&",
-    "<-",
-    "go ",
-    "defer ",
-    "if ",
-    "for ",
-    "range ",
-    "switch ",
-    "select ",
-    "case ",
-    "default",
-    "return ",
-    "break ",
-    "var ",
-    "const ",
-    "type ",
-    "struct ",
-    "interface",
-    "map",
-    "chan ",
-    "int",
-    "string",
-    "x",
-    "y",
-    "f",
-    "0",
-    "1",
-    "9999999999999999999",
-    "1.5",
-    "\"a\"",
-    "'b'",
-    "`c`",
-    "nil",
-    "true",
-    "len",
-    "append",
-    "make",
-    "fmt.Println",
-    "sync.Mutex",
-    "wg.Done",
-    "...",
-    "// ",
-    "é",
-];
+/// The fragments from which random source texts are assembled, separated by `§`.
+const PIECES: &str = "func §main§(§)§{§}§[§]§\n§;§,§.§:=§=§+§-§*§/§%§&§<-§go §defer §if §for §range §switch §\
+    select §case §default§return §break §var §const §type §struct §interface§map§chan §int§string§x§y§f§0§1§\
+    9999999999999999999§1.5§\"a\"§'b'§`c`§nil§true§len§append§make§fmt.Println§sync.Mutex§wg.Done§...§// §é§\
+    goto §again§:§continue §fallthrough§.(type)§.(§any§comparable§error§[T any]§[T]§T§~§|§<<§>>§&^§==§&&§++§\
+    +=§_§iota§float32§uint8§0x1p-2§1e999§\"\\xff\"§[...]§new§min§clear§copy§recover()§panic§init§log§role§\
+    sizer§node§interface{ m() }§struct{}§func()";
+
+/// A program with the syntax that the programs of `cases` lack.
+const TOUR_OF_SYNTAX: &str = include_str!("../../../../tests/go/language/tour_of_syntax.go");
+
+fn random_piece(rng: &mut Rng) -> &'static str {
+    let pieces: Vec<&str> = PIECES.split('§').collect();
+    pieces[rng.below(pieces.len() as u64) as usize]
+}
 
 /// Asserts that `text` is either rejected or runs without a Rust panic.
 fn try_text(text: &str, label: &str) {
@@ -91,13 +41,14 @@ fn mutated_programs_are_rejected_or_run() {
         .collect();
     for seed in 0..2_000 {
         let rng = &mut Rng::stream(seed, Purpose::Node, 1, 0);
-        let mut text = texts[rng.below(texts.len() as u64) as usize].to_owned();
+        let case = texts[rng.below(texts.len() as u64) as usize];
+        let mut text = if seed % 2 == 0 { case } else { TOUR_OF_SYNTAX }.to_owned();
         for _ in 0..1 + rng.below(4) {
             let place =
                 |rng: &mut Rng, text: &str| next_char(text, rng.below(text.len() as u64 + 1) as usize);
             let from = place(rng, &text);
             let to = next_char(&text, from + rng.below(40) as usize);
-            let piece = PIECES[rng.below(PIECES.len() as u64) as usize];
+            let piece = random_piece(rng);
             match rng.below(4) {
                 0 => text.insert_str(from, piece),
                 1 => text.replace_range(from..to, piece),
@@ -124,7 +75,7 @@ fn random_fragments_are_rejected_or_run() {
         let rng = &mut Rng::stream(seed, Purpose::Node, 2, 0);
         let mut text = if rng.below(2) == 0 { "func main() {\n" } else { "" }.to_owned();
         for _ in 0..rng.below(40) {
-            text.push_str(PIECES[rng.below(PIECES.len() as u64) as usize]);
+            text.push_str(random_piece(rng));
         }
         try_text(&text, &format!("seed {seed}"));
     }
