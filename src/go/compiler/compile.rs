@@ -175,6 +175,7 @@ impl<'a> Compiler<'a> {
         for (at, it) in resolved.variables.iter().filter(|(_, it)| !it.used && !it.name.is_empty()) {
             self.warn(*at, &format!("declared and not used: {}", it.name));
         }
+        resolved.warnings.iter().for_each(|(at, message)| self.warn(*at, message));
         if file.snippet {
             self.warn(0, "non-declaration statement outside function body: treated as the body of main");
         } else if file.package.is_none() {

@@ -26,8 +26,13 @@ impl Compiler<'_> {
                     Constant::text(&rune.unwrap_or(char::REPLACEMENT_CHARACTER).to_string()),
                 ))
             }
-            Operand::Constant(constant) if basic => {
-                self.coerce_constant(constant, value.of, to, expr, "conversion")
+            Operand::Constant(constant) if basic && *constant != Constant::Nil => {
+                let value = self.coerce_constant(constant, value.of, to, expr, "conversion")?;
+                // A value of a type parameter is never constant.
+                if self.bindings.iter().any(|it| call.callee.is_name(&it.0)) {
+                    return Ok(Value::fresh(to, self.reg(&value)?));
+                }
+                Ok(value)
             }
             Operand::Pending(..) if self.is_number(to) => self.coerce(value, to, expr, "conversion"),
             _ if value.of == NIL || self.types.is_interface(to) => self.coerce(value, to, expr, "conversion"),

@@ -253,7 +253,12 @@ impl<'a> Compiler<'a> {
 
     fn slice_expr(&mut self, of: &Expr, bounds: &[Option<Expr>; 3]) -> CompileResult<Value> {
         self.hoist([of].into_iter().chain(bounds.iter().flatten()))?;
-        let whole = self.expr(of)?;
+        let term = self.term(of)?;
+        let addressable = self.is_addressable(&term);
+        let whole = self.single_value(term, of, None)?;
+        if matches!(self.types.form(whole.of), Form::Array(..)) && !addressable {
+            return error(of.at, format!("invalid operation: {} (slice of unaddressable value)", show(of)));
+        }
         let from = self.reg(&whole)?;
         let mut regs = Vec::new();
         for bound in bounds {

@@ -201,7 +201,7 @@ impl Compiler<'_> {
     }
 
     /// Compiles the test for one value of a `case`. Returns the unpatched jumps that are taken if it matches.
-    /// `constants` holds the constant values of earlier cases.
+    /// `constants` holds the constant values or the types of earlier cases.
     fn case_test(
         &mut self,
         written: &Subject,
@@ -213,7 +213,14 @@ impl Compiler<'_> {
         let mark = self.builder.temporary.len();
         let matches = match written {
             Subject::True => return self.branch(it, true),
-            Subject::Type(..) if !it.is_name("nil") => Value::fresh(BOOL, self.assert(subject, it)?.1),
+            Subject::Type(..) if !it.is_name("nil") => {
+                let (value, matches) = self.assert(subject, it)?;
+                // Type arguments may make two cases equal.
+                if !constants.insert((value.of, Constant::Nil)) && self.bindings.is_empty() {
+                    return error(it.at, format!("duplicate case {} in type switch", show(it)));
+                }
+                Value::fresh(BOOL, matches)
+            }
             Subject::Type(_, tag) | Subject::Value(tag) => {
                 let given = self.expr(it)?;
                 let constant = given

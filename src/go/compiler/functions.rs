@@ -69,6 +69,12 @@ impl<'a> Compiler<'a> {
                 syntax.receiver.as_ref().map(|it| compiler.receiver_type(it, &arguments)).transpose()?;
             Ok((receiver, compiler.signature(&syntax.signature)?))
         })?;
+        if let Some(of) = receiver
+            && let Form::Struct(fields) = self.types.form(self.types.pointee(of).unwrap_or(of))
+            && fields.iter().any(|it| it.name == *text && &**text != "_" && !it.hidden)
+        {
+            return error(at, format!("field and method with the same name {text}"));
+        }
         let name = match receiver {
             Some(of) => format!("({}).{text}", self.types.name(of)),
             None if in_library(at) => format!("{}.{text}", package_name(package_of(at))),

@@ -77,6 +77,10 @@ fn number(rest: &str, at: u32) -> CompileResult<(Literal, usize)> {
         return error(at, "complex numbers are not supported");
     }
     let digits = written[if radix == 10 { 0 } else { 2 }..].replace('_', "").to_ascii_lowercase();
+    let exponent = digits.split_once(marker).and_then(|it| it.1.parse::<i64>().ok());
+    if exponent.is_some_and(|it| it.unsigned_abs() > MAX_DIGITS as u64) {
+        return error(at, format!("exponents beyond {MAX_DIGITS} are not supported"));
+    }
     let found = if digits.contains(['.', marker]) {
         float(&digits, radix, marker).map(Literal::Float)
     } else {
@@ -90,7 +94,7 @@ fn number(rest: &str, at: u32) -> CompileResult<(Literal, usize)> {
 /// Returns the exact value of a decimal or hexadecimal floating-point literal without its prefix.
 fn float(digits: &str, radix: u32, marker: char) -> Option<Number> {
     let (mantissa, exponent) = digits.split_once(marker).unwrap_or((digits, "0"));
-    let exponent: i32 = exponent.parse().ok().filter(|it: &i32| it.unsigned_abs() as usize <= MAX_DIGITS)?;
+    let exponent: i32 = exponent.parse().ok()?;
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
     let mantissa = BigInt::from_str_radix(&[whole, fraction].concat(), radix).ok()?;
     let power = |base: u32, exponent: i32| Number::from(BigInt::from(base)).pow(exponent);

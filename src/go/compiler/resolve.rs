@@ -24,6 +24,8 @@ pub(crate) struct Resolved {
     pub(crate) redeclared: Option<Name>,
     /// The names that are used but not declared locally, among them those of the packages in use.
     pub(crate) free: SortedSet<Arc<str>>,
+    /// Mistakes that Go rejects but that do not prevent running the program, each with its source offset.
+    pub(crate) warnings: Vec<(u32, String)>,
 }
 
 /// The ways in which a variable is used.
@@ -61,6 +63,18 @@ struct Resolver {
     in_loop_header: bool,
     /// The variables that the init statement of that loop declares.
     loop_variables: Vec<u32>,
+    current: FunctionNames,
+    /// The parameters of type `T` or `[]T`, where the constraint of `T` is `any` or `comparable`: whether each
+    /// is a slice, and whether it is comparable.
+    unconstrained: SortedMap<u32, (bool, bool)>,
+}
+
+/// The names that belong to the innermost function as a whole.
+#[derive(Default)]
+struct FunctionNames {
+    results: Vec<Name>,
+    labels: Vec<Name>,
+    used_labels: SortedSet<Arc<str>>,
 }
 
 /// Resolves the local names of a file.
@@ -70,6 +84,7 @@ pub(crate) fn resolve(file: &File) -> Resolved {
         match it {
             Declaration::Function(it) => {
                 resolver.types(&it.generics);
+                resolver.find_unconstrained(&it.generics, &it.signature);
                 resolver.function(it.receiver.as_ref(), &it.signature, it.body.as_ref());
             }
             Declaration::Variables(it) => it.of.iter().chain(&it.values).for_each(|it| resolver.expr(it)),
@@ -113,8 +128,60 @@ impl Resolver {
             // Every `return` assigns to a named result.
             self.variable(name.at).assigned = true;
         }
+        let results = signature.results.iter().filter_map(|it| it.name.clone()).collect();
+        let outer =
+            std::mem::replace(&mut self.current, FunctionNames { results, ..FunctionNames::default() });
         body.iter().flat_map(|it| &it.statements).for_each(|it| self.statement(it));
+        let FunctionNames { labels, used_labels, .. } = std::mem::replace(&mut self.current, outer);
+        for label in labels.iter().filter(|it| !used_labels.contains(&it.text) && &*it.text != "_") {
+            self.found.warnings.push((label.at, format!("label {} defined and not used", label.text)));
+        }
         self.scopes.pop();
+    }
+
+    /// Warns if a bare `return` at this offset cannot see a named result.
+    fn check_results_in_scope(&mut self, at: u32) {
+        for name in self.current.results.iter().filter(|it| &*it.text != "_") {
+            if self.scopes.iter().flatten().rfind(|it| it.0 == name.text).is_some_and(|it| it.1 != name.at) {
+                self.found
+                    .warnings
+                    .push((at, format!("result parameter {} not in scope at return", name.text)));
+            }
+        }
+    }
+
+    fn find_unconstrained(&mut self, generics: &[Parameter], signature: &Signature) {
+        for generic in generics.iter().filter(|it| it.of.is_name("any") || it.of.is_name("comparable")) {
+            for (index, parameter) in signature.parameters.iter().enumerate() {
+                let (of, slice) = match &parameter.of.kind {
+                    Kind::SliceType(of) => (&**of, true),
+                    _ => (&parameter.of, signature.variadic && index + 1 == signature.parameters.len()),
+                };
+                if let (Some(name), Some(variable)) = (&generic.name, &parameter.name)
+                    && of.is_name(&name.text)
+                {
+                    self.unconstrained.insert(variable.at, (slice, generic.of.is_name("comparable")));
+                }
+            }
+        }
+    }
+
+    /// Warns about the commonest use of an operator that a constraint does not allow. Later passes cannot,
+    /// because they see generic code only with its type arguments.
+    fn check_constraint(&mut self, operator: &str, operand: &Expr) {
+        let (variable, indexed) = match &operand.kind {
+            Kind::Index(of, _) if matches!(of.kind, Kind::Name(_)) => (&**of, true),
+            Kind::Name(_) => (operand, false),
+            _ => return,
+        };
+        let declared = self.found.uses.get(&variable.at).and_then(|it| self.unconstrained.get(it));
+        if let Some(&(slice, comparable)) = declared
+            && slice == indexed
+            && !(comparable && matches!(operator, "==" | "!="))
+        {
+            let message = format!("operator {operator} not defined on a type parameter with this constraint");
+            self.found.warnings.push((operand.at, message));
+        }
     }
 
     fn types(&mut self, items: &[Parameter]) {
@@ -179,14 +246,17 @@ impl Resolver {
 
     fn statement(&mut self, it: &Statement) {
         match &it.stmt {
-            StatementKind::Nothing | StatementKind::Leave(..) => {}
+            StatementKind::Nothing => {}
+            StatementKind::Leave(_, label) => {
+                self.current.used_labels.extend(label.iter().map(|it| Arc::clone(&it.text)));
+            }
             StatementKind::Declares(items) => items.iter().for_each(|it| self.declaration(it)),
             StatementKind::Expression(it) | StatementKind::Go(it) | StatementKind::Defer(it) => self.expr(it),
             StatementKind::Send(a, b) => [a, b].into_iter().for_each(|it| self.expr(it)),
-            StatementKind::Step(it, _) => self.target(it),
+            StatementKind::Step(it, _) => self.updated(it),
             StatementKind::Update(it, _, value) => {
                 self.expr(value);
-                self.target(it);
+                self.updated(it);
             }
             StatementKind::Assign(targets, values) => {
                 values.iter().for_each(|it| self.expr(it));
@@ -194,21 +264,15 @@ impl Resolver {
             }
             StatementKind::Define(names, values) => {
                 values.iter().for_each(|it| self.expr(it));
-                for name in names {
-                    let scope = self.scopes.last().expect("there is a scope");
-                    if &*name.text == "_" {
-                        continue;
-                    }
-                    if scope.iter().any(|it| it.0 == name.text) {
-                        self.assign(&name.text, name.at);
-                    } else {
-                        self.declare(name);
-                    }
-                }
+                names.iter().filter(|it| &*it.text != "_").for_each(|it| self.declare_or_assign(it));
             }
+            StatementKind::Return(items) if items.is_empty() => self.check_results_in_scope(it.at),
             StatementKind::Return(items) => items.iter().for_each(|it| self.expr(it)),
             StatementKind::Block(it) => self.block(it),
-            StatementKind::Labeled(_, it) => self.statement(it),
+            StatementKind::Labeled(label, it) => {
+                self.current.labels.push(label.clone());
+                self.statement(it);
+            }
             StatementKind::If(it) => {
                 self.scopes.push(Vec::new());
                 it.first.iter().for_each(|it| self.statement(it));
@@ -224,7 +288,10 @@ impl Resolver {
                 if let Subject::Value(it) | Subject::Type(_, it) = &it.subject {
                     self.expr(it);
                 }
-                it.cases.iter().for_each(|case| self.case(case, &it.subject));
+                let uses = it.cases.iter().filter(|case| self.case(case, &it.subject)).count();
+                if let (Subject::Type(Some(name), _), 0) = (&it.subject, uses) {
+                    self.found.warnings.push((name.at, format!("declared and not used: {}", name.text)));
+                }
                 self.scopes.pop();
             }
             StatementKind::Select(cases) => {
@@ -238,17 +305,26 @@ impl Resolver {
         }
     }
 
+    fn declare_or_assign(&mut self, name: &Name) {
+        if self.scopes.last().expect("there is a scope").iter().any(|it| it.0 == name.text) {
+            self.assign(&name.text, name.at);
+        } else {
+            self.declare(name);
+        }
+    }
+
     /// Resolves one case. In a type switch, each case has its own variable, identified by the offset of the
-    /// case.
-    fn case(&mut self, case: &Case, subject: &Subject) {
+    /// case. Returns `true` if the case uses it.
+    fn case(&mut self, case: &Case, subject: &Subject) -> bool {
         self.scopes.push(Vec::new());
         case.values.iter().flatten().for_each(|it| self.expr(it));
         if let Subject::Type(Some(name), _) = subject {
             self.declare(&Name { at: case.at, text: Arc::clone(&name.text) });
-            self.variable(case.at).used = true;
         }
         case.body.statements.iter().for_each(|it| self.statement(it));
         self.scopes.pop();
+        // One use in any case is enough, so the variable of a single case is never reported.
+        self.found.variables.get_mut(&case.at).is_some_and(|it| std::mem::replace(&mut it.used, true))
     }
 
     fn for_loop(&mut self, it: &For) {
@@ -309,6 +385,12 @@ impl Resolver {
 
     // --- expressions ----------------------------------------------------------------------------------
 
+    /// Resolves the `x` of `x++` or `x += y`, which Go counts as a use.
+    fn updated(&mut self, it: &Expr) {
+        self.mark(it, |it| it.used = true);
+        self.target(it);
+    }
+
     fn target(&mut self, it: &Expr) {
         match &it.kind {
             Kind::Name(text) => self.assign(text, it.at),
@@ -355,10 +437,12 @@ impl Resolver {
             Kind::Star(of) | Kind::Unary(_, of) | Kind::Grouped(of) => self.expr(of),
             Kind::Assert(of, to) => [of].into_iter().chain(to).for_each(|it| self.expr(it)),
             Kind::Index(..) | Kind::Slice(..) => it.kind.operands().into_iter().for_each(|it| self.expr(it)),
-            Kind::Binary(_, a, b) | Kind::MapType(a, b) => {
+            Kind::Binary(operator, a, b) => {
                 self.expr(a);
                 self.expr(b);
+                self.check_constraint(operator, a);
             }
+            Kind::MapType(a, b) => [a, b].into_iter().for_each(|it| self.expr(it)),
             Kind::ArrayType(length, of) => {
                 length.iter().for_each(|it| self.expr(it));
                 self.expr(of);

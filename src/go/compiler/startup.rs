@@ -19,7 +19,8 @@ pub(crate) struct Initializer {
     /// The first of the variables.
     name: Name,
     globals: Vec<u32>,
-    function: u32,
+    /// `None` for a variable without an initial value, which still has its place in the order.
+    function: Option<u32>,
 }
 
 impl<'a> Compiler<'a> {
@@ -34,7 +35,10 @@ impl<'a> Compiler<'a> {
         };
         match (of, exprs) {
             (None, []) => return error(names[0].at, "a variable needs a type or a value"),
-            (Some(of), []) => drop(self.declare_global(&names[0], of)?),
+            (Some(of), []) => {
+                let globals = vec![self.declare_global(&names[0], of)?];
+                self.initializers.push(Initializer { name: names[0].clone(), globals, function: None });
+            }
             _ => {
                 let (function, mut globals) = (self.new_function(), Vec::new());
                 self.build(function, "init", names[0].at, |compiler| {
@@ -47,7 +51,11 @@ impl<'a> Compiler<'a> {
                     compiler.emit(Instr::Return);
                     Ok(())
                 })?;
-                self.initializers.push(Initializer { name: names[0].clone(), globals, function });
+                self.initializers.push(Initializer {
+                    name: names[0].clone(),
+                    globals,
+                    function: Some(function),
+                });
             }
         }
         self.named.depth = outer;
@@ -72,22 +80,30 @@ impl<'a> Compiler<'a> {
         let count = self.initializers.len();
         let (mut missing, mut dependents) = (vec![0; count], vec![Vec::new(); count]);
         let references: Vec<_> = self.program.functions.iter().map(|it| references(&it.code)).collect();
+        let mut cycles = Vec::new();
         for (index, it) in self.initializers.iter().enumerate() {
-            let needed: SortedSet<usize> = globals_used(&references, it.function)
-                .iter()
-                .filter_map(|it| owners.get(it).copied())
-                .collect();
+            let Some(function) = it.function else { continue };
+            let (callees, direct) = &references[function as usize];
+            let indirect = globals_used(&references, callees.iter().copied().collect());
+            if indirect.iter().any(|global| it.globals.contains(global)) {
+                cycles.push(it.name.clone());
+            }
+            let needed: SortedSet<usize> =
+                direct.iter().chain(&indirect).filter_map(|it| owners.get(it).copied()).collect();
             // Every initializer refers to its own variables, to store them.
             for other in needed.into_iter().filter(|other| *other != index) {
                 missing[index] += 1;
                 dependents[other].push(index);
             }
         }
+        for name in cycles {
+            self.warn(name.at, &format!("initialization cycle: {} refers to itself", name.text));
+        }
         let mut ready: SortedSet<usize> = (0..count).filter(|it| missing[*it] == 0).collect();
         let mut order = Vec::new();
         while let Some(next) = ready.iter().next().copied() {
             ready.remove(&next);
-            order.push(self.initializers[next].function);
+            order.extend(self.initializers[next].function);
             for other in &dependents[next] {
                 missing[*other] -= 1;
                 ready.extend((missing[*other] == 0).then_some(*other));
@@ -199,9 +215,9 @@ fn references(code: &[Instr]) -> (SortedSet<u32>, SortedSet<u32>) {
     (functions.into_iter().collect(), globals.into_iter().collect())
 }
 
-/// Returns the global variables that a function refers to, directly or through other functions.
-fn globals_used(references: &[(SortedSet<u32>, SortedSet<u32>)], function: u32) -> Vec<u32> {
-    let (mut seen, mut worklist, mut found) = (vec![false; references.len()], vec![function], Vec::new());
+/// Returns the global variables that some functions refer to, directly or through other functions.
+fn globals_used(references: &[(SortedSet<u32>, SortedSet<u32>)], mut worklist: Vec<u32>) -> Vec<u32> {
+    let (mut seen, mut found) = (vec![false; references.len()], Vec::new());
     while let Some(function) = worklist.pop() {
         if !std::mem::replace(&mut seen[function as usize], true) {
             let (functions, globals) = &references[function as usize];

@@ -133,10 +133,8 @@ impl<'a> Compiler<'a> {
         };
         match u32::try_from(count) {
             Ok(count) if count <= MAX_ARRAY_LENGTH => Ok(count),
-            _ => error(
-                it.at,
-                format!("invalid array length {count}: the supported range is 0 to {MAX_ARRAY_LENGTH}"),
-            ),
+            _ if count < 0 => error(it.at, format!("invalid array length {count}")),
+            _ => error(it.at, format!("arrays with more than {MAX_ARRAY_LENGTH} elements are not supported")),
         }
     }
 
@@ -172,9 +170,12 @@ impl<'a> Compiler<'a> {
     }
 
     pub(crate) fn interface_type(&mut self, elements: &[Parameter]) -> CompileResult<Interface> {
-        let mut found = Interface::default();
+        let (mut found, mut names) = (Interface::default(), SortedSet::new());
         for Parameter { name, of } in elements {
             if let Some(name) = name {
+                if !names.insert(&name.text) {
+                    return error(name.at, format!("duplicate method {}", name.text));
+                }
                 found.methods.push((Arc::clone(&name.text), self.type_of(of)?));
                 continue;
             }

@@ -27,8 +27,21 @@ def is_reported(line: str) -> bool:
 
 
 def test_each_mistake_is_refused_or_warned_about():
-    assert not is_reported("func f() {} -- f(); fmt.Println(time.Second)")
     assert MISTAKES and [it for it in MISTAKES if not is_reported(it)] == []
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "n := 0; n++",
+        'text := ""; text += "a"',
+        "switch v := any(1).(type) { case int: case string: fmt.Println(v) }",
+        "func f() (n int) { { n := 1; println(n) }; return } -- f()",
+        "func f[T comparable](a []T, b T) bool { return a != nil && a[0] == b } -- f(nil, time.Second)",
+    ],
+)
+def test_similar_valid_programs_get_no_warning(line):
+    assert not is_reported(line)
 
 
 @pytest.mark.slow
