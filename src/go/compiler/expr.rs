@@ -4,6 +4,7 @@ use super::constant::Constant;
 use super::diagnostic::{CompileResult, error};
 use super::functions::FunctionId;
 use super::generics::Inference;
+use super::library::{BUILTIN, in_library};
 use super::literal::Literal;
 use super::places::Place;
 use super::scope::Symbol;
@@ -195,13 +196,14 @@ impl<'a> Compiler<'a> {
         let addressable = self.is_addressable(&term);
         let container = self.single_value(term, of, None)?;
         if let Some((length, inner)) = self.types.array(container.of) {
-            let (index, array) = (self.index(index, Some(length))?, self.reg(&container)?);
+            let (index, array) =
+                (self.element_index(index, &container, Some(length))?, self.reg(&container)?);
             let place = self.element(array, index, inner, false)?;
             return self.part_of(place, addressable || self.types.pointee(container.of).is_some());
         }
         match *self.types.form(default_type(container.of)) {
             Form::Slice(inner) => {
-                let (index, slice) = (self.index(index, None)?, self.reg(&container)?);
+                let (index, slice) = (self.element_index(index, &container, None)?, self.reg(&container)?);
                 self.element(slice, index, inner, true).map(Term::Place)
             }
             Form::Map(key, value) => {
@@ -209,16 +211,42 @@ impl<'a> Compiler<'a> {
                 Ok(Term::Place(Place::Entry(self.reg(&container)?, self.owned_reg(&key)?, value)))
             }
             Form::Text => {
-                let (text, index) = (self.reg(&container)?, self.index(index, None)?);
+                let (text, index) = (self.reg(&container)?, self.element_index(index, &container, None)?);
                 self.emit_value(UINT8, |to| Instr::ByteAt { to, text, index }).map(Term::Value)
             }
             _ => self.invalid("invalid operation: cannot index", &container, of, ""),
         }
     }
 
+    /// Compiles an index into a container, whose `length` is given if it is an array. The runtime would report
+    /// a huge unsigned index as negative, so that case is tested here.
+    fn element_index(&mut self, it: &Expr, container: &Value, length: Option<u32>) -> CompileResult<Reg> {
+        let value = self.index_value(it, length)?;
+        let index = self.reg(&value)?;
+        if *self.types.form(value.of) != (Form::Int { bytes: 8, signed: false }) || in_library(it.at) {
+            return Ok(index);
+        }
+        let minus_one = self.int_reg(-1)?;
+        let fits = self.builder.jump(Instr::JumpIfLess { a: minus_one, b: index, to: 0 });
+        let (of, text) = (self.reg(container)?, self.types.is_text(default_type(container.of)));
+        let length = self.emit_value(INT, |to| match length {
+            Some(length) => Instr::Int { to, value: length as i32 },
+            None if text => Instr::TextLength { to, from: of },
+            None => Instr::Length { to, of },
+        })?;
+        self.call_library(BUILTIN, "panicUnsignedIndex", &[value, length])?;
+        self.builder.patch_here([fits]);
+        Ok(index)
+    }
+
     /// Compiles an index or a size, and returns its register. A constant is rejected if it is negative or not
     /// below `length`.
     pub(crate) fn index(&mut self, it: &Expr, length: Option<u32>) -> CompileResult<Reg> {
+        let value = self.index_value(it, length)?;
+        self.reg(&value)
+    }
+
+    fn index_value(&mut self, it: &Expr, length: Option<u32>) -> CompileResult<Value> {
         let mut value = self.expr(it)?;
         if self.types.is_untyped(value.of) {
             value = self.coerce(value, INT, it, "index")?;
@@ -231,7 +259,7 @@ impl<'a> Compiler<'a> {
             (Some(number), Some(length)) if number >= length.into() => {
                 error(it.at, format!("invalid argument: index {number} out of bounds [0:{length}]"))
             }
-            _ => self.reg(&value),
+            _ => Ok(value),
         }
     }
 

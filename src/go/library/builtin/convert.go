@@ -41,3 +41,9 @@ func checkArrayLength(have, want int) {
 			" to array or pointer to array with length " + strconv.Itoa(want)))
 	}
 }
+
+// panicUnsignedIndex reports an index that is too large for an int.
+func panicUnsignedIndex(index uint64, length int) {
+	panic(runtimeError("runtime error: index out of range [" + strconv.FormatUint(index, 10) +
+		"] with length " + strconv.Itoa(length)))
+}
