@@ -47,6 +47,7 @@ impl<'a> Compiler<'a> {
         if let Some(id) = self.instance_ids.get(&(at, arguments.clone())) {
             return Ok(*id);
         }
+        self.check_instantiation(&arguments, at)?;
         if self.instances.len() >= MAX_INSTANCES {
             return error(
                 at,

@@ -10,6 +10,9 @@ use super::functions::FunctionId;
 use super::syntax::{self, Expr, Function, Kind, Parameter, show};
 use super::types::{Form, Interface, NIL, Signature, Ty, default_type};
 
+/// Maximum length of the name of a type argument.
+const MAX_ARGUMENT_LENGTH: usize = 1_000;
+
 /// The names of type parameters, each with its type argument.
 pub(crate) type Bindings = Vec<(Arc<str>, Ty)>;
 
@@ -41,6 +44,17 @@ impl<'a> Inference<'a> {
 }
 
 impl<'a> Compiler<'a> {
+    /// Fails if the type arguments are so large that they can only come from endless instantiation.
+    pub(crate) fn check_instantiation(&self, arguments: &[Ty], at: u32) -> CompileResult {
+        if arguments.iter().all(|it| self.types.name(*it).len() <= MAX_ARGUMENT_LENGTH) {
+            return Ok(());
+        }
+        error(
+            at,
+            format!("instantiation cycle, or a type argument of more than {MAX_ARGUMENT_LENGTH} characters"),
+        )
+    }
+
     /// Infers type arguments from the type `of` of a value whose declared type is `pattern`.
     fn unify(&self, state: &mut Inference, pattern: &Expr, of: Ty) {
         if let Some(index) = state.parameter(pattern) {

@@ -242,6 +242,7 @@ impl<'a> Compiler<'a> {
         if let Some(of) = self.named.instances.get(&key) {
             return Ok(*of);
         }
+        self.check_instantiation(&arguments, it.name.at)?;
         let of = if it.alias {
             self.named.depth += 1;
             let of =
