@@ -323,9 +323,9 @@ def test_compile_errors_have_line_and_column():
     with pytest.raises(dl.ParameterTypeError):
         dl.Goroutines(5)
     for text, known in (
-        ("println(1)", "append, "),
-        ("_ = strconv.Itoa(1)", "fmt, "),
-        ("var b strings.Builder", "fmt, "),
+        ("_ = json.Valid(nil)", "bufio, "),
+        ("var b regexp.Regexp", "bufio, "),
+        ("fmt.Display(1)", "Append, "),
     ):
         with pytest.raises(dl.ProgramError, match=f"is not supported; supported [a-z -]+: {known}"):
             dl.Goroutines(f"func main() {{ {text} }}")
