@@ -12,8 +12,9 @@ func internal(p any)
 // step lets other goroutines run first. Replays show the action.
 func step(action string)
 
-// wait blocks until *ready is true, and then takes a step. If network is set, the wait reason is "IO wait".
-func wait(on chan struct{}, ready *bool, network bool)
+// wait blocks until *ready is true, and then takes a step unless *quiet is true; quiet may be nil. If network
+// is set, the wait reason is "IO wait".
+func wait(on chan struct{}, ready *bool, network bool, quiet *bool)
 
 // wake makes the goroutines that wait on the channel test their condition again.
 func wake(on chan struct{})
@@ -35,6 +36,7 @@ type queue struct {
 	ended       bool // nothing more will be added
 	expired     bool // the deadline has passed
 	ready       bool // one of the three conditions above holds
+	quiet       bool // no goroutine can observe when the reader notices the end
 }
 
 func newQueue() *queue {
@@ -75,7 +77,7 @@ func (q *queue) unread(value any) {
 // pop waits for a value. It returns nil if the deadline has passed, or if the queue has ended and is empty.
 func (q *queue) pop(network bool) any {
 	for {
-		wait(q.socket, &q.ready, network)
+		wait(q.socket, &q.ready, network, &q.quiet)
 		it := q.first
 		if q.expired || it == nil && q.ended {
 			return nil

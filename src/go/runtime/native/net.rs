@@ -51,7 +51,7 @@ impl Machine {
 
     /// Starting to wait is no step: no other goroutine can observe it.
     pub(super) fn is_net_visible(&self, regs: &Registers, op: Op) -> bool {
-        op == Op::Step || op == Op::Wait && self.is_set(regs[1])
+        op == Op::Step || op == Op::Wait && self.is_set(regs[1]) && !self.is_set(regs[3])
     }
 
     /// Describes the step that a native function takes. `regs` are its registers.
@@ -67,7 +67,7 @@ impl Machine {
         self.live_goroutines().any(|(_, it)| matches!(it.status, Status::Waits(Waits::Socket(_))))
     }
 
-    /// Returns the boolean that `pointer` points to.
+    /// Returns the boolean that `pointer` points to; `false` for nil.
     fn is_set(&self, pointer: Word) -> bool {
         matches!(self.heap.get(pointer), Object::Cells(it) if it.words[place(pointer)] != 0)
     }

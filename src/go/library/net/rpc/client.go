@@ -228,7 +228,7 @@ func (client *Client) Call(serviceMethod string, args any, reply any) error {
 	x := &exchange{method: serviceMethod, response: make(chan struct{})}
 	net.internal(x)
 	client.send(x, args)
-	net.wait(x.response, &x.finished, false)
+	net.wait(x.response, &x.finished, false, nil)
 	net.acquire(x.response)
 	return client.result(x, reply)
 }
@@ -252,5 +252,6 @@ func (client *Client) Close() error {
 		return ErrShutdown
 	}
 	client.closing = true
+	client.conn.in.quiet = client.first == nil
 	return client.conn.close()
 }

@@ -132,7 +132,9 @@ func (server *Server) ServeConn(conn io.ReadWriteCloser) {
 		}
 		go s.handle(x, receiver, method)
 	}
-	net.wait(s.handlers, &s.idle, false)
+	if !s.idle {
+		net.wait(s.handlers, &s.idle, false, nil)
+	}
 	net.acquire(s.handlers)
 	s.conn.close()
 }
