@@ -296,7 +296,10 @@ impl<'a> Compiler<'a> {
     /// Registers an allocation site, and returns its index.
     pub(crate) fn site(&mut self, name: &str, at: u32, of: Ty) -> CompileResult<u32> {
         self.check_size(of, at)?;
-        let site = Site { name: name.into(), line: self.line_of(at), of };
+        let line = self.line_of(at);
+        // The program knows the channel of a context by this call only.
+        let name = if line == 0 && name == "ctxDone" { "ctx.Done()" } else { name };
+        let site = Site { name: name.into(), line, of };
         if self.program.sites.last() != Some(&site) {
             self.program.sites.push(site);
         }

@@ -12,8 +12,8 @@ type CancelFunc func()
 type CancelCauseFunc func(cause error)
 
 type cancelCtx struct {
-	above Context
-	done  chan struct{}
+	above   Context
+	ctxDone chan struct{} // reports call it ctx.Done()
 
 	err, cause error
 	changed    sync.clock // orders the changes of this context, as a mutex would
@@ -33,7 +33,7 @@ type nearest struct{}
 func newCancelCtx(parent Context) *cancelCtx {
 	checkParent(parent)
 	sync.beginLocal()
-	c := &cancelCtx{above: parent, done: make(chan struct{})}
+	c := &cancelCtx{above: parent, ctxDone: make(chan struct{})}
 	sync.endStep()
 	return c
 }
@@ -95,7 +95,7 @@ func (c *cancelCtx) String() string              { return describe(c.parent()) +
 
 func (c *cancelCtx) Done() <-chan struct{} {
 	sync.beginLocal()
-	done := c.done
+	done := c.ctxDone
 	sync.endStep()
 	return done
 }
@@ -104,7 +104,7 @@ func (c *cancelCtx) Err() error {
 	sync.beginStep()
 	err := c.err
 	if err != nil {
-		<-c.done // the cancellation happens before this call returns
+		<-c.ctxDone // the cancellation happens before this call returns
 	}
 	sync.endStep()
 	return err
@@ -217,7 +217,7 @@ func (c *cancelCtx) finish(err, cause error) (detach func() bool) {
 		cause = err
 	}
 	c.err, c.cause = err, cause
-	close(c.done)
+	close(c.ctxDone)
 	if c.timer != nil {
 		c.timer.Stop()
 	}
