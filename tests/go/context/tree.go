@@ -39,6 +39,7 @@ func main() {
 	fmt.Println(errors.Is(late.Err(), context.Canceled), context.Cause(late))
 
 	try(func() { context.WithValue(root, []int{}, 1) })
+	try(func() { context.WithValue(root, struct{ any }{[]int{}}, 1) })
 	try(func() { context.WithValue(root, nil, 1) })
 	try(func() { context.WithCancel(nil) })
 }

@@ -30,6 +30,8 @@ func (deadlineExceededError) Temporary() bool { return true }
 // typeName returns the name of the dynamic type of x.
 func typeName(x any) string
 
+func hasComparableType(x any) bool
+
 func describe(x any) string {
 	switch x := x.(type) {
 	case nil:
@@ -94,7 +96,7 @@ func WithValue(parent Context, key, val any) Context {
 	if key == nil {
 		panic("nil key")
 	}
-	if !sync.isComparable(key) {
+	if !hasComparableType(key) {
 		panic("key is not comparable")
 	}
 	sync.beginLocal()

@@ -10,6 +10,7 @@ use crate::runtime::zone::Event;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Op {
     TypeName,
+    HasComparableType,
     StartTime,
 }
 
@@ -19,6 +20,10 @@ impl Machine {
             Op::TypeName => {
                 let Object::Any(of, _) = self.heap.get(regs[0]) else { return Err(self.nil_pointer()) };
                 regs[1] = self.new_text(cx.program.types[*of as usize].name.to_string());
+            }
+            Op::HasComparableType => {
+                let Object::Any(of, _) = self.heap.get(regs[0]) else { return Err(self.nil_pointer()) };
+                regs[1] = cx.program.incomparable(*of).is_none().into();
             }
             Op::StartTime if self.explores() && !cx.program.reads_time() => regs[0] = 0,
             Op::StartTime => {
