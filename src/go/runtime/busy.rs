@@ -11,7 +11,8 @@ use super::interpret::{Fuel, Stop};
 use super::run::{Error, Run, State, TIME_SLICE};
 use super::timeline::StopReason;
 
-/// Number of loop iterations and calls before the first window of an instant, unless the program has spun before.
+/// Number of loop iterations and calls before the first window of an instant, unless the program has spun
+/// before.
 const FIRST_GAP_ROUNDS: u64 = 1 << 16;
 /// The least and greatest length of a window, in loop iterations and calls.
 const MIN_WINDOW_ROUNDS: u64 = 64;
@@ -124,7 +125,8 @@ impl Run {
         drop(traces);
         let it = &mut self.spinning;
         if !it.assumed && (!spins || probe.traces.values().any(|it| it.has_progressed())) {
-            (it.since, it.uneventful) = (None, 0);
+            // The first windows that miss may only have been too short.
+            (it.since, it.uneventful) = (it.since.filter(|_| !spins && it.misses < 2), 0);
         }
         if spins || it.assumed {
             (it.found, it.has_spun) = (Some(probe.reads_clock), true);
@@ -139,8 +141,8 @@ impl Run {
         (others || self.program.reads_time()) && !self.program.is_foreign()
     }
 
-    /// Returns `true` if the run may go on although it has reached its limit on iterations at one instant. The
-    /// loop may be waiting in a way that no window has recognized, so it gets one more chance.
+    /// Returns `true` if the run may go on although it has reached its limit on iterations at one instant.
+    /// The loop may be waiting in a way that no window has recognized, so it gets one more chance.
     pub(super) fn assumes_spinning(&mut self) -> bool {
         let may_help = self.has_runnable() || self.next_event().is_some() || self.program.reads_time();
         if self.spinning.assumed || self.spinning.since.is_some() || !may_help || self.program.is_foreign() {

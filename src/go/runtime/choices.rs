@@ -12,7 +12,7 @@ use super::instr::{Atomic, Binary, Instr, Reg};
 use super::interval::{Interval, single};
 use super::machine::{ChoiceSource, Context, Machine, Registers};
 use super::native::{Native, time};
-use super::program::Program;
+use super::program::{Program, Shape, TypeId};
 use super::state::MAX_CHOICES;
 use super::symbols::{Node, Symbols, is_symbol};
 use super::word::{Word, object, place};
@@ -26,7 +26,7 @@ const MAX_EXPRESSION: usize = 48;
 const MAX_BISECTIONS: usize = 4_096;
 const MANY_VALUES: &str = "a random number has too many values that matter, so only three were tried; \
     draw it from at most 256 values, only compare it or sleep for it, or use sample()";
-const EXACT_TIME: &str = "the program depends on the exact time, and only the earliest possible time was tried; \
+const EXACT_TIME: &str = "the program depends on the exact time, and only the earliest one was tried; \
     compare an elapsed time with a duration, or use timing=\"synchronous\"";
 const RANDOM_TIME: &str =
     "the clock is compared after a sleep of random length, and only the longest elapsed time was tried";
@@ -62,8 +62,8 @@ pub(super) struct Split {
 }
 
 impl Symbols {
-    /// Divides `whole`, the interval of `leaf`, into the parts in which `target` is constant or `leaf` has one
-    /// value. Returns `None` if there are too many.
+    /// Divides `whole`, the interval of `leaf`, into the parts in which `target` is constant or `leaf` has
+    /// one value. Returns `None` if there are too many.
     fn partition(&self, target: Word, leaf: Word, whole: Interval) -> Option<Vec<(Interval, Option<Word>)>> {
         let (mut parts, mut open) = (Vec::<(Interval, Option<Word>)>::new(), vec![whole]);
         for _ in 0..MAX_BISECTIONS {
@@ -86,8 +86,8 @@ impl Symbols {
         None
     }
 
-    /// Returns the value of `target` if no choice is needed, and otherwise the ways to decide it. If `displays`,
-    /// the value only becomes text.
+    /// Returns the value of `target` if no choice is needed, and otherwise the ways to decide it. If
+    /// `displays`, the value only becomes text.
     fn decide(&self, target: Word, displays: bool) -> Result<Word, Split> {
         if let Some(value) = single(self.bounds(target)) {
             return Ok(value);
@@ -142,6 +142,10 @@ impl Split {
     }
 }
 
+fn is_pointer(program: &Program, of: TypeId) -> bool {
+    matches!(program.shape(of), Shape::Pointer { .. })
+}
+
 /// Returns `true` if the instruction only turns its operands into text.
 fn displays(instr: Instr) -> bool {
     match instr {
@@ -161,8 +165,8 @@ pub(super) fn bounds_in_argument_area(instr: Instr) -> usize {
 }
 
 impl Machine {
-    /// Executes an instruction if it computes with symbols, or else replaces the symbols that it depends on by
-    /// their values.
+    /// Executes an instruction if it computes with symbols, or else replaces the symbols that it depends on
+    /// by their values.
     #[cold]
     pub(super) fn execute_symbolic(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> Symbolic {
         if let Some((less, jumps_if, to)) = self.fused_comparison(regs.0, instr) {
@@ -205,7 +209,8 @@ impl Machine {
         }
     }
 
-    /// For a jump that compares symbols, returns the comparison, the result on which it jumps, and the target.
+    /// For a jump that compares symbols, returns the comparison, the result on which it jumps, and the
+    /// target.
     fn fused_comparison(&self, regs: &[Word], instr: Instr) -> Option<(Node, Word, usize)> {
         let (Instr::JumpIfLess { a, b, to } | Instr::JumpUnlessLess { a, b, to }) = instr else {
             return None;
@@ -299,7 +304,11 @@ impl Machine {
         let in_register =
             |at: usize| self.symbols.node(*regs.get(at)?).map(|_| (Slot::Register(at), regs[at]));
         let direct = |it: Reg| in_register(it.into());
-        let deep = |it: Reg| direct(it).or_else(|| self.symbol_behind(*regs.get(usize::from(it))?));
+        // Comparisons and map keys use a pointer's address, not what it points to.
+        let follows = matches!(instr, Native { .. } | Print { .. } | Format { .. });
+        let deep = |it: Reg| {
+            direct(it).or_else(|| self.symbol_behind(program, *regs.get(usize::from(it))?, follows))
+        };
         let any_operand = |find: &dyn Fn(Reg) -> Option<(Slot, Word)>| {
             let mut found = None;
             program.registers(instr, &mut |it, sets| found = found.or_else(|| find(it).filter(|_| !sets)));
@@ -311,7 +320,12 @@ impl Machine {
             Native { op: self::Native::Time(time::Op::IsSymbolic | time::Op::IsFromClock), .. } => None,
             Native { op: self::Native::Sort(_) | self::Native::Sync(_), .. } => any_operand(&direct),
             StoreAt { index, .. } | StoreItem { index, .. } => direct(index),
-            MapSet { key, .. } | MapGet { key, .. } | MapDelete { key, .. } => deep(key),
+            MapSet { map, key, .. } | MapGet { map, key, .. } | MapDelete { map, key } => {
+                match self.heap.get(regs[usize::from(map)]) {
+                    Object::Map(it) if !is_pointer(program, it.key) => deep(key),
+                    _ => None,
+                }
+            }
             Work { .. } | Io { .. } if !self.is_asynchronous() && !program.reads_time() => None,
             Sleep { duration } | Network { duration } | Work { duration } | Io { duration } => {
                 direct(duration).filter(|_| !self.is_asynchronous())
@@ -335,15 +349,19 @@ impl Machine {
         }
     }
 
-    /// Returns a symbol in the value that `word` refers to, if it is a reference.
-    fn symbol_behind(&self, word: Word) -> Option<(Slot, Word)> {
+    /// Returns a symbol in the value that `word` refers to, if it is a reference. Looks behind
+    /// pointers only if `follows`.
+    fn symbol_behind(&self, program: &Program, word: Word, follows: bool) -> Option<(Slot, Word)> {
         let (mut open, mut seen) = (vec![word], SortedSet::new());
         while let Some(word) = open.pop() {
             let (first, it) = (open.len(), self.heap.get(word));
             match it {
                 _ if matches!(it, Object::Free) || !seen.insert(object(word)) => {}
-                Object::Cells(it) => open.extend(&it.words),
-                Object::Any(_, it) => open.push(*it),
+                Object::Cells(it) => {
+                    let is_read = |at: &usize| follows || !is_pointer(program, it.type_at(program, *at));
+                    open.extend((0..it.words.len()).filter(is_read).map(|at| it.words[at]));
+                }
+                Object::Any(of, it) if follows || !is_pointer(program, *of) => open.push(*it),
                 Object::Map(it) => open.extend(it.entries.values()),
                 Object::Slice(it) => open.push(it.array),
                 _ => {}

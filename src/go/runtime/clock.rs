@@ -28,7 +28,8 @@ impl Machine {
         }
     }
 
-    /// Returns `true` if a draw counts as a step. A symbolic one does so only to let unused symbols be removed.
+    /// Returns `true` if a draw counts as a step. A symbolic one does so only to let unused symbols be
+    /// removed.
     pub(super) fn is_draw_visible(&self, program: &Program) -> bool {
         !self.explores()
             || program.is_foreign()

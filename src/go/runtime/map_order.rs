@@ -38,8 +38,8 @@ fn end_of_loop(function: &Function, pc: usize) -> Option<usize> {
     function.code[pc..].iter().position(repeats).map(|it| pc + it)
 }
 
-/// Returns `true` if the loop from `pc` to `end` only adds up integers, copies or deletes entries, or appends to
-/// a slice that is sorted next.
+/// Returns `true` if the loop from `pc` to `end` only adds up integers, copies or deletes entries, or appends
+/// to a slice that is sorted next.
 fn ignores_order(program: &Program, function: &Function, pc: usize, end: usize) -> bool {
     use Instr::*;
     let (NextKey { to: key, .. }, MapGet { to: value, .. }) = (function.code[pc], function.code[pc + 1])
@@ -83,7 +83,8 @@ fn ignores_order(program: &Program, function: &Function, pc: usize, end: usize) 
         && temporaries.iter().all(|it| !function.is_live(end as u32, usize::from(*it)))
 }
 
-/// Returns the orders that iteration `index` of a range over `count` keys must choose from, if there are several.
+/// Returns the orders that iteration `index` of a range over `count` keys must choose from, if there are
+/// several.
 fn orders(program: &Program, function: &Function, pc: usize, count: usize, index: usize) -> Option<Orders> {
     use Instr::*;
     // The results of these functions do not depend on the order.

@@ -22,7 +22,7 @@
 //! | `busy`, `probe` | busy-waiting in a run |
 //! | `state`, `fingerprint`, `spin`, `omission`, `reduction`, `replay` | model checking |
 //! | `lookahead`, `counters` | bounded searches that prove hangs and leaks |
-//! | `symbols`, `interval`, `zone`, `clock`, `choices`, `map_order`, `tidy` | random numbers, time and map order in model checking |
+//! | `symbols`, `interval`, `zone`, `clock`, `choices`, `map_order`, `tidy` | its choices |
 //! | `threads` | scheduling of tasks on cores, without a program |
 
 mod atomics;

@@ -65,7 +65,6 @@ impl Trace {
         }
         self.state ^= operands ^ before.map_or(0, |it| it.operands);
         self.repeats = if self.states.insert(self.state) { 0 } else { self.repeats + 1 };
-        self.previous = operands;
     }
 
     pub(super) fn spins(&self, program: &Program) -> bool {
@@ -128,6 +127,7 @@ impl Machine {
         let flag =
             if matches!(instr, Instr::JumpIf { .. } | Instr::JumpUnless { .. }) { trace.previous } else { 0 };
         trace.record((cx.depth, cx.location), operands ^ flag);
+        trace.previous = Fingerprint::of(&operands);
     }
 
     /// Returns a hash of the operands that may decide the control flow, and whether the instruction polls.

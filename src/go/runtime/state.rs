@@ -27,7 +27,8 @@ use super::zone::Event;
 const MAX_ROUNDS_PER_STEP: u64 = 10_000_000;
 /// Heap size, in words, at or above which `heap_bytes` measures a state instead of estimating its size.
 const LARGE_HEAP_WORDS: usize = 1 << 12;
-/// Maximum number of nondeterministic choices in one step. Larger numbers are seeds; see [`State::randomized`].
+/// Maximum number of nondeterministic choices in one step. Larger numbers are seeds; see
+/// [`State::randomized`].
 pub(super) const MAX_CHOICES: u64 = 256;
 
 /// A state of a program in model checking.
@@ -215,9 +216,9 @@ impl State {
                 if steps.contains(&Step::Go(number, 0)) && self.randomized(program, Step::Go(number, 0), seed) == step)
     }
 
-    /// Returns the longest duration with which this state or any that derives from it has compared the clock, in
-    /// nanoseconds, and whether one was measured from the start of the program. Fingerprints ignore longer durations, so a search must start
-    /// again if the result changes.
+    /// Returns the longest duration with which this state or any that derives from it has compared the clock,
+    /// in nanoseconds, and whether one was measured from the start of the program. Fingerprints ignore longer
+    /// durations, so a search must start again if the result changes.
     pub fn horizon(&self) -> Option<(i64, bool)> {
         self.machine.symbols.horizon.as_ref().map(|it| (it.get(), it.includes_start())).filter(|it| it.0 >= 0)
     }

@@ -103,7 +103,7 @@ impl Node {
         }
     }
 
-    /// Returns the operands, with 0 in place of those that it does not have.
+    /// Returns the operands, padded with zeros.
     pub(super) fn operands(self) -> [Word; 2] {
         match self {
             Self::Sum(a, b) | Self::Binary(_, a, b) => [a, b],
@@ -240,8 +240,8 @@ impl Symbols {
         found
     }
 
-    /// Restricts a draw or an elapsed time to a part of its interval. The interval of an elapsed time does not
-    /// include its constant.
+    /// Restricts a draw or an elapsed time to a part of its interval. The interval of an elapsed time does
+    /// not include its constant.
     pub(super) fn narrow(&mut self, leaf: Word, (low, high): Interval) {
         self.narrowed = true;
         match (&mut self.nodes[index_of(leaf)], &mut self.zone) {

@@ -116,8 +116,8 @@ impl Machine {
         }
     }
 
-    /// Rebuilds the table from the symbols in use, simplifying each. Returns `true` if it has become smaller or
-    /// simpler.
+    /// Rebuilds the table from the symbols in use, simplifying each. Returns `true` if it has become smaller
+    /// or simpler.
     fn compact_symbols(&mut self) -> bool {
         let old = std::mem::take(&mut self.symbols.nodes);
         let mut uses = vec![0_u32; old.len()];

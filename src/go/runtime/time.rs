@@ -40,8 +40,8 @@ impl Run {
         next
     }
 
-    /// Returns `true` if only tickers and timers that no goroutine waits for could keep the clock running. As in
-    /// Go, they do not prevent a deadlock.
+    /// Returns `true` if only tickers and timers that no goroutine waits for could keep the clock running. As
+    /// in Go, they do not prevent a deadlock.
     pub(super) fn only_ticks(&self) -> bool {
         let timers = &self.machine.timers.set;
         timers.values().all(|it| self.machine.is_unwatched(it))

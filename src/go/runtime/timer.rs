@@ -148,8 +148,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Stops a timer, and discards any value still in its channel. Returns `true` if it was pending or its value
-    /// had not been received, as in Go 1.23 and later.
+    /// Stops a timer, and discards any value still in its channel. Returns `true` if it was pending or its
+    /// value had not been received, as in Go 1.23 and later.
     pub(super) fn stop_timer(&mut self, timer: Word) -> ExecResult<bool> {
         self.cancel(timer, "Stop").map(|(pending, unread)| pending.is_some() || unread)
     }

@@ -26,8 +26,7 @@ impl Machine {
             Op::Displayed => regs[1] = regs[0],
             Op::Bits => regs[0] = self.draw((Word::MIN, Word::MAX)),
             Op::IsFromClock => {
-                regs[1] =
-                    { (is_symbol(regs[0]) || cx.program.reads_time() && self.is_timestamp(regs[0])).into() }
+                regs[1] = (is_symbol(regs[0]) || cx.program.reads_time() && self.is_timestamp(regs[0])).into()
             }
         }
         Flow::Next

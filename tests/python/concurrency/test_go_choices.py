@@ -1,0 +1,65 @@
+"""Random numbers, the clock and map order under exploration, and busy-waiting in runs."""
+
+import pytest
+
+import distlab as dl
+
+
+def program(body: str) -> dl.Goroutines:
+    return dl.Goroutines(f"func main() {{\n{body}\n}}")
+
+
+def outputs(body: str) -> set[str]:
+    found = program(body).explore()
+    assert found.complete
+    return {printed for printed, _ in found.outcomes}
+
+
+def test_remainder_of_a_large_random_number_takes_each_value():
+    assert outputs("fmt.Print(rand.Int() % 3)") == {"0", "1", "2"}
+
+
+def test_range_visits_a_map_in_every_order():
+    assert len(outputs("for key := range map[int]int{1: 0, 2: 0, 3: 0} { fmt.Print(key) }")) == 6
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "fmt.Print(rand.Intn(1000))",
+        "if time.Now().UnixNano()%2 == 1 { select {} }",
+        "m := map[int]int{}; for i := range 20 { m[i] = i }; for key := range m { fmt.Print(key) }",
+    ],
+)
+def test_search_that_tries_only_some_values_is_incomplete(body):
+    assert not program(body).explore().complete
+
+
+def test_sampled_numbers_come_from_the_whole_range_and_replay():
+    found = program("fmt.Print(rand.Intn(1000000))").sample(20)
+    assert len(found.outcomes) > 15
+    for (printed, _), schedule in found.outcomes.items():
+        assert schedule.replay().output == printed
+
+
+def test_spinning_on_a_variable_lets_a_long_sleep_end():
+    body = """
+    begin, done := time.Now(), false
+    go func() { time.Sleep(10 * time.Minute); done = true }()
+    for !done {}
+    fmt.Print(time.Since(begin).Round(time.Second))"""
+    assert program(body).run().output == "10m0s"
+
+
+def test_computing_beside_a_timer_takes_no_time():
+    body = """
+    begin, sum := time.Now(), 0
+    time.AfterFunc(time.Nanosecond, func() { fmt.Print("fired ") })
+    for i := 0; i < 300000; i++ { sum += i % 3 }
+    fmt.Print(time.Since(begin))"""
+    assert program(body).run().output == "0s"
+
+
+def test_ticker_that_no_goroutine_reads_does_not_hide_a_deadlock():
+    body = "ticker := time.NewTicker(time.Millisecond); defer ticker.Stop(); <-make(chan int)"
+    assert program(body).run(until="1s").ended == "deadlock"
