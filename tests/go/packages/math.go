@@ -12,6 +12,7 @@ func examples() {
 	fmt.Println(math.MaxFloat64, math.SmallestNonzeroFloat64, math.MaxFloat32, math.SmallestNonzeroFloat32)
 	fmt.Println(math.MinInt, math.MaxInt32, uint64(math.MaxUint64), math.Float64bits(math.NaN()))
 	fmt.Println(math.Pow(1.1, 10), math.Pow(2, -1074), math.Pow(10, 308), math.Log10(1000), math.Log2(8))
+	fmt.Println(math.Exp(1) == math.E, math.Nextafter(math.Copysign(0, -1), 0))
 }
 
 func number() float64 {

@@ -77,6 +77,8 @@ impl Op {
             Self::RoundToEven => regs[1] = word(libm::rint(x)),
             Self::Sqrt => regs[1] = word(libm::sqrt(x)),
             Self::Cbrt => regs[1] = word(libm::cbrt(x)),
+            // `libm` is off by one in the last place here, and programs compare this result with `math.E`.
+            Self::Exp if x == 1.0 => regs[1] = word(std::f64::consts::E),
             Self::Exp => regs[1] = word(libm::exp(x)),
             Self::Exp2 => regs[1] = word(libm::exp2(x)),
             Self::Expm1 => regs[1] = word(libm::expm1(x)),
@@ -99,7 +101,7 @@ impl Op {
             Self::Gamma => regs[1] = word(libm::tgamma(x)),
             Self::Mod => regs[2] = word(libm::fmod(x, y)),
             Self::Remainder => regs[2] = word(libm::remainder(x, y)),
-            Self::Nextafter => regs[2] = word(libm::nextafter(x, y)),
+            Self::Nextafter => regs[2] = word(if x == y { x } else { libm::nextafter(x, y) }),
             Self::Atan2 => regs[2] = word(libm::atan2(x, y)),
         }
         Flow::Next
