@@ -7,6 +7,7 @@ use super::{Options, compile};
 use crate::runtime::{NoHost, Run, Settings};
 
 mod fuzz;
+mod library;
 mod random;
 mod reference;
 
