@@ -23,6 +23,8 @@ type library map[string]*types.Package
 
 func (l library) Import(path string) (*types.Package, error) {
 	if l[path] == nil {
+		// Unlike Go's, our packages may import each other. Within such a cycle, the package appears empty.
+		l[path] = types.NewPackage(path, filepath.Base(path))
 		names, _ := filepath.Glob(filepath.Join(os.Args[1], path, "*.go"))
 		var parsed []*ast.File
 		for _, name := range names {
