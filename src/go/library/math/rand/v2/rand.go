@@ -171,11 +171,11 @@ func (r *Rand) Perm(n int) []int {
 	return order
 }
 
-type integer interface {
+type intType interface {
 	~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~uintptr
 }
 
-func N[Int integer](n Int) Int { return Int(global().checked(uint64(n), n > 0, "N")) }
+func N[Int intType](n Int) Int { return Int(global().checked(uint64(n), n > 0, "N")) }
 
 func Int() int                           { return global().Int() }
 func Int32() int32                       { return global().Int32() }
