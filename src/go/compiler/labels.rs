@@ -10,6 +10,9 @@ use super::syntax::Name;
 /// An open block: its number, and the number of variables that it has declared so far.
 type OpenBlock = (u32, u32);
 
+/// A `goto` before its label: its source offset, its instruction, and its enclosing blocks.
+type ForwardJump = (u32, Jump, Vec<OpenBlock>);
+
 /// The labels of the function under construction, and the blocks that enclose the current statement.
 #[derive(Debug, Default)]
 pub(crate) struct Labels {
@@ -17,8 +20,8 @@ pub(crate) struct Labels {
     blocks: u32,
     /// The instruction and the block of each label so far.
     defined: SortedMap<Arc<str>, (usize, u32)>,
-    /// The forward jumps by label: the source offset of each, its instruction, and its enclosing blocks.
-    pending: SortedMap<Arc<str>, Vec<(u32, Jump, Vec<OpenBlock>)>>,
+    /// The forward jumps, by label.
+    pending: SortedMap<Arc<str>, Vec<ForwardJump>>,
 }
 
 impl Labels {
@@ -44,8 +47,7 @@ impl Labels {
         if self.defined.insert(Arc::clone(&label.text), (here, block)).is_some() && &*label.text != "_" {
             return error(label.at, format!("label {} already defined", label.text));
         }
-        let check = |(at, jump, open): (u32, Jump, Vec<OpenBlock>)| match open.iter().find(|it| it.0 == block)
-        {
+        let check = |(at, jump, open): ForwardJump| match open.iter().find(|it| it.0 == block) {
             Some(it) if it.1 == declared => Ok(jump),
             Some(_) => error(at, format!("goto {} jumps over variable declaration", label.text)),
             None => error(at, format!("goto {} jumps into block", label.text)),

@@ -139,6 +139,7 @@ pub(crate) struct For {
 }
 
 #[derive(Clone, Debug, PartialEq)]
+#[allow(clippy::large_enum_variant)] // a loop is boxed as a whole
 pub(crate) enum Head {
     /// A loop with three optional clauses: `for first; condition; after`.
     Clauses { first: Option<Statement>, condition: Option<Expr>, after: Option<Statement> },

@@ -128,8 +128,8 @@ fn skip(text: &str, mut at: usize) -> CompileResult<(usize, Option<usize>)> {
             at += first.len_utf8();
         } else if rest.starts_with("//") {
             at += rest.find('\n').unwrap_or(rest.len());
-        } else if rest.starts_with("/*") {
-            let Some(length) = rest[2..].find("*/").map(|it| it + 2) else {
+        } else if let Some(comment) = rest.strip_prefix("/*") {
+            let Some(length) = comment.find("*/").map(|it| it + 2) else {
                 return error(at as u32, "syntax error: comment not terminated");
             };
             if rest[..length].contains('\n') {

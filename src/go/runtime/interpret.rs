@@ -107,6 +107,16 @@ enum Paused {
     Unwound,
 }
 
+/// The result of [`Machine::prepare_instr`].
+enum Prepared {
+    Execute {
+        is_step: bool,
+    },
+    /// An abstraction has executed the instruction.
+    Done,
+    Exit(FrameExit),
+}
+
 /// The reason why [`Machine::run_frame`] returned.
 enum FrameExit {
     /// An instruction returned a control flow that the caller must handle.
@@ -255,31 +265,11 @@ impl Machine {
                     frames.pop();
                     continue;
                 }
-                FrameExit::Return if STEPWISE && self.ends_program(me) && fuel.steps == 0 => {
-                    return Paused::Stop(Stop::Stepped);
-                }
-                FrameExit::Return if self.ends_program(me) => return Paused::Stop(Stop::Exits(0)),
-                FrameExit::Return => return Paused::Stop(Stop::Ends),
-                FrameExit::Yields => {
-                    frame.pc += 1;
-                    return Paused::Stop(Stop::Yields);
-                }
-                FrameExit::Flow(Flow::Again) => return Paused::Stop(Stop::Blocked),
-                FrameExit::Flow(Flow::Stop(stop)) => {
-                    frame.pc += 1;
-                    return Paused::Stop(stop);
-                }
-                FrameExit::Flow(Flow::Next) => {
-                    unreachable!("`run_frame` continues with the next instruction")
-                }
                 FrameExit::Flow(Flow::FindCaller) => {
                     frame.pc += 1;
                     Self::find_caller(program, frames, &mut stack[cx.base as usize..]);
                 }
-                FrameExit::Stepped => return Paused::Stop(Stop::Stepped),
-                FrameExit::OutOfFuel => return Paused::Stop(Stop::OutOfFuel),
-                FrameExit::NeedsGc => return Paused::NeedsGc,
-                FrameExit::Failed(visible) => return Paused::Failed(visible),
+                exit => return self.pause(me, exit, frame, STEPWISE && fuel.steps == 0),
             }
             if self.runs_out(fuel) {
                 return Paused::Stop(Stop::OutOfFuel);
@@ -320,6 +310,28 @@ impl Machine {
         }
     }
 
+    /// Returns the reason to stop interpreting for an exit that enters no other frame. `out_of_steps` tells
+    /// whether ending the program must wait for another step.
+    #[inline]
+    fn pause(&self, me: u32, exit: FrameExit, frame: &mut Frame, out_of_steps: bool) -> Paused {
+        frame.pc += u32::from(matches!(exit, FrameExit::Yields | FrameExit::Flow(Flow::Stop(_))));
+        Paused::Stop(match exit {
+            FrameExit::Return if !self.ends_program(me) => Stop::Ends,
+            FrameExit::Return if out_of_steps => Stop::Stepped,
+            FrameExit::Return => Stop::Exits(0),
+            FrameExit::Yields => Stop::Yields,
+            FrameExit::Flow(Flow::Again) => Stop::Blocked,
+            FrameExit::Flow(Flow::Stop(stop)) => stop,
+            FrameExit::Stepped => Stop::Stepped,
+            FrameExit::OutOfFuel => Stop::OutOfFuel,
+            FrameExit::NeedsGc => return Paused::NeedsGc,
+            FrameExit::Failed(visible) => return Paused::Failed(visible),
+            FrameExit::Call(_) | FrameExit::Flow(_) => {
+                unreachable!("the goroutine continues after this exit")
+            }
+        })
+    }
+
     /// Executes instructions of one frame. Jumps and simple instructions are handled here, and the rest in
     /// `execute.rs`.
     #[inline]
@@ -336,45 +348,13 @@ impl Machine {
         let mask = if function.library { 0 } else { u32::MAX };
         let exit = loop {
             let instr = code[pc];
-            if STEPWISE && !self.symbols.nodes.is_empty() {
-                match self.execute_symbolic(cx, regs, instr) {
-                    Symbolic::No => {}
-                    Symbolic::Done => {
-                        pc += 1;
-                        continue;
-                    }
-                    Symbolic::Jumps(to) => {
-                        if std::mem::replace(&mut pc, to) >= to && self.runs_out(fuel) {
-                            break FrameExit::OutOfFuel;
-                        }
-                        continue;
-                    }
-                    Symbolic::Waits => break FrameExit::Stepped,
+            let mut visible = false;
+            if STEPWISE {
+                match self.prepare_instr(cx, function, regs, &mut pc, fuel) {
+                    Prepared::Execute { is_step } => visible = is_step,
+                    Prepared::Done => continue,
+                    Prepared::Exit(exit) => break exit,
                 }
-            }
-            let visible = STEPWISE && self.section.is_none() && self.is_visible(cx.program, regs, instr);
-            if visible {
-                if fuel.steps == 0 {
-                    break FrameExit::Stepped;
-                }
-                fuel.steps -= 1;
-            }
-            if STEPWISE && self.counters.is_some() {
-                match self.abstract_counters(Context { location: first + pc as u32, ..cx }, regs, instr) {
-                    Abstracted::No => {}
-                    Abstracted::Done => {
-                        pc += 1;
-                        continue;
-                    }
-                    Abstracted::Jumps(to) => {
-                        pc = to;
-                        continue;
-                    }
-                    Abstracted::Refuted => break FrameExit::OutOfFuel,
-                }
-            }
-            if STEPWISE && self.probe.is_some() {
-                self.trace(Context { location: function.location(pc), ..cx }, regs, instr);
             }
             let to = match instr {
                 Instr::Jump { to } => to as usize,
@@ -384,11 +364,6 @@ impl Machine {
                 Instr::JumpUnlessLess { a, b, to } if regs[a] >= regs[b] => to.into(),
                 Instr::Call { function } => break FrameExit::Call(function),
                 Instr::Return => break FrameExit::Return,
-                Instr::NextKey { .. }
-                    if STEPWISE && self.explores() && !self.choose_key(cx.program, function, pc, regs.0) =>
-                {
-                    break FrameExit::Stepped;
-                }
                 Instr::Gosched if !self.explores() => break FrameExit::Yields,
                 _ if execute_local(cx.program, regs, instr) => {
                     pc += 1;
@@ -399,11 +374,7 @@ impl Machine {
                     match self.execute_fallible(cx, regs, instr) {
                         Ok(true) => {}
                         Ok(false) => match self.execute(cx, regs, instr) {
-                            // Another goroutine must not overwrite the second result before `Also` has read it.
-                            Ok(Flow::Next)
-                                if self.heap.needs_collection()
-                                    && !matches!(code[pc + 1], Instr::Also { .. }) =>
-                            {
+                            Ok(Flow::Next) if self.heap.needs_collection() && may_pause(code, pc + 1) => {
                                 pc += 1;
                                 break FrameExit::NeedsGc;
                             }
@@ -425,6 +396,60 @@ impl Machine {
         };
         *next = pc as u32;
         exit
+    }
+
+    /// Does the work that precedes an instruction when steps are counted: it takes the step from `fuel`, and
+    /// lets the model checker's abstractions handle the instruction. If one does, advances `pc`.
+    #[inline]
+    fn prepare_instr(
+        &mut self,
+        cx: Context,
+        function: &Function,
+        regs: &mut Registers,
+        pc: &mut usize,
+        fuel: &mut Fuel,
+    ) -> Prepared {
+        let (at, instr) = (*pc, function.code[*pc]);
+        let mut continue_at = |to: usize| {
+            *pc = to;
+            Prepared::Done
+        };
+        if !self.symbols.nodes.is_empty() {
+            match self.execute_symbolic(cx, regs, instr) {
+                Symbolic::No => {}
+                Symbolic::Done => return continue_at(at + 1),
+                Symbolic::Jumps(to) if to <= at && self.runs_out(fuel) => {
+                    *pc = to;
+                    return Prepared::Exit(FrameExit::OutOfFuel);
+                }
+                Symbolic::Jumps(to) => return continue_at(to),
+                Symbolic::Waits => return Prepared::Exit(FrameExit::Stepped),
+            }
+        }
+        let is_step = self.section.is_none() && self.is_visible(cx.program, regs, instr);
+        if is_step && fuel.steps == 0 {
+            return Prepared::Exit(FrameExit::Stepped);
+        }
+        fuel.steps -= u32::from(is_step);
+        let here = Context { location: function.location(at), ..cx };
+        if self.counters.is_some() {
+            match self.abstract_counters(here, regs, instr) {
+                Abstracted::No => {}
+                Abstracted::Done => return continue_at(at + 1),
+                Abstracted::Jumps(to) => return continue_at(to),
+                Abstracted::Refuted => return Prepared::Exit(FrameExit::OutOfFuel),
+            }
+        }
+        if self.probe.is_some() {
+            self.trace(here, regs, instr);
+        }
+        if matches!(instr, Instr::NextKey { .. })
+            && self.explores()
+            && !self.choose_key(cx.program, function, at, regs.0)
+        {
+            return Prepared::Exit(FrameExit::Stepped);
+        }
+        Prepared::Execute { is_step }
     }
 
     /// Executes an arithmetic, load or store instruction. Returns `false` for any other instruction.
@@ -485,6 +510,12 @@ impl Machine {
         put_back(&mut self.goroutines[me as usize], stack, frames);
         (!room).then_some(Stop::Aborts(Abort::Limit(MEMORY, MAX_WORDS).into()))
     }
+}
+
+/// Returns `true` if a goroutine may pause before the instruction at `pc`. Another goroutine must not overwrite
+/// a second result before `Also` has read it.
+fn may_pause(code: &[Instr], pc: usize) -> bool {
+    !matches!(code[pc], Instr::Also { .. })
 }
 
 /// Executes an instruction that touches only the goroutine's registers. Returns `false` for any other

@@ -496,10 +496,10 @@ impl Instr {
         use Instr::*;
         let (set, used): (&[Reg], &[Reg]) = match self {
             Jump { .. } | Call { .. } | Return | Go { .. } | Defer { .. } | RunDeferred | Goexit | Gosched
-            | Print { .. } => (&[], &[]),
+            | Print { .. } | TailCall { .. } => (&[], &[]),
             Int { to, .. } | Constant { to, .. } | Text { to, .. } | Also { to } | Closure { to, .. } | Recover { to }
             | New { to, .. } | Global { to, .. } | MakeSlice { to, .. } | MakeMap { to, .. } | Select { to, .. }
-            | Now { to } | Goroutines { to } | Format { to, .. } => (&[to], &[]),
+            | Now { to } | Goroutines { to } | Format { to, .. } | ByteString { to, .. } => (&[to], &[]),
             Copy { to, from } | Unary { to, from, .. } | TextLength { to, from } | Load { to, from, .. }
             | Inner { to, from, .. } | Point { to, from, .. } | Clone { to, from } | SliceOf { to, from }
             | Reslice { to, from } | Any { to, from, .. } | Is { to, from, .. } | ErrorText { to, from } => (&[to], &[from]),
@@ -517,7 +517,7 @@ impl Instr {
             JumpIf { is, .. } | JumpUnless { is, .. } => (&[], &[is]),
             JumpIfLess { a, b, .. } | JumpUnlessLess { a, b, .. } => (&[], &[a, b]),
             CallValue { function } | GoValue { function } | DeferValue { function } => (&[], &[function]),
-            Panic { value } => (&[], &[value]),
+            Panic { value } | Exit { code: value } => (&[], &[value]),
             Length { to, of } | Capacity { to, of } => (&[to], &[of]),
             Grow { to, slice, .. } => (&[to], &[slice]),
             StoreLast { slice, from, .. } | AssignLast { slice, from, .. } => (&[], &[slice, from]),
@@ -533,14 +533,12 @@ impl Instr {
             Receive { to, ok, channel } => (&[to, ok], &[channel]),
             ChannelLength { to, channel } | ChannelCapacity { to, channel } => (&[to], &[channel]),
             Close { channel } => (&[], &[channel]),
-            Lock { mutex } | Unlock { mutex } => (&[], &[mutex]),
-            TryLock { to, mutex } => (&[to], &[mutex]),
+            Lock { mutex } | Unlock { mutex } | OnceEnd { once: mutex } => (&[], &[mutex]),
+            TryLock { to, mutex } | OnceBegin { to, once: mutex } => (&[to], &[mutex]),
             ReadLock { lock } | ReadUnlock { lock } | WriteLock { lock } | WriteUnlock { lock } => (&[], &[lock]),
             TryReadLock { to, lock } | TryWriteLock { to, lock } => (&[to], &[lock]),
             GroupAdd { group, by } => (&[], &[group, by]),
             GroupWait { group } => (&[], &[group]),
-            OnceBegin { to, once } => (&[to], &[once]),
-            OnceEnd { once } => (&[], &[once]),
             Atomic { to, at, with, .. } => {
                 visit(with.saturating_add(1), false);
                 (&[to], &[at, with])
@@ -552,12 +550,9 @@ impl Instr {
             ResetTimer { to, timer, duration } => (&[to], &[timer, duration]),
             Processors { to, count } => (&[to], &[count]),
             Random { to, below } => (&[to], &[below]),
-            Exit { code } => (&[], &[code]),
             Method { to, from, .. } | Implements { to, from, .. } => (&[to], &[from]),
             AssertionFailed { value: it, .. } | TailCallValue { function: it } | MapClear { map: it } => (&[], &[it]),
             SameAny { to, a, b } | NextKey { to, keys: a, index: b } => (&[to], &[a, b]),
-            TailCall { .. } => (&[], &[]),
-            ByteString { to, .. } => (&[to], &[]),
             Native { parameters, results, .. } => {
                 let first = Reg::from(parameters);
                 return (0..first + Reg::from(results)).for_each(|it| visit(it, it >= first));
