@@ -133,3 +133,8 @@ func main() {
     fmt.Print(touch(&box{7}, &large[0]).n)
 }""").run()
     assert (run.output, run.message) == ("7", "")
+
+
+def test_a_string_of_a_terabyte_exceeds_the_memory_limit():
+    with pytest.raises(dl.BudgetExceeded, match="words of memory"):
+        dl.Goroutines('func main() { println(len(strings.Repeat("ab", 1<<39))) }').run()
