@@ -443,6 +443,12 @@ impl Machine {
         if self.probe.is_some() {
             self.trace(here, regs, instr);
         }
+        if let Instr::JumpIfLess { to, .. } = instr
+            && usize::from(to) < at
+            && self.explores()
+        {
+            self.check_map_growth(function, usize::from(to), regs.0);
+        }
         if matches!(instr, Instr::NextKey { .. })
             && self.explores()
             && !self.choose_key(cx.program, function, at, regs.0)

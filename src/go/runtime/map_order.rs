@@ -17,6 +17,8 @@ const MAX_KEYS_IN_ORDER: usize = 6;
 const MAX_KEYS: usize = 10;
 const LARGE_MAP: &str = "the map has too many keys to try every order of the range, so only two were tried; \
     sort the keys first, or use sample()";
+const GROWN_MAP: &str = "the map grew during the range, and Go may visit the new entries, which was not tried; \
+    add them after the loop";
 /// The functions after which the earlier order of a slice cannot matter.
 const SORTS: [&str; 3] = ["sort.Ints", "sort.Strings", "slices.Sort"];
 
@@ -123,6 +125,19 @@ impl Machine {
             count as usize,
             index as usize,
         )
+    }
+
+    /// Records an omission if the loop that starts at `begin` ranges over a map that has grown since the loop
+    /// started.
+    pub(super) fn check_map_growth(&mut self, function: &Function, begin: usize, regs: &[Word]) {
+        // The first instruction of an iteration computes the next index.
+        if let Some([_, Instr::NextKey { keys, .. }, Instr::MapGet { map, .. }, ..]) =
+            function.code.get(begin..)
+            && let Object::Map(map) = self.heap.get(regs[usize::from(*map)])
+            && map.entries.len() > self.slice(regs[usize::from(*keys)]).length as usize
+        {
+            self.omit(GROWN_MAP);
+        }
     }
 
     /// Prepares the instruction `NextKey` at `pc`: moves the key that the step has chosen to the front, and

@@ -63,3 +63,20 @@ def test_computing_beside_a_timer_takes_no_time():
 def test_ticker_that_no_goroutine_reads_does_not_hide_a_deadlock():
     body = "ticker := time.NewTicker(time.Millisecond); defer ticker.Stop(); <-make(chan int)"
     assert program(body).run(until="1s").ended == "deadlock"
+
+
+@pytest.mark.parametrize(("statement", "complete"), [("m[k+1] = 1", False), ("add(m, k)", False), ("m[k] = 2", True)])
+def test_a_map_that_grows_during_a_range_makes_the_search_incomplete(statement: str, complete: bool) -> None:
+    program = """
+func add(m map[int]int, k int) { m[k+1] = 1 }
+
+func main() {
+    m := map[int]int{1: 1}
+    for k := range m {
+        fmt.Println(k)
+        STATEMENT
+    }
+}"""
+    found = dl.Goroutines(program.replace("STATEMENT", statement)).explore()
+    assert found.complete == complete
+    assert ["the map grew" in reason for reason in found.omitted] == ([] if complete else [True])
