@@ -173,7 +173,11 @@ fn unfinished(file: &File) -> Vec<String> {
         concat!("db", "g!"),
         concat!("breakpoint", "()"),
     ];
-    let mut violations = forbid_words(file, &file.text, &words, "marks something unfinished");
+    // The first word is also the name of a function in Go's package `context`.
+    let is_go_context =
+        ["src/go/library/context/", "tests/go/context/"].iter().any(|it| file.path.starts_with(it));
+    let words = &words[usize::from(is_go_context)..];
+    let mut violations = forbid_words(file, &file.text, words, "marks something unfinished");
     violations.extend(forbid_words(file, &file.text, &calls, "marks something unfinished"));
     violations
 }
