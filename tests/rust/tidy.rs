@@ -7,13 +7,15 @@ const MAX_FILE_LINES: usize = 1_000;
 const MAX_FUNCTION_LINES: usize = 70;
 
 /// The layers of crates, lowest first. A crate depends only on lower layers; its tests may depend on any.
-const LAYERS: [&[&str]; 10] = [
+const LAYERS: [&[&str]; 12] = [
     &["derive"],
     &["data"],
     &["sim"],
     &["components", "hashing", "go"],
     &["memory"],
     &["protocols", "check"],
+    &["maelstrom"],
+    &["live"],
     &["py-convert"],
     &["py-tools", "py-cluster"],
     &["distlab"],
@@ -97,10 +99,11 @@ fn python_only_in_py(file: &File) -> Vec<String> {
 }
 
 /// Checks that the core uses no randomly ordered collection and no wall clock. The bindings are exempt,
-/// because they need the wall clock to poll for Ctrl-C.
+/// because they need the wall clock to poll for Ctrl-C, and so is `live`, which runs in real time.
 fn ordered_collections(file: &File) -> Vec<String> {
     let words = ["HashMap", "HashSet", "RandomState", "Instant", "SystemTime"];
-    if !file.path.starts_with("src/") || !file.is_rust() || file.is_binding() {
+    let is_exempt = file.is_binding() || file.path.starts_with("src/live/");
+    if !file.path.starts_with("src/") || !file.is_rust() || is_exempt {
         vec![]
     } else {
         forbid_words(file, &code(&file.text), &words, "is not deterministic")

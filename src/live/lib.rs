@@ -1,0 +1,11 @@
+//! Real processes, pipes and clocks behind a simulated world. This is the only crate of the core that performs
+//! I/O or reads the wall clock.
+#![allow(clippy::disallowed_types)] // for the wall clock
+
+#[cfg(unix)]
+pub mod keeper;
+pub mod program;
+#[cfg(unix)]
+pub mod real_time;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+pub mod virtual_time;

@@ -1,0 +1,1 @@
+//! Checks the history of a test, and computes its statistics.

@@ -1,0 +1,1 @@
+//! Maelstrom's nemesis as a fault plan.

@@ -1,0 +1,1 @@
+//! Converts requests and responses to the operations of a history.

@@ -1,0 +1,1 @@
+//! The key-value stores and the timestamp oracle that nodes can call.

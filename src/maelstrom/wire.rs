@@ -1,0 +1,1 @@
+//! The wire format: one JSON message per line.
