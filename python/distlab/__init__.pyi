@@ -86,6 +86,7 @@ from .errors import HandlerError as HandlerError
 from .errors import HistoryError as HistoryError
 from .errors import InternalError as InternalError
 from .errors import InvariantViolation as InvariantViolation
+from .errors import LiveError as LiveError
 from .errors import LivelockError as LivelockError
 from .errors import MachineError as MachineError
 from .errors import ManualModeError as ManualModeError

@@ -15,6 +15,7 @@ __all__ = [
     "HandlerError",
     "InternalError",
     "InvariantViolation",
+    "LiveError",
     "LivelockError",
     "MachineError",
     "ManualModeError",
@@ -421,3 +422,11 @@ class ConsistencyViolation(DistlabError):
 
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (self.verdict, self.seed, self.time, self.plan, self.replay)
+
+
+class LiveError(DistlabError, RuntimeError):
+    """A cluster of real processes cannot do what was requested, or one of its processes has failed.
+
+    If a node's program has exited, has not started in time, or has printed something that is not a message, the text
+    ends with the last lines of its log.
+    """
