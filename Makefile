@@ -10,7 +10,7 @@ PROFILE ?= local
 BIN := .venv/bin
 CARGO_FLAGS := --locked --profile $(PROFILE)
 CORE := .venv/core-$(PROFILE)
-PYTHON_CODE := python notebooks tests docs benches $(shell grep -l '^.!.*python' .ci/*)
+PYTHON_CODE := python examples notebooks tests docs benches $(shell grep -l '^.!.*python' .ci/*)
 # The protocols are declared inside a macro, so `cargo fmt` does not find them by itself.
 FORMAT_RUST := cargo fmt --all -- $(wildcard src/protocols/*.rs src/protocols/*/mod.rs)
 
