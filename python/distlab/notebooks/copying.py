@@ -57,10 +57,8 @@ def _source_folder() -> Path:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run ``python -m distlab notebooks``."""
-    parser = argparse.ArgumentParser(
-        prog="python -m distlab notebooks", description="Copy the notebooks into a folder."
-    )
+    """Run ``distlab notebooks``."""
+    parser = argparse.ArgumentParser(prog="distlab notebooks", description="Copy the notebooks into a folder.")
     parser.add_argument("folder", type=Path, metavar="DIR", help="destination folder, which is created if needed")
     parser.add_argument("--force", action="store_true", help="overwrite notebooks that you have changed")
     options = parser.parse_args(arguments)

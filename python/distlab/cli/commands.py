@@ -1,0 +1,79 @@
+"""The table of subcommands, and the dispatcher, which imports only the one that it runs."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+import traceback
+from collections.abc import Sequence
+from importlib import import_module
+
+import distlab
+
+from ..errors import ParameterError, ParameterTypeError
+from .status import Interrupted, Status, interrupt_on_signals
+from .terminal import show, show_error
+
+COMMANDS = {
+    "test": ("distlab.cli.testing.command", "test a program that speaks Maelstrom's protocol"),
+    "check": ("distlab.cli.check", "check a recorded history against a consistency model"),
+    "serve": ("distlab.cli.serve", "print the path of the latest test's report"),
+    "notebooks": ("distlab.notebooks.copying", "copy the notebooks into a folder"),
+    "demo": ("distlab.cli.demo", "run a Raft cluster under faults, and write plots (the default)"),
+}
+"""The module and the summary of each subcommand. The module's ``main(arguments)`` returns the exit status."""
+
+
+def script() -> int:
+    """Run the command line of this process. Unlike :func:`main`, this sets signal handlers and the environment."""
+    interrupt_on_signals()
+    arguments = _with_command(sys.argv[1:])
+    if arguments[0] == "demo":
+        os.environ.setdefault("MPLBACKEND", "agg")  # plots go to files, so no window is needed
+    return main(arguments)
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Run a subcommand, and return its exit status."""
+    name, *rest = _with_command(sys.argv[1:] if arguments is None else arguments)
+    try:
+        return int(_dispatch(name, rest))
+    except (ParameterError, ParameterTypeError) as error:
+        show_error(f"distlab: {error}")
+        return Status.BAD_ARGUMENTS
+    except KeyboardInterrupt as interrupt:
+        show_error("distlab: interrupted")
+        return 128 + (interrupt.number if isinstance(interrupt, Interrupted) else signal.SIGINT)
+    except SystemExit:
+        raise
+    except OSError as error:
+        show_error(f"distlab: {error}")
+        return Status.ERROR
+    except BaseException:  # Python would exit with 1, which means "invalid". A Rust panic is no Exception.
+        show_error(f"{traceback.format_exc()}distlab: internal error; there is no verdict")
+        return Status.ERROR
+
+
+def _with_command(arguments: Sequence[str]) -> Sequence[str]:
+    """Insert the default command if there are no arguments, or if they begin with its ``--seed`` or ``--out``."""
+    flag = arguments[0].partition("=")[0] if arguments else "--seed"
+    is_demo = len(flag) > 2 and any(it.startswith(flag) for it in ("--seed", "--out"))
+    return ["demo", *arguments] if is_demo else arguments
+
+
+def _dispatch(name: str, arguments: Sequence[str]) -> int:
+    if name in COMMANDS:
+        return int(import_module(COMMANDS[name][0]).main(arguments))
+    if name == "help" and arguments:
+        return _dispatch(arguments[0], ["--help"])
+    if name in ("-h", "--help", "help"):
+        show("usage: distlab [--version] COMMAND [ARGUMENT ...]\n\ncommands:")
+        for command, (_, summary) in COMMANDS.items():
+            show(f"  {command:<11}{summary}")
+        show("\nFor the flags of a command, run: distlab COMMAND --help")
+    elif name in ("-V", "--version"):
+        show(f"distlab {distlab.__version__}")
+    else:
+        raise ParameterError("command", name, f"one of {', '.join(COMMANDS)}")
+    return 0

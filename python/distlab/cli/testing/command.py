@@ -1,0 +1,81 @@
+"""``distlab test`` runs the tests that a command line describes, and prints their verdicts."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+from typing import Any
+
+from .. import store
+from ..status import Status
+from ..terminal import shell_command, show, show_error
+from .run import Outcome
+from .series import in_parallel, in_sequence
+from .settings import Settings
+
+_LONG_DASH = re.compile("-?[\u2010-\u2015\u2212][-\u2010-\u2015\u2212]?(?=[a-z])")
+"""The start of a flag whose hyphens a word processor has replaced."""
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run tests until one is not valid, and return the exit status of the last."""
+    settings = Settings(arguments)
+    _announce(settings)
+    count = len(settings.seeds)
+    with closing((in_parallel if settings.jobs > 1 else in_sequence)(settings)) as outcomes:
+        for number, outcome in enumerate(outcomes, 1):
+            if count > 1:
+                show(f"test {number} of {count}, seed {outcome.seed}: {outcome.status.name.lower()}")
+            for warning in outcome.results.get("warnings", ()):
+                show_error(f"warning: {_indented(warning)}")
+            if outcome.status != Status.VALID:
+                break
+    show("\n".join(_summary(settings, outcome)))
+    if count > 1 and outcome.status == Status.VALID:
+        show(f"All {count} tests are valid.")
+    return outcome.status
+
+
+def _announce(settings: Settings) -> None:
+    program, *arguments = settings.command
+    first, last = settings.seeds[0], settings.seeds[-1]
+    seeds = f"seed {first}" if first == last else f"seeds {first} to {last}"
+    nodes = "1 node" if len(settings.nodes) == 1 else f"{len(settings.nodes)} nodes"
+    duration = f"{settings.options['time_limit']:g} s of {settings.clock} time"
+    show(f"Testing {shell_command([program])}: {settings.workload}, {nodes}, {duration}, {seeds}")
+    if arguments:
+        show(f"Arguments for the program: {shell_command(arguments)}")
+    for word in arguments:
+        if dash := _LONG_DASH.match(word):
+            show_error(f"warning: {word} has a long dash, so it is not a flag. Did you mean --{word[dash.end() :]}?")
+
+
+def _summary(settings: Settings, outcome: Outcome) -> Iterator[str]:
+    """Yield the lines that describe a test, with the verdict last."""
+    report = outcome.folder / store.REPORT
+    yield ""
+    if outcome.status != Status.ERROR:
+        yield from _figures(outcome.results)
+    yield f"report          {report}" if report.exists() else f"files           {outcome.folder}"
+    yield f"repeat          {settings.repeat_command(outcome.seed)}"
+    if settings.clock == "real" and outcome.status == Status.INVALID:
+        yield "                (the seed fixes requests and faults; only --clock virtual also repeats the timing)"
+    yield ""
+    yield f"{outcome.status.name}: {_indented(outcome.results['reason'])}"
+
+
+def _figures(results: dict[str, Any]) -> Iterator[str]:
+    stats, servers = results["stats"], results["net"]["servers"]
+    counts = f"{stats['ok-count']:,} ok, {stats['fail-count']:,} failed, {stats['info-count']:,} with unknown outcome"
+    yield f"requests        {stats['count']:,}: {counts}"
+    each = f", {servers['msgs-per-op']:.2f} per request" if servers.get("msgs-per-op") else ""
+    yield f"messages        {servers['msg-count']:,} between servers{each}"
+    if latencies := results["workload"].get("stable-latencies"):
+        yield f"stable latency  median {latencies['0.5']} ms, maximum {latencies['1']} ms"
+    yield f"fingerprint     {results['fingerprint']}"
+
+
+def _indented(text: str) -> str:
+    """Indent all lines but the first, so that a node's output cannot pass for a verdict."""
+    return text.rstrip("\n").replace("\n", "\n  ")

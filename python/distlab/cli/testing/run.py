@@ -1,0 +1,81 @@
+"""Runs one test, and stores its files."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import distlab as dl
+
+from ... import _core
+from ..._saved import written
+from .. import store
+from ..status import Status
+from .logs import following
+from .settings import Settings
+
+
+class Outcome(NamedTuple):
+    """A finished test. ``results`` is the content of its ``results.json``."""
+
+    seed: int
+    folder: Path
+    status: Status
+    results: dict[str, Any]
+
+
+def run_test(settings: Settings, seed: int, folder: Path) -> Outcome:
+    """Run the test with this seed in an empty folder. No node is running when this returns or raises."""
+    logs = {node: folder / "node-logs" / f"{node}.log" for node in settings.nodes}
+    cluster = None
+    with following(_printed_logs(settings, seed, folder, logs)):
+        try:
+            with _start(settings, seed, folder) as cluster:
+                cluster.workload(settings.workload, **settings.options)
+                cluster.run_for(settings.options["time_limit"])
+                results = cluster.results()
+            status = Status.of(results["valid"])
+        except dl.LiveError as error:
+            status, results = Status.ERROR, {"valid": "unknown", "reason": str(error), "seed": seed}
+    if cluster is not None:
+        written(cluster.history_edn(), folder / "history.edn")
+        _write_report(cluster, results, folder, settings.repeat_command(seed), logs)
+    text = json.dumps(results, indent=2)
+    written(_core.Router.to_edn(text), folder / "results.edn")
+    written(text + "\n", folder / "results.json")  # last, so that it marks a complete folder
+    return Outcome(seed, folder, status, results)
+
+
+def _start(settings: Settings, seed: int, folder: Path) -> dl.Processes:
+    return dl.Processes(
+        settings.command,
+        settings.nodes,
+        clock=settings.clock,
+        seed=seed,
+        network=settings.network(),
+        folder=folder,
+        log_net_send="log_net_send" in settings.given,
+        log_net_recv="log_net_recv" in settings.given,
+    )
+
+
+def _printed_logs(settings: Settings, seed: int, folder: Path, logs: dict[str, Path]) -> dict[Path, str]:
+    """Return the label of each log that the flags ask for."""
+    prefix = f"seed {seed} " if len(settings.seeds) > 1 else ""
+    labels = {path: prefix + node for node, path in logs.items()} if "log_stderr" in settings.given else {}
+    if settings.given.keys() & {"log_net_send", "log_net_recv"}:
+        labels[folder / "net.log"] = prefix + "net"
+    return labels
+
+
+def _write_report(
+    cluster: dl.Processes, results: dict[str, Any], folder: Path, command: str, logs: dict[str, Path]
+) -> None:
+    """Write the HTML report. A failure adds a warning to the results, so that the verdict is not lost."""
+    from ..report import write_test_report  # slow to import, and not needed for --help
+
+    try:
+        write_test_report(cluster, results, folder / store.REPORT, command=command, logs=logs)
+    except Exception as error:
+        results.setdefault("warnings", []).append(f"{store.REPORT} could not be written: {error!r}")

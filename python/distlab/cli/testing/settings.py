@@ -1,0 +1,118 @@
+"""The settings of ``distlab test``, which are checked before anything starts."""
+
+from __future__ import annotations
+
+import codecs
+import random
+import re
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import distlab as dl
+
+from ..._process import cores
+from ...errors import ParameterError, ParameterTypeError
+from .. import store
+from ..terminal import shell_command
+from . import flags
+
+_DEFAULT_NODES = ("n1", "n2", "n3", "n4", "n5")
+_MAX_NODES_FILE_BYTES = 1 << 20
+
+
+class Settings:
+    """A valid command line, with the defaults filled in.
+
+    Attributes
+    ----------
+    given : dict
+        The values of the given flags by keyword. All node names are in ``nodes``.
+    command : list of str
+        The program and its arguments.
+    options : dict
+        The keywords for ``Processes.workload``.
+    seeds : range
+        The seed of each test.
+    jobs : int
+        The number of tests that run at a time.
+    """
+
+    def __init__(self, words: Sequence[str]) -> None:
+        given, arguments = flags.parse(words)
+        if "bin" not in given:
+            raise ParameterError("--bin", problem="name the program to test, as in: distlab test -w echo --bin ./node")
+        _merge_node_names(given)
+        self.given = given
+        self.command: list[str] = [given["bin"], *arguments]
+        self.workload: str = given.get("workload", "lin-kv")
+        self.clock: str = given.get("clock", "real")
+        self.store = Path(given.get("store", store.DEFAULT))
+        self.options: dict[str, Any] = {"time_limit": 60.0}
+        self.options |= {it.keyword: given[it.keyword] for it in flags.WORKLOAD if it.keyword in given}
+        first, count = given.get("seed", random.SystemRandom().randrange(10**9)), given.get("test_count", 1)
+        if count > (most := min(2**64 - first, sys.maxsize)):
+            raise ParameterError("--test-count", count, f"at most {most} with the seed {first}")
+        self.seeds = range(first, first + count)
+        if self.clock == "real" and given.get("jobs", 1) > 1:
+            raise ParameterError("--jobs", given["jobs"], "1 without --clock virtual")
+        self.jobs: int = min(count, given.get("jobs", cores())) if self.clock == "virtual" else 1
+        nodes = given.get("node_count") or given.get("nodes", list(_DEFAULT_NODES))
+        self._check(nodes)
+        self.nodes: list[str] = [f"n{i}" for i in range(nodes)] if isinstance(nodes, int) else nodes
+
+    def _check(self, nodes: int | list[str]) -> None:
+        """Raise the errors that ``Processes`` would raise, with flags in place of its parameters."""
+        from ...processes.checking import check_arguments  # slow to import, and not needed for --help
+
+        try:
+            check_arguments(self.command, nodes, self.clock, self.workload, **self.options)
+        except (ParameterError, ParameterTypeError) as error:
+            keyword = error.parameter.partition("[")[0].rpartition(".")[2]
+            renamed = {"command": "bin", "name": "workload", "until": "time_limit"}
+            renamed["nodes"] = "node_count" if isinstance(nodes, int) else "nodes"
+            if flag := flags.FLAGS.get(renamed.get(keyword, keyword)):
+                error.parameter = flag.name
+            raise
+
+    def network(self) -> dl.Network:
+        """Return the network with the given latency distribution."""
+        mean = self.given.get("latency", 0) / 1000
+        shapes = {"constant": mean, "uniform": dl.Uniform(0, 2 * mean), "exponential": dl.Exponential(mean)}
+        return dl.Network(latency=shapes[self.given.get("latency_dist", "constant")] if mean else 0)
+
+    def repeat_command(self, seed: int) -> str:
+        """Return the shell command that runs the one test with this seed."""
+        values = {key: value for key, value in self.given.items() if key not in ("test_count", "jobs", "seed")}
+        return shell_command(["distlab", "test", *flags.unparse({**values, "seed": seed}, self.command[1:])])
+
+
+def _merge_node_names(given: dict[str, Any]) -> None:
+    """Replace the three flags that name nodes by ``nodes``, in Jepsen's order. ``node_count`` overrides them."""
+    sources = {keyword: given.pop(keyword) for keyword in ("nodes_file", "nodes", "node") if keyword in given}
+    if "node_count" in given:
+        return
+    for keyword, value in sources.items():
+        names = _read_names(value) if keyword == "nodes_file" else value
+        if not names:
+            raise ParameterError(flags.FLAGS[keyword].name, problem="expected at least one node name, found none")
+        for name in names:
+            if not name.isprintable() or re.search(r"""[\s,;"'#]""", name):
+                raise ParameterError(flags.FLAGS[keyword].name, name, "one node name, without spaces, quotes or , ; #")
+        given.setdefault("nodes", []).extend(names)
+
+
+def _read_names(path: str) -> list[str]:
+    """Return the lines of a file, without blank lines and ``#`` comments."""
+    try:
+        with open(path, "rb") as file:
+            content = file.read(_MAX_NODES_FILE_BYTES + 1)
+        if len(content) > _MAX_NODES_FILE_BYTES:
+            raise ParameterError("--nodes-file", path, "a file of at most 1 MiB")
+        text = content.decode("utf-16" if content[:2] in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE) else "utf-8-sig")
+    except OSError as error:
+        raise ParameterError("--nodes-file", problem=f"cannot read {path}: {error.strerror}") from None
+    except UnicodeDecodeError:
+        raise ParameterError("--nodes-file", path, "a text file in UTF-8 or UTF-16") from None
+    return [name for line in text.splitlines() if (name := re.split(r"(?:^|\s)#", line)[0].strip())]
