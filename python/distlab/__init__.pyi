@@ -138,6 +138,7 @@ from .hosts import Hosts as Hosts
 from .hosts import here as here
 from .mapreduce.job import Job as Job
 from .mapreduce.job import LocalRun as LocalRun
+from .processes import Processes as Processes
 from .systems import dsm as dsm
 from .systems import raft as raft
 from .systems import spanner as spanner

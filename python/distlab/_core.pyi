@@ -581,6 +581,68 @@ class World:
     def open(saved: bytes, nodes: Sequence[type] = ...) -> tuple[World, Any]:
         """Load a saved world, and return it with its ``notes``."""
 
+@final
+class Router:
+    """Moves messages between a world and the processes of its nodes, which speak Maelstrom's protocol."""
+
+    def __new__(cls, world: World, config: Mapping[str, Any]) -> Router:
+        """Add nodes to an empty world, and start their programs. Closing the world kills them.
+
+        ``config`` has ``nodes, command, folder, python, virtual_clock, log_send, log_receive``.
+        """
+
+    def is_ready(self) -> bool:
+        """Return whether all running nodes have responded to ``init`` and ``topology``."""
+
+    def prepare(self, options: Mapping[str, Any]) -> None:
+        """Choose the workload, and send the topology if it has one. This is possible once."""
+
+    def start(self, start: int, until: int) -> None:
+        """Send the workload's requests between two times in ns. They are load 0 in the history."""
+
+    def stop(self) -> None:
+        """Send no further requests, except final reads."""
+
+    def is_idle(self) -> bool:
+        """Return whether no request is pending, and none is left to send in the present phase."""
+
+    def begin_final_reads(self) -> None:
+        """Make every client send its final read."""
+
+    def cancel_faults(self) -> None:
+        """Drop all scheduled faults, and repair those in force."""
+
+    def call(self, node: str, body: str, timeout: int) -> int:
+        """Send a request with a body in JSON, and a timeout in ns. Return the id of the operation."""
+
+    def pid(self, node: str) -> int | None:
+        """Return the process id of a node, or None while it is down or starting."""
+
+    def fault_plan(self, kinds: Sequence[str], interval: int, start: int, until: int) -> list[tuple[int, Any]]:
+        """Return alternating faults and repairs as (time in ns, fault)."""
+
+    def results(self) -> str:
+        """Check the workload's history, and return the results as JSON."""
+
+    def history_edn(self) -> str:
+        """Return the workload's history in Jepsen's format."""
+
+    @staticmethod
+    def check(options: Mapping[str, Any], node_count: int) -> None:
+        """Raise a ``ParameterError`` if the options of a workload are invalid."""
+
+    @staticmethod
+    def fault_kinds() -> list[str]:
+        """Return the kinds that ``fault_plan`` accepts."""
+
+    @staticmethod
+    def virtual_clock_problem() -> str | None:
+        """Return the reason why this machine cannot use the virtual clock, or None if it can."""
+
+    @staticmethod
+    def to_edn(json: str) -> str:
+        """Convert JSON to EDN."""
+
 @disjoint_base
 class Content:
     """Immutable bytes that several nodes can share. Slicing, joining and comparing them does not copy them.

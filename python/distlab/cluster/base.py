@@ -356,6 +356,10 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         self._loaded += 1
         return Load(self, number)
 
+    def _arrivals_of(self, load: int) -> tuple[dict[str, Any], dict[str, Any]]:
+        """Return the settings of a running workload, and its changing rate or trace, which may be empty."""
+        return self._world.workloads()[load], self._world.workload_schedule(load) or {}
+
     # -- forks, snapshots and saving ------------------------------------------------------------------
 
     def fork(self, seed: int | None = None) -> Self:
@@ -525,6 +529,9 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
 
     def _restore(self) -> None:
         """Rebuild the Python-side state that is not saved. Subclasses override this."""
+
+    def _require_fault_runs(self) -> None:
+        """Raise an error if ``swarm`` and ``endure`` cannot test this kind of cluster."""
 
     def _start_fault_workload(self, start: float, until: float) -> None:
         """Start the workload of the fault model, which runs while faults are injected."""

@@ -221,7 +221,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         if not hasattr(cluster, "_plan_faults"):
             raise ParameterTypeError("cluster", cluster, "a cluster")
         begin = min((at for at, _ in self), default=cluster.now)
-        if _ns(begin) < cluster._world.now:
+        if cluster._is_too_late(_ns(begin)):
             allowed = f"a plan that begins at the current time ({cluster.now:g} s) or later; shift it with Plan.later"
             raise ParameterError("plan", f"begins at {begin:g} s", allowed)
         cluster._plan_faults(planned(self))

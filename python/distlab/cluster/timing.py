@@ -40,6 +40,10 @@ class Timed(Journal):
         """The simulated time, in seconds."""
         return units.seconds(self._world.now)
 
+    def _is_too_late(self, time_ns: int) -> bool:
+        """Return whether it is an error to run until this time, or to schedule something for it."""
+        return time_ns < self._world.now
+
     def step(self) -> bool:
         """Process the next event. Returns False if there is none."""
         self._is_between = True
@@ -75,7 +79,7 @@ class Timed(Journal):
             self._is_between = False
             return self
         time_ns = nanoseconds(until, "until")
-        if time_ns < self._world.now:
+        if self._is_too_late(time_ns):
             raise ParameterError("until", until, f"a time that is not in the past (now is {self.now:g} s)")
         return self._run(time_ns, progress)
 
@@ -153,6 +157,6 @@ class Timed(Journal):
             If the time is in the past.
         """
         time_ns = nanoseconds(time, "time")
-        if time_ns < self._world.now:
+        if self._is_too_late(time_ns):
             raise ParameterError("time", time, f"a time that is not in the past (now is {self.now:g} s)")
         return Schedule(cast("Cluster", self), time_ns)

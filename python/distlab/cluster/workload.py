@@ -514,7 +514,7 @@ class Load:
         ([1.0, 2.0, 3.0], [0.0, 100.0, 100.0])
         """
         world = self._cluster._world
-        data, schedule = world.workloads()[self.number], world.workload_schedule(self.number) or {}
+        data, schedule = self._cluster._arrivals_of(self.number)
         if "closed" in data["arrivals"]:
             return None
         outcomes = world.outcomes()

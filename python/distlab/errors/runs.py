@@ -430,3 +430,5 @@ class LiveError(DistlabError, RuntimeError):
     If a node's program has exited, has not started in time, or has printed something that is not a message, the text
     ends with the last lines of its log.
     """
+
+    __module__ = "distlab"

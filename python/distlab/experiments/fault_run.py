@@ -158,6 +158,7 @@ def run_and_check(
 
 def validate_setup(cluster: Cluster, healed: int, invariants: Invariants) -> Selection:
     """Return the invariants to check. Reject unknown invariants, a repair time in the past, and a bad tolerance."""
+    cluster._require_fault_runs()
     _validate(units.instance(cluster.tolerance, "tolerance", Tolerance))
     if healed < cluster._world.now:
         allowed = f"a time that is not in the past (now is {cluster.now:g} s)"

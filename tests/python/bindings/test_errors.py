@@ -20,6 +20,7 @@ EXAMPLES = [
     errors.SaveFileError("cut short"),
     errors.HandlerError("too late"),
     errors.InvariantViolation("one-leader", "two of them", 7, 120, 0.25, "n1", None, "pytest ..."),
+    errors.LiveError("n0 exited with status 1"),
     errors.LivelockError("n0", "timer"),
     errors.BudgetExceeded("pending events"),
     errors.ClusterBusy("running"),

@@ -1,0 +1,334 @@
+"""The class ``Processes``: a cluster whose nodes are programs that speak Maelstrom's protocol."""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+import shutil
+import sys
+import tempfile
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Any, Literal, Unpack
+
+from .. import units
+from .._core import Router
+from ..cluster.base import Cluster
+from ..cluster.journal import journaled
+from ..cluster.network import Network
+from ..cluster.operation import Op
+from ..cluster.options import TraceLevel, as_data
+from ..cluster.plan import Plan, from_core
+from ..cluster.portrait import Portrait
+from ..cluster.real_time import RealTime, finalize, refused
+from ..cluster.workload import Load
+from ..distributions import moments
+from ..errors import LiveError, UnknownNode
+from ..units import Duration
+from .checking import checked_clock, checked_nodes, prepared_folder, request_json
+from .command import Command, resolve_command
+from .workload import Flags, Settings
+
+__all__ = ["Processes"]
+
+_POLL_NS = 2_000_000
+"""The interval at which the end of a phase is tested. A test after every event would slow the router down."""
+
+_OPAQUE = "a program's memory cannot be read. Use call() or log()"
+
+
+class Processes(RealTime):
+    """A cluster whose nodes are real processes that speak Maelstrom's protocol, written in any language.
+
+    Each node reads messages from standard input and writes them to standard output, one JSON object per line. The
+    network between the nodes is simulated, so network faults, histories, traces and plots work as for any cluster.
+    The constructor returns when all nodes have responded to ``init``.
+
+    ``crash`` kills a process and keeps its files, synced or not. ``wipe`` also empties its working directory, and
+    ``pause`` stops it. Disk, clock and Byzantine faults, forking, saving and model checking raise :class:`LiveError`.
+
+    Parameters
+    ----------
+    command : path, or list of str
+        The program and its arguments. The program is looked up in the current directory, then on the ``PATH``. A
+        ``.py`` or ``.js`` file that is not executable runs with this Python or with ``node``. Each node has its own
+        working directory, so arguments that are existing paths, such as ``node.py`` or ``./data``, are made absolute.
+    nodes : int or list of str
+        The number of nodes, which are named ``n0, n1, ...``, or their names. At most 1,000.
+    clock : {"real", "virtual"}
+        Real time goes on between calls, and a time in the past means now. Virtual time passes only while the cluster
+        runs, skips all waiting, and makes a run repeatable. It needs Linux on x86-64.
+    seed : int
+        Seed of the requests, the faults and the network. On the virtual clock it determines the whole run.
+    network : Network, optional
+        Latency, loss and bandwidth; by default messages arrive at once.
+    folder : path, optional
+        The folder for the working directories (``nodes/n0/``) and the logs (``node-logs/n0.log``). By default a
+        temporary one, which is removed when the cluster is dropped.
+    log_net_send, log_net_recv : bool
+        Whether to write each message to ``net.log`` in the folder when it is sent, or received.
+    trace : {"full", "summary", "off"}
+        The trace level, as for :class:`Cluster`.
+    limits : mapping, optional
+        The limits of the simulator, as for :class:`Cluster`.
+
+    Raises
+    ------
+    LiveError
+        If a node exits, does not respond to ``init`` within 10 s, or prints a line that is not a message. If that
+        happens later, the methods that run the cluster raise it.
+
+    Examples
+    --------
+    >>> import sys
+    >>> import distlab as dl
+    >>> program = '''
+    ... import json, sys
+    ... for message in map(json.loads, sys.stdin):
+    ...     body = message["body"]
+    ...     body.update(type=body["type"] + "_ok", in_reply_to=body.pop("msg_id"))
+    ...     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)
+    ... '''
+    >>> with dl.Processes([sys.executable, "-c", program], nodes=2) as echo:
+    ...     op = echo.call("n1", {"type": "echo", "echo": "hello"})
+    ...     echo.run_until(op), op.reply["echo"]
+    (True, 'hello')
+    """
+
+    _default_trace = "full"
+    _adds_clients = True
+
+    def __init__(
+        self,
+        command: Command,
+        nodes: int | Sequence[str] = 5,
+        *,
+        clock: Literal["real", "virtual"] = "real",
+        seed: int = 0,
+        network: Network | None = None,
+        folder: str | os.PathLike[str] | None = None,
+        log_net_send: bool = False,
+        log_net_recv: bool = False,
+        trace: TraceLevel = "full",
+        limits: Mapping[str, int] | None = None,
+    ) -> None:
+        self._servers = checked_nodes(nodes)
+        self._has_real_clock = checked_clock(clock) == "real"
+        self._network = Network(latency=0) if network is None else network
+        self._settings: Settings | None = None
+        self._span_ns = 0, 0  # the start and the end of the workload's requests
+        self._results: str | None = None
+        config = {
+            "nodes": self._servers,
+            "command": resolve_command(command),
+            "python": sys.executable,
+            "virtual_clock": not self._has_real_clock,
+            "log_send": units.flag(log_net_send, "log_net_send"),
+            "log_receive": units.flag(log_net_recv, "log_net_recv"),
+        }
+        settings = as_data(seed, self._network, trace=trace, limits=limits)
+        settings["network"]["count_kinds"] = True
+        self._folder = self._temporary_folder() if folder is None else prepared_folder(folder)
+        self._begin(settings, {})
+        try:
+            self._router = Router(self._world, {**config, "folder": str(self._folder)})
+            self._wait_for(self._router.is_ready)
+        except BaseException:
+            self.close()
+            raise
+        self._setup_end_ns = self._world.now
+
+    def _temporary_folder(self) -> Path:
+        folder = Path(tempfile.mkdtemp(prefix="distlab-"))
+        finalize(self, partial(shutil.rmtree, folder, ignore_errors=True))  # runs last, since it is registered first
+        return folder
+
+    def _wait_for(self, condition: Callable[[], bool]) -> None:
+        """Run until a condition of the router holds. The router's own timeouts bound the wait."""
+        while not condition():
+            self._run(self._world.now + _POLL_NS, progress=False)
+
+    def _is_too_late(self, time_ns: int) -> bool:
+        # Starting the nodes takes time, but at(0) must work on a new cluster as it does on every other.
+        return self._world.now > self._setup_end_ns and super()._is_too_late(time_ns)
+
+    # -- reading --------------------------------------------------------------------------------------
+
+    @property
+    def nodes(self) -> list[str]:
+        """The names of the nodes, without clients and services."""
+        return list(self._servers)
+
+    @property
+    def folder(self) -> Path:
+        """The folder with the nodes' working directories and logs."""
+        return self._folder
+
+    def log(self, node: str) -> str:
+        """Return the standard error of all incarnations of a node. Bytes that are not UTF-8 are replaced."""
+        return (self._folder / "node-logs" / f"{self._server(node)}.log").read_bytes().decode(errors="replace")
+
+    def process(self, node: str) -> dict[str, Any]:
+        """Return a node's ``pid``, which is None while it is down or starting, and its working directory ``folder``."""
+        folder = self._folder / "nodes" / self._server(node)
+        return {"pid": None if self._is_closed else self._router.pid(node), "folder": folder}
+
+    def portrait(self, node: str) -> Portrait:
+        """Return an empty summary for plots, since a program reports no state."""
+        self._known(node)
+        return Portrait()
+
+    def _server(self, node: str) -> str:
+        if not isinstance(node, str) or node not in self._servers:
+            raise UnknownNode(node, tuple(self._servers))
+        return node
+
+    state = refused(Cluster.state, _OPAQUE)
+    excerpt = refused(Cluster.excerpt, _OPAQUE)
+    node = refused(Cluster.node, _OPAQUE)
+    inject = refused(Cluster.inject, "send a request with call()")
+    load = refused(Cluster.load, "start one of Maelstrom's workloads with workload()")
+
+    @classmethod
+    def _replay_remarks(cls) -> list[str]:
+        return ['# A run of real processes repeats exactly only with clock="virtual".']
+
+    # -- requests -------------------------------------------------------------------------------------
+
+    @journaled
+    def call(self, node: str, body: Mapping[str, Any], *, timeout: Duration = "5s") -> Op:  # type: ignore[override]
+        """Send a request to a node, and return the operation. Its ``reply`` is the body of the response.
+
+        The operation is part of :attr:`history`, but not of the workload that :meth:`results` checks.
+
+        Parameters
+        ----------
+        node : str
+            The node that receives the request.
+        body : mapping
+            The body of the message, such as ``{"type": "read", "key": 1}``. The client adds ``msg_id``.
+        timeout : duration
+            The time after which the operation ends without a response.
+        """
+        self._require_open()
+        return Op(self, self._router.call(self._server(node), request_json(body), units.positive(timeout, "timeout")))
+
+    def workload(self, name: str = "lin-kv", **flags: Unpack[Flags]) -> Load:  # type: ignore[override]
+        """Start one of Maelstrom's workloads, which :meth:`results` checks. A cluster runs one workload.
+
+        Parameters
+        ----------
+        name : str
+            ``"echo"``, ``"unique-ids"``, ``"broadcast"``, ``"g-set"``, ``"g-counter"``, ``"pn-counter"``, ``"lin-kv"``,
+            ``"txn-list-append"``, ``"txn-rw-register"`` or ``"kafka"``.
+        **flags
+            The flags of ``distlab test``, with these defaults:
+
+            - ``rate=5``: requests per second of all clients together; 0 sends none.
+            - ``concurrency="1n"``: the number of clients, or with ``n`` the number per node; for lin-kv ``"2n"``.
+            - ``start``: the time at which the requests begin; now by default.
+            - ``until`` or ``time_limit``: the time at which they end, or their duration. Without either they end after
+              60 s, or when :meth:`results` is called.
+            - ``timeout="5s"``: the timeout of a request; for lin-kv the larger of 1 s and 10 mean latencies.
+            - ``nemesis=()``: the kinds of random faults, such as ``"partition"``, ``"kill"``, ``"pause"``, ``"lossy"``.
+            - ``nemesis_interval="10s"``: the mean time from a fault to its repair, and from there to the next fault.
+            - ``recovery="10s"``: the time from the last repair to the final reads.
+            - ``topology="grid"``: the neighbors for broadcast; also ``"line"``, ``"total"``, ``"tree2"`` to
+              ``"tree4"``.
+            - ``availability=None``: the fraction of requests that must succeed, or ``"total"``.
+            - ``consistency_models="strict-serializable"``: the isolation levels that transactions must satisfy.
+            - ``key_count=10, max_txn_length=4, max_writes_per_key=16``: the keys in use at a time, the accesses in a
+              transaction, and the writes after which a key is retired.
+            - ``strict=False``: whether anomalies that Maelstrom accepts make the run invalid, instead of warnings.
+
+        Raises
+        ------
+        LiveError
+            If the cluster already has a workload.
+        """
+        self._require_open()
+        latency, _ = moments(self._network.latency, "network.latency")
+        latency_ns = round(latency * units.SECOND) if math.isfinite(latency) else 0
+        settings = Settings.of(name, flags, len(self._servers), latency_ns)
+        if self._settings is not None:
+            raise LiveError("this cluster already has a workload, and a checker needs nodes that start without data")
+        with self._written_run("workload", (name,), flags, lambda cluster: cluster._start(settings)):
+            self._start(settings)
+        return Load(self, 0)
+
+    def _start(self, settings: Settings) -> None:
+        is_new = self._world.now == self._setup_end_ns
+        self._nemesis_plan(settings, settings.span(self._world.now))  # refuses a bad plan before anything changes
+        self._router.prepare(settings.to_data(self._world.now))
+        self._wait_for(self._router.is_ready)
+        if is_new:
+            self._setup_end_ns = self._world.now
+        self._span_ns = settings.span(self._world.now)
+        self._plan_faults(self._nemesis_plan(settings, self._span_ns))
+        self._router.start(*self._span_ns)
+        self._settings, self._loaded = settings, 1
+
+    def _nemesis_plan(self, settings: Settings, span_ns: tuple[int, int]) -> Plan:
+        faults = self._router.fault_plan(settings.nemesis, settings.nemesis_interval_ns, *span_ns)
+        return Plan((units.seconds(at_ns), from_core(fault)) for at_ns, fault in faults)
+
+    def _arrivals_of(self, load: int) -> tuple[dict[str, Any], dict[str, Any]]:
+        start_ns, until_ns = self._span_ns
+        arrivals = {"fixed": {"rate": self._started().options["rate"]}}
+        return {"arrivals": arrivals, "from": start_ns, "until": until_ns, "limit": None}, {}
+
+    def _started(self) -> Settings:
+        if self._settings is None:
+            raise LiveError("this cluster has no workload: call workload() first")
+        return self._settings
+
+    # -- results --------------------------------------------------------------------------------------
+
+    def results(self) -> dict[str, Any]:
+        """Finish the workload, check its history, and return what ``distlab test`` writes to ``results.json``.
+
+        The cluster runs to the workload's ``until`` or ``time_limit``, and until no request is pending. For sets,
+        counters and Kafka it then repairs all faults, cancels everything that is still scheduled, waits for the
+        ``recovery`` time, and lets every client read once more. Later calls return the same results.
+
+        Returns
+        -------
+        dict
+            ``valid`` (True, False or ``"unknown"``, so test it with ``is True``), ``reason``, ``warnings``, ``seed``,
+            ``fingerprint``, ``stats``, ``availability``, ``net``, ``workload``, and ``blamed``: the numbers of the
+            operations that show a violation.
+
+        Raises
+        ------
+        LiveError
+            If there is no workload, a node has failed, or the cluster was closed before the first call.
+        """
+        if self._results is None:
+            self._started()
+            if self._is_closed:
+                raise LiveError("the cluster is closed, so its workload cannot finish: call results() before closing")
+            with self._written_run("results", (), {}, Processes._finish):
+                self._finish()
+            self._results = self._router.results()
+        results: dict[str, Any] = json.loads(self._results)
+        return results
+
+    def _finish(self) -> None:
+        settings, (start_ns, until_ns) = self._started(), self._span_ns
+        self._run(max(self._world.now, until_ns if settings.has_end else 0), progress=False)
+        self._router.stop()
+        self._span_ns = start_ns, min(until_ns, self._world.now)
+        if settings.has_final_reads:
+            self._scheduled.clear()
+            self._router.cancel_faults()
+            self._wait_for(lambda: self._router.is_idle() and self._router.is_ready())
+            self._run(self._world.now + settings.recovery_ns, progress=False)
+            self._router.begin_final_reads()
+        self._wait_for(self._router.is_idle)
+
+    def history_edn(self) -> str:
+        """Return the history of the workload so far in Jepsen's format, as in ``history.edn``."""
+        self._started()
+        return self._router.history_edn()
