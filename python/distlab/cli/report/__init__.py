@@ -1,0 +1,11 @@
+"""Self-contained HTML reports of bounded size, which need no server and no optional dependency.
+
+``page``, ``charts``, ``operations``, ``messages`` and ``logs`` build the parts; ``run`` and ``verdicts`` assemble them.
+"""
+
+from __future__ import annotations
+
+from .run import write_test_report
+from .verdicts import write_check_report
+
+__all__ = ["write_check_report", "write_test_report"]

@@ -1,0 +1,93 @@
+"""The operations that a report shows, and their tables."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...checkers._history_columns import STATUS
+from ...plot._style import duration
+from .page import Html, join, note, row, shorten, table, tag
+
+MAX_LISTED, MAX_BLAMED = 1_000, 40
+"""The maximum numbers of rows in the table of the history, and in that of the blamed operations."""
+
+MAX_CELL = 300
+"""The maximum length of a request or response in a table, in characters."""
+
+MAX_DESCRIBED = 1_000_000
+"""The total length of requests and responses after which a table ends. It bounds the time to format large values."""
+
+
+class Entry(NamedTuple):
+    """An operation as text. ``label`` is its short form, for charts."""
+
+    process: str
+    request: str
+    response: str
+    label: str
+
+
+@dataclass(frozen=True)
+class Operations:
+    """The times and outcomes of all operations, and a function that describes one by its number.
+
+    Times are in seconds, or positions in the order of events if ``has_times`` is False. ``completed`` is nan without a
+    response. ``status`` is 0 for ok, 1 for fail and 2 for info.
+    """
+
+    invoked: NDArray[np.float64]
+    completed: NDArray[np.float64]
+    status: NDArray[np.uint8]
+    describe: Callable[[int], Entry]
+    has_times: bool = True
+
+    def __len__(self) -> int:
+        return len(self.invoked)
+
+    def entries(self, numbers: Iterable[int]) -> dict[int, Entry]:
+        """Describe operations until ``MAX_DESCRIBED`` is reached, and return them in the order of invocation."""
+        found, length = {}, 0
+        for number in numbers:
+            entry = self.describe(number)
+            found[number] = Entry(*(shorten(it, MAX_CELL) for it in entry))
+            length += len(entry.request) + len(entry.response)
+            if length > MAX_DESCRIBED:
+                break
+        return {it: found[it] for it in sorted(found, key=lambda it: (self.invoked[it], it))}
+
+    def around(self, focus: int | None) -> dict[int, Entry]:
+        """Describe the operations that were invoked next to ``focus``, or the first ones if it is None."""
+        order = np.argsort(self.invoked, kind="stable")
+        middle = 0 if focus is None else int(np.argmax(order == focus))
+        near = range(max(middle - MAX_LISTED, 0), min(middle + MAX_LISTED, len(self)))
+        return self.entries(int(order[it]) for it in sorted(near, key=lambda it: abs(it - middle))[:MAX_LISTED])
+
+
+def operation_table(operations: Operations, entries: Mapping[int, Entry], blamed: Collection[int] = ()) -> Html:
+    """Return a table of some operations, in which the blamed ones are highlighted."""
+    rows = []
+    for number, entry in entries.items():
+        start, end = float(operations.invoked[number]), float(operations.completed[number])
+        first, second = (f"{start:.6f}", duration(end - start)) if operations.has_times else (int(start), f"{end:.0f}")
+        status = STATUS[operations.status[number]]
+        cells = (number, entry.process, first, tag("time", "" if math.isnan(end) else second))
+        texts = (tag("span", status, class_=status), tag("code", entry.request), tag("code", entry.response))
+        rows.append(row(cells + texts, "blamed" if number in blamed else None))
+    times = ("invoked (s)", "latency") if operations.has_times else ("invoked", "completed")
+    return table(("#", "process", *times, "status", "request", "response"), rows)
+
+
+def history_table(operations: Operations, entries: Mapping[int, Entry], blamed: Sequence[int], source: str) -> Html:
+    """Return the table of a history. If it is incomplete, a note refers to the file ``source``."""
+    if not len(operations):
+        return note("There are no operations.")
+    text = "ok: took effect; fail: did not take effect; info: may have taken effect."
+    if len(entries) < len(operations):
+        text += f" Only {len(entries):,} consecutive operations of {len(operations):,} are listed; {source} has all."
+    return join(note(text), operation_table(operations, entries, set(blamed)))

@@ -1,0 +1,140 @@
+"""Assembles the report of ``distlab test``."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ... import units
+from ...plot import fault_intervals
+from . import page
+from .charts import interval_chart, latency_chart
+from .logs import log_excerpts
+from .messages import excerpt, message_diagram
+from .operations import MAX_BLAMED, MAX_CELL, Entry, Operations, history_table, operation_table
+from .page import Html, Outcome, join, note, row, shorten, table
+
+if TYPE_CHECKING:
+    from ...cluster import Cluster
+
+MAX_RESULTS = 100
+"""The maximum number of rows in the table of the checker's results."""
+
+_COUNTS = ("count", "ok-count", "fail-count", "info-count")
+_SHOWN_ELSEWHERE = ("valid", "reason", "warnings", "blamed", "stats", "net")
+_ENCODER = json.JSONEncoder(ensure_ascii=False, default=repr, skipkeys=True)
+
+
+def write_test_report(
+    cluster: Cluster, results: Mapping[str, Any], path: str | Path, *, command: str, logs: Mapping[str, Path]
+) -> None:
+    """Write the report of a run as one HTML file.
+
+    Of a long run, the history and the messages show the part around the last blamed operation. Without one they show
+    the beginning, or the end if the run was aborted.
+
+    Parameters
+    ----------
+    cluster : Cluster
+        The cluster, which may be closed.
+    results : mapping
+        The contents of ``results.json``. Only ``valid`` is required; an aborted run has no ``stats``.
+    path : str or Path
+        The file to write.
+    command : str
+        The command line that repeats the run.
+    logs : mapping of str to Path
+        The log file of each node.
+    """
+    outcome: Outcome = "valid" if results["valid"] is True else "invalid" if results["valid"] is False else "unknown"
+    operations, trace = _operations(cluster), cluster.trace
+    blamed = list(dict.fromkeys(results.get("blamed", ())))
+    evidence = operations.entries(blamed[:MAX_BLAMED])
+    focus, time = max(evidence, default=None), 0.0
+    if focus is not None:
+        time = float(np.fmax(operations.invoked[focus], operations.completed[focus]))
+    elif "stats" not in results:
+        focus, time = len(operations) - 1 if len(operations) else None, cluster.now
+    listed, part = operations.around(focus), excerpt(trace, time)
+    faults = fault_intervals(part, cluster.now, detailed=True)
+    total = len(trace) + trace.dropped
+    sections = {
+        "Warnings": page.bullets(results.get("warnings", ())),
+        "Blamed operations": _blamed(operations, evidence, blamed),
+        "Statistics": _statistics(results),
+        "Latency": latency_chart(operations, faults, blamed),
+        "History": history_table(operations, listed, blamed, "history.edn"),
+        "Messages": message_diagram(part, time, total=total, faults=faults, entries=listed | evidence),
+        "Node logs": log_excerpts(logs, Path(path).parent),
+    }
+    summary = join(page.banner(outcome, outcome.capitalize(), results.get("reason", "")), page.repeat_command(command))
+    page.write_page(path, f"distlab test: {outcome}", summary, sections)
+
+
+def _operations(cluster: Cluster) -> Operations:
+    """Return the operations of a cluster. Unlike ``cluster.history``, this converts only the values that are shown."""
+
+    def describe(number: int) -> Entry:
+        op = cluster._world.op(number)
+        given = ", ".join(_ENCODER.encode(it) for it in (op["key"], op["argument"]) if it is not None)
+        result = "" if op["result"] is None else f" → {_ENCODER.encode(op['result'])}"
+        return Entry(op["node"], _body(op["call"]), _body(op["reply"]), f"{op['kind']}({given}){result}")
+
+    raw = cluster._world.outcomes()
+    completed = np.where(raw["replied_ns"] >= 0, raw["replied_ns"] / units.SECOND, np.nan)
+    return Operations(raw["called_ns"] / units.SECOND, completed, raw["outcome"], describe)
+
+
+def _body(body: Any) -> str:
+    """Format a message body as its type and its other fields, without the message ids."""
+    if not isinstance(body, dict) or not isinstance(body.get("type"), str):
+        return "" if body is None else _ENCODER.encode(body)
+    fields = {name: it for name, it in body.items() if name not in ("type", "msg_id", "in_reply_to")}
+    return f"{body['type']} {_ENCODER.encode(fields) if fields else ''}".rstrip()
+
+
+def _blamed(operations: Operations, entries: Mapping[int, Entry], blamed: Sequence[int]) -> Html:
+    if not entries:
+        return Html()
+    text = "These operations show the failure."
+    if len(entries) < len(blamed):
+        text += f" Only {len(entries)} of {len(blamed):,} are shown; results.json has the numbers of all."
+    return join(note(text), interval_chart(operations, entries), operation_table(operations, entries))
+
+
+def _statistics(results: Mapping[str, Any]) -> Html:
+    parts = []
+    if stats := results.get("stats"):
+        kinds = [*stats.get("by-f", {}).items(), ("all", stats)]
+        rows = [row((name, *(f"{it.get(count, 0):,}" for count in _COUNTS))) for name, it in kinds]
+        parts.append(table(("requests", "count", "ok", "fail", "info"), rows))
+    if net := results.get("net"):
+        groups = {name: net[name] for name in ("clients", "servers", "all") if name in net}
+        rows = [row((name, f"{it['msg-count']:,}", _value(it.get("msgs-per-op", "")))) for name, it in groups.items()]
+        parts.append(table(("messages", "count", "per request"), rows))
+    others = {name: it for name, it in results.items() if name not in _SHOWN_ELSEWHERE}
+    if leaves := list(islice(_leaves(others), MAX_RESULTS + 1)):
+        parts.append(table(("result", "value"), map(row, leaves[:MAX_RESULTS])))
+    if len(leaves) > MAX_RESULTS:
+        parts.append(note(f"Only the first {MAX_RESULTS} results are listed; results.json has all."))
+    return join(*parts)
+
+
+def _leaves(results: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield the results of the first two levels, as their names and formatted values."""
+    for name, value in results.items():
+        if isinstance(value, Mapping):
+            yield from ((f"{name}: {key}", _value(it)) for key, it in value.items())
+        else:
+            yield name, _value(value)
+
+
+def _value(value: Any) -> str:
+    if isinstance(value, float):
+        return f"{value:.5g}"
+    return shorten(value if isinstance(value, str) else _ENCODER.encode(value), MAX_CELL)
