@@ -4,6 +4,8 @@
 
 #[cfg(unix)]
 pub mod keeper;
+#[cfg(unix)]
+mod outbox;
 pub mod program;
 #[cfg(unix)]
 pub mod real_time;
