@@ -18,10 +18,11 @@ from .faults import Hazard
 from .journal import journaled
 from .plan import Plan
 
-__all__ = ["RealTime", "finalize", "refused", "unavailable"]
+__all__ = ["RealTime", "finalize", "refuse_options", "refused", "unavailable"]
 
 _NOT_DATA = "the state of a running process cannot be copied, saved or compared"
 _NOT_MANUAL = "they run by themselves, and have no manual mode"
+_NO_INVARIANTS = "invariants need the state of all nodes after every event"
 _OWN_SPEED = "they work at their own speed. Delay their messages with weather(delay=...), or use pause()"
 _OWN_DISK = "they write to real files"
 _OWN_MESSAGES = "their messages are delivered unchanged"
@@ -41,6 +42,14 @@ def refused(method: Callable[..., Any], reason: str) -> Callable[..., NoReturn]:
 
     refuse.__doc__ = f"Raise :class:`LiveError`. This is not available for real processes: {reason}."
     return refuse
+
+
+def refuse_options(options: Mapping[str, Any]) -> None:
+    """Raise :class:`LiveError` if a cluster's options include one that needs simulated nodes."""
+    reasons = {"disk": _OWN_DISK, "service": _OWN_SPEED, "check_invariants": _NO_INVARIANTS, "manual": _NOT_MANUAL}
+    for name, reason in reasons.items():
+        if (value := options.get(name)) is not None and value is not False:
+            raise unavailable(f"the option {name}", reason)
 
 
 def finalize(owner: object, action: Callable[[], object]) -> None:
@@ -142,7 +151,7 @@ class RealTime(Cluster):
     snapshot = refused(Cluster.snapshot, _NOT_DATA)
     edit = refused(Cluster.edit, _NOT_DATA)
     again = refused(Cluster.again, "create a new cluster with the same seed")
-    watch = refused(Cluster.watch, "invariants need the state of all nodes after every event")
+    watch = refused(Cluster.watch, _NO_INVARIANTS)
     service = _check_service = refused(Cluster.service, _OWN_SPEED)
     deliver = refused(Cluster.deliver, _NOT_MANUAL)
     drop = refused(Cluster.drop, _NOT_MANUAL)

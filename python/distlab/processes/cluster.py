@@ -9,6 +9,7 @@ import shutil
 import sys
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Literal, Unpack
@@ -19,10 +20,10 @@ from ..cluster.base import Cluster
 from ..cluster.journal import journaled
 from ..cluster.network import Network
 from ..cluster.operation import Op
-from ..cluster.options import TraceLevel, as_data
+from ..cluster.options import ClusterOptions
 from ..cluster.plan import Plan, from_core
 from ..cluster.portrait import Portrait
-from ..cluster.real_time import RealTime, finalize, refused
+from ..cluster.real_time import RealTime, finalize, refuse_options, refused
 from ..cluster.workload import Load
 from ..distributions import moments
 from ..errors import LiveError, UnknownNode
@@ -71,8 +72,10 @@ class Processes(RealTime):
         Whether to write each message to ``net.log`` in the folder when it is sent, or received.
     trace : {"full", "summary", "off"}
         The trace level, as for :class:`Cluster`.
-    limits : mapping, optional
-        The limits of the simulator, as for :class:`Cluster`.
+    disk, service, check_invariants, manual
+        These need simulated nodes. Any value other than the default raises :class:`LiveError`.
+    **options
+        As for :class:`Cluster`.
 
     Raises
     ------
@@ -106,17 +109,16 @@ class Processes(RealTime):
         nodes: int | Sequence[str] = 5,
         *,
         clock: Literal["real", "virtual"] = "real",
-        seed: int = 0,
-        network: Network | None = None,
         folder: str | os.PathLike[str] | None = None,
         log_net_send: bool = False,
         log_net_recv: bool = False,
-        trace: TraceLevel = "full",
-        limits: Mapping[str, int] | None = None,
+        **options: Unpack[ClusterOptions],
     ) -> None:
+        refuse_options(options)
         self._servers = checked_nodes(nodes)
         self._has_real_clock = checked_clock(clock) == "real"
-        self._network = Network(latency=0) if network is None else network
+        network = options.get("network")
+        self._network = Network(latency=0) if network is None else units.instance(network, "network", Network)
         self._settings: Settings | None = None
         self._span_ns = 0, 0  # the start and the end of the workload's requests
         self._results: str | None = None
@@ -128,10 +130,10 @@ class Processes(RealTime):
             "log_send": units.flag(log_net_send, "log_net_send"),
             "log_receive": units.flag(log_net_recv, "log_net_recv"),
         }
-        settings = as_data(seed, self._network, trace=trace, limits=limits)
-        settings["network"]["count_kinds"] = True
         self._folder = self._temporary_folder() if folder is None else prepared_folder(folder)
-        self._begin(settings, {})
+        options["network"] = replace(self._network, count_kinds=True)
+        options.setdefault("trace", self._default_trace)
+        super().__init__(dict.fromkeys(self._servers), **options)
         try:
             self._router = Router(self._world, {**config, "folder": str(self._folder)})
             self._wait_for(self._router.is_ready)
@@ -139,6 +141,9 @@ class Processes(RealTime):
             self.close()
             raise
         self._setup_end_ns = self._world.now
+
+    def _join(self, nodes: Mapping[str, Any]) -> None:
+        """Leave the world empty, since the router adds the nodes."""
 
     def _temporary_folder(self) -> Path:
         folder = Path(tempfile.mkdtemp(prefix="distlab-"))

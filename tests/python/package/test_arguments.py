@@ -197,6 +197,8 @@ def sorts_of(it: inspect.Parameter) -> frozenset[str]:
 
 def is_entry_point(call: Call) -> bool:
     """Return whether users make this call, as opposed to only the package itself."""
+    if call.owner == "Processes":  # each call would start processes, so it has tests of its own
+        return False
     if str(call).removeprefix(f"{call.module}.") in LEFT_OUT or not any(sorts_of(it) for it in call.parameters()):
         return False
     if call.method or not isinstance(call.it, type):

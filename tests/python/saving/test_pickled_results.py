@@ -13,7 +13,7 @@ import pytest
 import distlab as dl
 from support import public_calls
 
-NOT_RESULTS = (dl.memory.Mmu, dl.memory.PageTable, dl.Hosts)
+NOT_RESULTS = (dl.memory.Mmu, dl.memory.PageTable, dl.Hosts, dl.Processes)
 """Classes that cannot be pickled, and raise an error that says so."""
 
 CLASSES = [
