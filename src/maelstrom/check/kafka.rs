@@ -1,0 +1,198 @@
+//! Checks append-only logs: offsets and messages correspond one to one, and polls return every message in order.
+//!
+//! Offsets may be sparse, so a poll skips an offset only if some send or poll shows a message there. Anomalies
+//! have the names that Jepsen's Kafka checker gives them, if it detects them.
+use std::collections::BTreeMap;
+
+use distlab_sim::Outcome;
+use serde_json::{Value, json};
+
+use super::report::{Finding, Report, count, excerpt};
+use super::run::{Run, integer, response};
+use crate::history::{entries, items, type_of};
+
+/// The anomalies that make a test invalid only in strict mode.
+const TOLERATED: [&str; 2] = ["wrong-poll-start", "nonmonotonic-send"];
+
+/// The observations of one key. Operations are given as indices of records.
+#[derive(Default)]
+struct Log<'a> {
+    /// The first message that was observed at each offset, with the operation that shows it.
+    offsets: BTreeMap<i128, (&'a Value, usize)>,
+    /// The messages that clients tried to send, by value.
+    messages: BTreeMap<i64, Message>,
+    /// The last successful final poll that requested the key.
+    final_poll: Option<usize>,
+}
+
+struct Message {
+    send: usize,
+    /// The first offset at which the message was observed, with the operation that shows it.
+    offset: Option<(i128, usize)>,
+    is_polled: bool,
+}
+
+/// The number of occurrences and the first example of each anomaly.
+struct Anomalies<'a> {
+    run: &'a Run<'a>,
+    found: BTreeMap<&'static str, (usize, Finding)>,
+}
+
+impl Anomalies<'_> {
+    fn add(&mut self, name: &'static str, key: &str, blamed: &[usize], explain: &dyn Fn() -> String) {
+        let text = || format!("In the log {}, {} ({name}):", excerpt(&Value::from(key)), explain());
+        self.found.entry(name).or_insert_with(|| (0, self.run.finding(text(), blamed))).0 += 1;
+    }
+}
+
+pub(super) fn check(run: &Run<'_>) -> Report {
+    let mut anomalies = Anomalies { run, found: BTreeMap::new() };
+    let logs = reconstruct_logs(run, &mut anomalies);
+    check_poll_order(run, &logs, &mut anomalies);
+    let mut report = Report::default();
+    for (key, log) in &logs {
+        for (value, message) in &log.messages {
+            if message.is_polled || run.records[message.send].outcome != Outcome::Ok {
+                continue;
+            }
+            let explain = || format!("message {value} was acknowledged, but no poll returned it");
+            match log.final_poll {
+                Some(poll) => anomalies.add("unseen", key, &[message.send, poll], &explain),
+                None => {
+                    report.unknown =
+                        Some(format!("No final poll of the log {key:?} succeeded: {}.", explain()))
+                }
+            }
+        }
+    }
+    let acknowledged = run.successes("send").count();
+    if acknowledged == 0 {
+        report.unknown = Some("No send was acknowledged, so there is nothing to check.".into());
+    }
+    let messages = count(acknowledged, "acknowledged message");
+    report.summary = format!("Polls returned every message in order, each at its own offset ({messages}).");
+    let mut errors = BTreeMap::new();
+    for (name, (occurrences, finding)) in anomalies.found {
+        let is_tolerated = TOLERATED.contains(&name);
+        errors.extend((run.options.strict || !is_tolerated).then_some((name, occurrences)));
+        if is_tolerated { &mut report.tolerated } else { &mut report.violations }.push(finding);
+    }
+    report.figures = json!({
+        "acknowledged-count": acknowledged,
+        "error-types": errors.keys().collect::<Vec<_>>(),
+        "error-counts": errors,
+    });
+    report
+}
+
+/// Returns the messages that a poll returned for one key, as (offset, message).
+fn polled(pairs: &Value) -> impl Iterator<Item = (i128, &Value)> {
+    items(pairs).iter().filter_map(|pair| Some((integer(&pair[0])?, &pair[1])))
+}
+
+/// Combines all sends and polls into one log for each key, and reports their contradictions.
+fn reconstruct_logs<'a>(run: &Run<'a>, anomalies: &mut Anomalies<'_>) -> BTreeMap<&'a str, Log<'a>> {
+    let (mut logs, mut last_sends) = (BTreeMap::<_, Log<'_>>::new(), BTreeMap::new());
+    for (send, record) in run.requests("send") {
+        let (key, value) = (record.request["key"].as_str().unwrap_or(""), &record.request["msg"]);
+        let log = logs.entry(key).or_default();
+        log.messages.extend(value.as_i64().map(|it| (it, Message { send, offset: None, is_polled: false })));
+        let Some(offset) = response(record).and_then(|body| integer(&body["offset"])) else { continue };
+        log.observe(key, offset, value, send, anomalies);
+        if let Some((last, earlier)) = last_sends.insert((record.process, key), (offset, send))
+            && offset < last
+        {
+            let explain = || format!("the sends of a client go back from offset {last} to {offset}");
+            anomalies.add("nonmonotonic-send", key, &[earlier, send], &explain);
+        }
+    }
+    for (poll, record, response) in run.successes("poll") {
+        for (key, _) in entries(&record.request["offsets"]).filter(|_| record.is_final) {
+            logs.entry(key).or_default().final_poll = Some(poll);
+        }
+        for (key, pairs) in entries(&response["msgs"]) {
+            let log = logs.entry(key).or_default();
+            for (offset, value) in polled(pairs) {
+                log.observe(key, offset, value, poll, anomalies);
+            }
+        }
+    }
+    logs
+}
+
+impl<'a> Log<'a> {
+    /// Records that the send or poll `index` shows a message at an offset.
+    fn observe(
+        &mut self,
+        key: &str,
+        offset: i128,
+        value: &'a Value,
+        index: usize,
+        anomalies: &mut Anomalies<'_>,
+    ) {
+        let records = anomalies.run.records;
+        let (other, earlier) = *self.offsets.entry(offset).or_insert((value, index));
+        if other != value {
+            let explain =
+                || format!("offset {offset} has two messages, {} and {}", excerpt(other), excerpt(value));
+            anomalies.add("inconsistent-offsets", key, &[earlier, index], &explain);
+        }
+        let message = value.as_i64().and_then(|it| self.messages.get_mut(&it));
+        let Some(message) = message.filter(|it| records[it.send].events.0 < records[index].events.1) else {
+            let explain = || format!("a poll returned message {}, which no client had sent", excerpt(value));
+            return anomalies.add("unsent-message", key, &[index], &explain);
+        };
+        message.is_polled |= index != message.send;
+        let (other, earlier) = *message.offset.get_or_insert((offset, index));
+        if other != offset {
+            let explain = || format!("message {value} has two offsets, {other} and {offset}");
+            anomalies.add("duplicate", key, &[earlier, index], &explain);
+        }
+        if records[message.send].outcome == Outcome::Fail {
+            let explain = || format!("a poll returned message {value}, although its send failed");
+            anomalies.add("G1a", key, &[message.send, index], &explain);
+        }
+    }
+}
+
+/// Checks that each poll returns consecutive messages, beginning at the requested offset.
+///
+/// As in Maelstrom, a wrong beginning is a violation only if the poll continues an earlier one of its process.
+fn check_poll_order(run: &Run<'_>, logs: &BTreeMap<&str, Log<'_>>, anomalies: &mut Anomalies<'_>) {
+    // For each process and key: the offset after the last message polled, and the poll that returned it.
+    let mut positions = BTreeMap::<u64, BTreeMap<&str, (i128, usize)>>::new();
+    for (index, record) in run.records.iter().enumerate() {
+        let positions = positions.entry(record.process).or_default();
+        let response = match (type_of(&record.request), response(record)) {
+            ("poll", Some(response)) => response,
+            ("list_committed_offsets", _) => {
+                positions.clear(); // The client picks new keys and offsets.
+                continue;
+            }
+            _ => continue,
+        };
+        for (key, pairs) in entries(&response["msgs"]) {
+            let requested = integer(&record.request["offsets"][key]);
+            let mut previous = positions.get(key).copied().filter(|(next, _)| Some(*next) == requested);
+            for (offset, _) in polled(pairs) {
+                let (next, earlier) = previous.unwrap_or((requested.unwrap_or(offset), index));
+                let (back, skip) = match previous {
+                    None => ("wrong-poll-start", "wrong-poll-start"),
+                    Some(_) if earlier == index => ("int-nonmonotonic-poll", "int-poll-skip"),
+                    Some(_) => ("nonmonotonic-poll", "poll-skip"),
+                };
+                if offset < next {
+                    let explain =
+                        || format!("a poll goes back to offset {offset} instead of continuing from {next}");
+                    anomalies.add(back, key, &[earlier, index], &explain);
+                } else if let Some((skipped, (_, witness))) = logs[key].offsets.range(next..offset).next() {
+                    let explain =
+                        || format!("a poll returns offset {offset}, but skips the message at {skipped}");
+                    anomalies.add(skip, key, &[*witness, earlier, index], &explain);
+                }
+                previous = Some((offset + 1, index));
+            }
+            positions.extend(previous.map(|position| (key, position)));
+        }
+    }
+}

@@ -1,1 +1,0 @@
-//! Converts requests and responses to the operations of a history.
