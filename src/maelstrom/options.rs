@@ -1,5 +1,5 @@
 //! The parameters of a workload and of its checker.
-use distlab_sim::Time;
+use distlab_sim::{Invalid, Time};
 use serde::Deserialize;
 
 /// A workload: a set of request types, and the guarantee that is checked.
@@ -84,6 +84,46 @@ pub struct Options {
     pub consistency_models: Vec<String>,
     /// Whether the anomalies that Maelstrom accepts make a test invalid. Otherwise they are warnings.
     pub strict: bool,
+}
+
+impl Options {
+    /// Validates all parameters except the names of the consistency models, for a cluster of `nodes` nodes.
+    ///
+    /// # Errors
+    /// Returns an error that names the first invalid parameter.
+    pub fn check(&self, nodes: usize) -> Result<(), Invalid> {
+        if nodes == 0 {
+            return Err(Invalid::new("nodes", nodes, "at least one node"));
+        }
+        if !(0.0..=1e9).contains(&self.rate) {
+            return Err(Invalid::new("rate", self.rate, "0 to 1,000,000,000 requests per second"));
+        }
+        for (name, count) in [
+            ("concurrency", self.concurrency),
+            ("key_count", self.key_count),
+            ("max_txn_length", self.max_txn_length),
+        ] {
+            if !(1..=10_000).contains(&count) {
+                return Err(Invalid::new(name, count, "an integer from 1 to 10,000"));
+            }
+        }
+        if self.max_writes_per_key == 0 {
+            return Err(Invalid::new("max_writes_per_key", 0, "a positive integer"));
+        }
+        if self.timeout == 0 {
+            return Err(Invalid::new("timeout", 0, "a positive duration"));
+        }
+        if self.until < self.start {
+            let value = format!("{} ns, with start {} ns", self.until, self.start);
+            return Err(Invalid::new("until", value, "a time that is not before the start"));
+        }
+        match self.availability {
+            Some(share) if !(0.0..=1.0).contains(&share) => {
+                Err(Invalid::new("availability", share, "a share from 0 to 1, or 'total'"))
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
 impl Default for Options {
