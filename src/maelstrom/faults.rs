@@ -150,3 +150,76 @@ fn split(nodes: &[NodeId], size: usize, rng: &mut Rng) -> [Vec<NodeId>; 2] {
     chosen.sort_unstable();
     [chosen, others]
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn plan_for(
+        kinds: &[&str],
+        nodes: u32,
+        interval: Time,
+        seed: u64,
+    ) -> Result<Vec<(Time, Fault)>, Invalid> {
+        let kinds: Vec<_> = kinds.iter().map(|it| it.to_string()).collect();
+        plan(&kinds, &(0..nodes).map(NodeId).collect::<Vec<_>>(), interval, 50, 1_000_000, seed)
+    }
+
+    #[test]
+    fn faults_begin_at_the_start_and_each_has_its_own_repair() {
+        assert_eq!(ALLOWED_KINDS.replace(" or", ","), KINDS.join(", "));
+        for kinds in KINDS.chunks(1).chain([KINDS]) {
+            let [plan, same, other] = [1, 1, 2].map(|seed| plan_for(kinds, 5, 10_000, seed).unwrap());
+            assert!(plan == same && plan != other);
+            assert!(
+                plan[0].0 == 50 && plan.is_sorted_by_key(|it| it.0) && plan.last().unwrap().0 <= 1_000_000
+            );
+            let mut due = Vec::new();
+            for (_, fault) in plan {
+                if let Some(repair) = fault.repair() {
+                    assert!(!due.contains(&repair), "{kinds:?}");
+                    due.push(repair);
+                } else {
+                    due.remove(due.iter().position(|it| *it == fault).unwrap());
+                }
+            }
+            assert_eq!(due, []);
+        }
+    }
+
+    #[test]
+    fn every_partition_cuts_a_link() {
+        let mut rng = Rng::stream(1, Purpose::Nemesis, 0, 0);
+        for count in (2..10).cycle().take(400) {
+            let nodes: Vec<_> = (0..count).map(NodeId).collect();
+            match &episode("partition", &nodes, &mut rng).unwrap()[0] {
+                Fault::Partition { groups } => assert!(!groups[0].is_empty() && !groups[1].is_empty()),
+                fault => assert!(matches!(fault, Fault::Cut { .. })),
+            }
+        }
+        assert_eq!(plan_for(&["partition"], 1, 1000, 1).unwrap(), []);
+    }
+
+    #[test]
+    fn kills_hit_one_node_a_minority_a_majority_or_all_at_the_mean_interval() {
+        let plan = plan_for(&["kill"], 6, 1000, 1).unwrap();
+        let sizes: Vec<_> = plan.chunk_by(|a, b| a.0 == b.0).map(<[_]>::len).collect();
+        assert!((930..1070).contains(&sizes.len()));
+        assert_eq!(BTreeSet::from_iter(sizes), [1, 2, 4, 6].into());
+    }
+
+    #[test]
+    fn invalid_parameters_are_named() {
+        for (kind, interval, parameter) in [
+            ("kil", 1000, "nemesis"),
+            ("ring", 1000, "nemesis"),
+            ("kill", 0, "nemesis_interval"),
+            ("kill", 1, "nemesis_interval"),
+        ] {
+            assert_eq!(plan_for(&[kind], 3, interval, 1).unwrap_err().parameter, parameter);
+        }
+        assert!(plan_for(KINDS, 4, Time::MAX, 1).is_ok());
+    }
+}

@@ -165,3 +165,92 @@ impl Replica {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn call(services: &mut Services, name: &str, body: Value) -> Value {
+        services.handle(NAMES.iter().position(|it| *it == name).unwrap(), "n0", &body)
+    }
+
+    #[test]
+    fn a_single_sender_sees_a_register() {
+        for name in ["lin-kv", "seq-kv"] {
+            let mut services = Services::new(1);
+            for (request, field, expected) in [
+                (r#"{"type": "read", "key": 1, "msg_id": 7}"#, "in_reply_to", json!(7)),
+                (r#"{"type": "cas", "key": 1, "from": 0, "to": 2}"#, "code", json!(20)),
+                (
+                    r#"{"type": "cas", "key": 1, "to": 2, "create_if_not_exists": true}"#,
+                    "type",
+                    json!("cas_ok"),
+                ),
+                (r#"{"type": "cas", "key": 1, "to": 3, "create_if_not_exists": true}"#, "code", json!(22)),
+                (r#"{"type": "cas", "key": 1, "from": 2, "to": [4]}"#, "type", json!("cas_ok")),
+                (r#"{"type": "read", "key": 1}"#, "value", json!([4])),
+                (r#"{"type": "read", "key": "1"}"#, "code", json!(20)),
+                (r#"{"type": "ts"}"#, "code", json!(10)),
+                ("[]", "code", json!(12)),
+            ] {
+                assert_eq!(call(&mut services, name, request.parse().unwrap())[field], expected, "{request}");
+            }
+        }
+    }
+
+    #[test]
+    fn timestamps_count_from_zero() {
+        let mut services = Services::new(1);
+        for expected in 0..3 {
+            assert_eq!(call(&mut services, "lin-tso", json!({"type": "read"}))["code"], 10);
+            assert_eq!(call(&mut services, "lin-tso", json!({"type": "ts"}))["ts"], expected);
+        }
+    }
+
+    #[test]
+    fn the_undo_log_agrees_with_a_copy_of_every_version() {
+        let mut rng = Rng::stream(1, Purpose::Node, 0, 0);
+        let mut store = Sequential::default();
+        let mut versions: Vec<[Option<Value>; 3]> = vec![Default::default()];
+        let mut observed = [0; 60];
+        for step in 0..5000 {
+            let [sender, kind, key, from, to] = [60, 3, 3, 3, 3].map(|it| rng.below(it) as usize);
+            let kind = ["read", "write", "cas"][kind];
+            let body = json!({"type": kind, "from": from, "to": to, "value": to});
+            let apply = |mut state: [Option<Value>; 3]| {
+                let (response, written) = execute(&body, state[key].as_ref());
+                state[key] = written.cloned().or(state[key].take());
+                (response, state)
+            };
+            let max = versions.len() as u64 - 1;
+            observed[sender] =
+                rng.clone().within(Span { min: max.saturating_sub(31).max(observed[sender]), max });
+            let (mut expected, mut state) = apply(versions[observed[sender] as usize].clone());
+            if state != versions[observed[sender] as usize] {
+                (expected, state) = apply(versions[max as usize].clone());
+                versions.push(state);
+                observed[sender] = max + 1;
+            }
+            assert_eq!(
+                store.handle(&sender.to_string(), key.to_string(), &body, &mut rng),
+                expected,
+                "step {step}"
+            );
+        }
+    }
+
+    #[test]
+    fn last_write_wins_replicas_differ_and_then_converge() {
+        let (mut services, mut divergent) = (Services::new(1), 0);
+        for round in 0..50 {
+            for value in 0..3 {
+                call(&mut services, "lww-kv", json!({"type": "write", "key": 0, "value": [round, value]}));
+            }
+            let reads: Vec<_> =
+                (0..80).map(|_| call(&mut services, "lww-kv", json!({"type": "read", "key": 0}))).collect();
+            assert!(reads[60..].iter().all(|it| *it == reads[60] && it["value"][0] == round));
+            divergent += usize::from(reads[0] != reads[60]);
+        }
+        assert!(divergent > 5);
+    }
+}

@@ -8,6 +8,8 @@ mod kafka;
 mod keys;
 mod registers;
 mod response;
+#[cfg(test)]
+mod tests;
 mod topology;
 
 use std::collections::BTreeSet;
