@@ -21,7 +21,7 @@ use nix::unistd::Pid;
 
 use crate::outbox::Outbox;
 
-const SCRIPT: &str = include_str!("../../python/distlab/_keeper.py");
+const SCRIPT: &str = include_str!("../../../python/distlab/_keeper.py");
 
 /// The time that a keeper has to clean up before it is killed.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -286,3 +286,6 @@ fn to_hex(bytes: &[u8]) -> String {
 fn from_hex(text: &str) -> Option<Vec<u8>> {
     (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
 }
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -192,3 +192,6 @@ fn keeper_failure(error: io::Error) -> Failure {
 fn pipe_failure(error: io::Error) -> Failure {
     Failure::Other(format!("cannot be reached through its pipes: {error}"))
 }
+
+#[cfg(test)]
+mod tests;

@@ -192,3 +192,6 @@ pub fn write(out: &mut Vec<u8>, id: u64, src: &str, dest: &str, body: &str) {
     out.extend_from_slice(body.as_bytes());
     out.extend_from_slice(b"}\n");
 }
+
+#[cfg(test)]
+mod tests;
