@@ -143,9 +143,10 @@ def interval_chart(operations: Operations, entries: Mapping[int, Entry], blamed:
     Events are evenly spaced, because only their order matters, and a stale read may follow its write by minutes.
     """
     numbers = list(entries)
-    starts = operations.invoked[numbers]
+    invoked, completed = operations.order or (operations.invoked, operations.completed)
+    starts = invoked[numbers]
     is_open = np.isnan(operations.completed[numbers]) | (operations.status[numbers] == STATUS.index("info"))
-    ends = np.where(is_open, np.inf, operations.completed[numbers])
+    ends = np.where(is_open, np.inf, completed[numbers])
     times = np.unique([starts, ends])
     x = _Scale(0, max(len(times) - 1, 1), _LEFT, _RIGHT)
     lefts, rights = (x(np.searchsorted(times, it)).tolist() for it in (starts, ends))

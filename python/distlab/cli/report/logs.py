@@ -39,4 +39,4 @@ def _excerpt(name: str, path: Path, folder: Path, limit: int) -> Html:
 
 
 def _text(raw: bytes) -> Html:
-    return tag("pre", _COLOURS.sub("", raw.decode("utf-8", "backslashreplace")))
+    return tag("pre", _COLOURS.sub("", raw.decode("utf-8", "backslashreplace").replace("\r\n", "\n")))

@@ -10,8 +10,9 @@ import numpy as np
 from ...checkers.records import Trace
 from ...plot._records import FaultInterval
 from ...widgets import spacetime
+from ..terminal import printable
 from .operations import Entry
-from .page import Html, frame, join, note, printable
+from .page import Html, frame, join, note
 
 MAX_ROWS = 30_000
 """The maximum number of trace rows in the diagram. A message has two."""

@@ -38,7 +38,8 @@ class Operations:
     """The times and outcomes of all operations, and a function that describes one by its number.
 
     Times are in seconds, or positions in the order of events if ``has_times`` is False. ``completed`` is nan without a
-    response. ``status`` is 0 for ok, 1 for fail and 2 for info.
+    response. ``status`` is 0 for ok, 1 for fail and 2 for info. ``order`` has the positions of the invocations and
+    of the responses among all events, if the times do not determine them.
     """
 
     invoked: NDArray[np.float64]
@@ -46,6 +47,7 @@ class Operations:
     status: NDArray[np.uint8]
     describe: Callable[[int], Entry]
     has_times: bool = True
+    order: tuple[NDArray[np.int64], NDArray[np.int64]] | None = None
 
     def __len__(self) -> int:
         return len(self.invoked)
@@ -69,8 +71,10 @@ class Operations:
         return self.entries(int(order[it]) for it in sorted(near, key=lambda it: abs(it - middle))[:MAX_LISTED])
 
 
-def operation_table(operations: Operations, entries: Mapping[int, Entry], blamed: Collection[int] = ()) -> Html:
-    """Return a table of some operations, in which the blamed ones are highlighted."""
+def operation_table(
+    operations: Operations, entries: Mapping[int, Entry], blamed: Collection[int] = (), *, has_anchors: bool = False
+) -> Html:
+    """Return a table of some operations. The blamed ones are highlighted, and may have the anchors ``op-NUMBER``."""
     rows = []
     for number, entry in entries.items():
         start, end = float(operations.invoked[number]), float(operations.completed[number])
@@ -78,7 +82,8 @@ def operation_table(operations: Operations, entries: Mapping[int, Entry], blamed
         status = STATUS[operations.status[number]]
         cells = (number, entry.process, first, tag("time", "" if math.isnan(end) else second))
         texts = (tag("span", status, class_=status), tag("code", entry.request), tag("code", entry.response))
-        rows.append(row(cells + texts, "blamed" if number in blamed else None))
+        anchor = f"op-{number}" if has_anchors else None
+        rows.append(row(cells + texts, "blamed", anchor) if number in blamed else row(cells + texts))
     times = ("invoked (s)", "latency") if operations.has_times else ("invoked", "completed")
     return table(("#", "process", *times, "status", "request", "response"), rows)
 
@@ -90,4 +95,10 @@ def history_table(operations: Operations, entries: Mapping[int, Entry], blamed: 
     text = "ok: took effect; fail: did not take effect; info: may have taken effect."
     if len(entries) < len(operations):
         text += f" Only {len(entries):,} consecutive operations of {len(operations):,} are listed; {source} has all."
-    return join(note(text), operation_table(operations, entries, set(blamed)))
+    marked = entries.keys() & blamed
+    links = [join(" ", tag("a", f"#{it}", href=f"#op-{it}")) for it in sorted(marked)[:MAX_BLAMED]]
+    return join(
+        note(text),
+        tag("p", "Go to a blamed operation:", *links) if links else Html(),
+        operation_table(operations, entries, marked, has_anchors=True),
+    )

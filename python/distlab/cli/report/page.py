@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Literal
 
 from ..._saved import written
+from ..terminal import printable
 
 Outcome = Literal["valid", "invalid", "unknown"]
 
@@ -18,8 +19,6 @@ MAX_REASON = 20_000
 
 MAX_ITEMS, MAX_ITEM_LENGTH = 50, 1_000
 """The maximum number of items in a list, and of characters in each."""
-
-_UNPRINTABLE = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
 
 _STYLE = """
 :root{color-scheme:light dark;--ok:#0072b2;--fail:#d55e00;--info:#b07d00;--valid:#00815e;--blame:#c5221f;
@@ -40,7 +39,7 @@ pre{white-space:pre-wrap;background:var(--shade);padding:8px;margin:.5em 0;max-h
 table{border-collapse:collapse;font-size:.9em;font-variant-numeric:tabular-nums}
 th,td{text-align:left;vertical-align:top;padding:2px 16px 2px 6px;border-bottom:1px solid var(--line)}
 th{position:sticky;top:0;background:Canvas;white-space:nowrap}td code{display:block;min-width:16em}
-tr.blamed{background:#e5484d22}time{white-space:nowrap}
+tr.blamed{background:#e5484d22;scroll-margin-top:16em}time{white-space:nowrap}
 iframe{width:100%;border:1px solid var(--line);box-sizing:border-box}
 figure{margin:.6em 0;overflow-x:auto}figure>svg{width:100%;min-width:700px;font-size:12px}
 figcaption span{margin-right:1.2em}text{fill:CanvasText}line{stroke:var(--line)}
@@ -56,11 +55,6 @@ class Html:
 
     markup: str = ""
     scripts: tuple[str, ...] = ()
-
-
-def printable(text: str) -> str:
-    """Replace control characters, direction overrides and unpaired surrogates by their escape sequences."""
-    return _UNPRINTABLE.sub(lambda it: ascii(it[0])[1:-1], text)
 
 
 def shorten(text: str, limit: int) -> str:
@@ -91,7 +85,7 @@ def tag(name: str, /, *children: object, **attributes: object) -> Html:
     start = name
     for key, value in attributes.items():
         if value is not None:
-            text = f"{value:.1f}" if isinstance(value, float) else escape(printable(str(value)))
+            text = f"{value:.1f}" if isinstance(value, float) else escape(str(value))
             start += f' {key.rstrip("_").replace("_", "-")}="{text}"'
     inner = join(*children)
     return Html(f"<{start}>{inner.markup}</{name}>", inner.scripts)
@@ -107,9 +101,9 @@ def folded(summary: str, *children: object, is_open: bool = False) -> Html:
     return tag("details", tag("summary", summary), *children, open="" if is_open else None)
 
 
-def row(cells: Iterable[object], style: str | None = None) -> Html:
-    """Return a row of a table, with an optional CSS class."""
-    return tag("tr", *(tag("td", it) for it in cells), class_=style)
+def row(cells: Iterable[object], style: str | None = None, anchor: str | None = None) -> Html:
+    """Return a row of a table, with an optional CSS class and an anchor for links."""
+    return tag("tr", *(tag("td", it) for it in cells), class_=style, id=anchor)
 
 
 def table(head: Sequence[str], rows: Iterable[Html]) -> Html:

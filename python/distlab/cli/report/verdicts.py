@@ -87,13 +87,15 @@ def _operations(history: History) -> Operations:
         has_result = op.result is not None or (op.kind == "read" and op.status == "ok")
         return Entry(op.process, f"{op.kind}({given})", repr(op.result) if has_result else "", history.describe(number))
 
-    invoked, completed = (np.asarray(history.columns[it], np.float64) for it in ("invoked", "completed"))
+    columns = history.columns
+    invoked, completed = (np.asarray(columns[it], np.float64) for it in ("invoked", "completed"))
     first = float(invoked.min()) if len(history) else 0.0
     origin = 0.0 if 0 <= first < 1e6 else first
     times = np.concatenate([invoked, completed[np.isfinite(completed)]])
     # Without times in the file, the readers number the events. Integer times have no known unit either.
     has_times = bool((times != np.rint(times)).any())
-    return Operations(invoked - origin, completed - origin, history.columns["status"], describe, has_times)
+    order = (columns["invoked_index"], columns["completed_index"]) if "invoked_index" in columns else None
+    return Operations(invoked - origin, completed - origin, columns["status"], describe, has_times, order)
 
 
 def _rows(history: History, verdict: Verdict, rows: Sequence[int]) -> list[int]:
@@ -111,10 +113,8 @@ def _counterexample(history: History, operations: Operations, verdict: Verdict) 
     text = "The operations that the reason names are marked in red."
     if len(entries) < len(numbers):
         text += f" Only {len(entries)} of the {len(numbers):,} operations of the counterexample are shown."
-    before, after = (
-        _rows(history, verdict, [it[0] for it in verdict.edges]),
-        _rows(history, verdict, [it[1] for it in verdict.edges]),
-    )
+    before = _rows(history, verdict, [it[0] for it in verdict.edges])
+    after = _rows(history, verdict, [it[1] for it in verdict.edges])
     edges = [f"#{a} → #{b} ({it[2]}): {it[3]}" for a, b, it in zip(before, after, verdict.edges, strict=True)]
     return join(
         tag("h3", verdict.model),
