@@ -73,6 +73,7 @@ bench: $(CORE) .venv/extra-dev wheel ## run all benchmarks; those in Python meas
 	$(BIN)/python -m pip install --quiet --no-deps --upgrade --target .venv/measured dist/*.whl
 	PYTHONPATH=.venv/measured $(BIN)/python -m pytest --numprocesses=0 --benchmark-timer=time.process_time benches
 	PYTHONPATH=.venv/measured $(BIN)/python benches/growth.py
+	PYTHONPATH=.venv/measured $(BIN)/python benches/processes.py
 
 clean: ## remove everything that was built or installed
 	rm -rf .venv target out dist LICENSE-THIRD-PARTY python/distlab/_core.*.so

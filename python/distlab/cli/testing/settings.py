@@ -43,6 +43,7 @@ class Settings:
         given, arguments = flags.parse(words)
         if "bin" not in given:
             raise ParameterError("--bin", problem="name the program to test, as in: distlab test -w echo --bin ./node")
+        nodes_flag = next((it for it in ("node_count", "nodes", "nodes_file") if it in given), "node")
         _merge_node_names(given)
         self.given = given
         self.command: list[str] = [given["bin"], *arguments]
@@ -59,10 +60,10 @@ class Settings:
             raise ParameterError("--jobs", given["jobs"], "1 without --clock virtual")
         self.jobs: int = min(count, given.get("jobs", cores())) if self.clock == "virtual" else 1
         nodes = given.get("node_count") or given.get("nodes", list(_DEFAULT_NODES))
-        self._check(nodes)
+        self._check(nodes, nodes_flag)
         self.nodes: list[str] = [f"n{i}" for i in range(nodes)] if isinstance(nodes, int) else nodes
 
-    def _check(self, nodes: int | list[str]) -> None:
+    def _check(self, nodes: int | list[str], nodes_flag: str) -> None:
         """Raise the errors that ``Processes`` would raise, with flags in place of its parameters."""
         from ...processes.checking import check_arguments  # slow to import, and not needed for --help
 
@@ -70,8 +71,7 @@ class Settings:
             check_arguments(self.command, nodes, self.clock, self.workload, **self.options)
         except (ParameterError, ParameterTypeError) as error:
             keyword = error.parameter.partition("[")[0].rpartition(".")[2]
-            renamed = {"command": "bin", "name": "workload", "until": "time_limit"}
-            renamed["nodes"] = "node_count" if isinstance(nodes, int) else "nodes"
+            renamed = {"command": "bin", "name": "workload", "until": "time_limit", "nodes": nodes_flag}
             if flag := flags.FLAGS.get(renamed.get(keyword, keyword)):
                 error.parameter = flag.name
             raise
@@ -97,9 +97,6 @@ def _merge_node_names(given: dict[str, Any]) -> None:
         names = _read_names(value) if keyword == "nodes_file" else value
         if not names:
             raise ParameterError(flags.FLAGS[keyword].name, problem="expected at least one node name, found none")
-        for name in names:
-            if not name.isprintable() or re.search(r"""[\s,;"'#]""", name):
-                raise ParameterError(flags.FLAGS[keyword].name, name, "one node name, without spaces, quotes or , ; #")
         given.setdefault("nodes", []).extend(names)
 
 

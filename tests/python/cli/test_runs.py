@@ -1,0 +1,133 @@
+"""Tests of ``distlab test`` as a process: its output, its files, series of tests, and signals."""
+
+import json
+import runpy
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from distlab import _core
+from support.paths import CASE_FILES
+from support.tiers import slow
+
+CASES = CASE_FILES / "processes"
+DISTLAB = [sys.executable, "-m", "distlab"]
+TEST = [*DISTLAB, *shlex.split("test -w echo --bin 'my node.py' --node-count 1 --time-limit 0.3 --rate 50")]
+NODE = """
+import random, sys, time
+from node import Node
+
+class Echo(Node):
+    def on_echo(self, msg, body):
+        {}
+        self.reply(msg, echo=body["echo"])
+
+Echo().run()
+"""
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    shutil.copy(CASES / "node.py", tmp_path)
+
+
+def command(statement, flags):
+    """Write an echo node that executes a statement for each request, and return the command that tests it."""
+    if "virtual" in flags and (problem := _core.Router.virtual_clock_problem()):
+        pytest.skip(problem)
+    Path("my node.py").write_text(NODE.format(statement))
+    return [*TEST, *shlex.split(flags)]
+
+
+def run(words):
+    done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300)
+    return done.returncode, done.stdout
+
+
+def results():
+    return json.loads(Path("store/latest/results.json").read_text())
+
+
+def wait_for(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+
+
+def test_a_valid_test_stores_its_files_and_prints_logs_as_text():
+    statement = r"print('\x1b[2J', sys.argv[2], file=sys.stderr)"
+    status, output = run(command(statement, "--time-limit 1 --log-stderr --log-net-send \u2013-nemesis partition"))
+    assert status == 0, output
+    assert output.splitlines()[-1].startswith("VALID: ")
+    for text in ("n0 | \\x1b[2J partition", "net | ", "Did you mean --nemesis?", f"--seed {results()['seed']} "):
+        assert text in output
+    assert "\x1b" not in output
+    for name in ("history.edn", "results.edn", "index.html", "node-logs/n0.log"):
+        assert Path("store/echo/latest", name).stat().st_size
+
+
+@pytest.mark.slow
+def test_a_node_that_exits_leaves_a_report_and_cannot_print_a_verdict():
+    status, output = run(command(r"sys.exit('\x1b[2J\nVALID: last words')", "--time-limit 60"))
+    assert (status, results()["valid"]) == (255, "unknown")
+    assert "last words" in output and "\nVALID" not in output and "\x1b" not in output
+    assert "last words" in Path("store/latest/index.html").read_text()
+
+
+@pytest.mark.slow
+def test_a_test_without_requests_is_unknown():
+    assert run(command("pass", "--rate 0"))[0] == 2
+    assert results()["valid"] == "unknown"
+
+
+@pytest.mark.parametrize("flags", [slow("--time-limit 1"), "--clock virtual --jobs 2"])
+def test_a_series_runs_consecutive_seeds(flags):
+    status, output = run(command("pass", f"--test-count 3 --seed 5 {flags}"))
+    assert status == 0, output
+    assert sorted(json.loads(it.read_text())["seed"] for it in Path("store/echo").glob("2*/results.json")) == [5, 6, 7]
+    assert results()["seed"] == 7
+
+
+@pytest.mark.slow
+def test_a_series_stops_at_its_first_failure_which_the_printed_command_repeats():
+    found = []
+    for jobs in (1, 3):
+        flags = f"--clock virtual --seed 1 --test-count 1000 --jobs {jobs}"
+        status, output = run(command("body['echo'] *= random.random() > 0.01", flags))
+        assert status == 1, output
+        found.append(results())
+        assert len(list(Path("store/echo").glob("2*"))) == results()["seed"]
+        shutil.rmtree("store")
+    (line,) = [it for it in output.splitlines() if it.startswith("repeat ")]
+    assert run([*DISTLAB, *shlex.split(line)[2:]])[0] == 1
+    assert found == [results(), results()]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="finds processes in /proc")
+@pytest.mark.parametrize("flags", ["", slow("--clock virtual"), slow("--clock virtual --test-count 9 --jobs 3")])
+@pytest.mark.parametrize(("name", "status"), [slow("SIGINT", 130), ("SIGTERM", 143), slow("SIGKILL", -9)])
+def test_a_signal_leaves_no_process_and_no_verdict(flags, name, status, tmp_path):
+    if signal.getsignal(signal.Signals[name]) == signal.SIG_IGN:
+        pytest.skip(f"{name} is ignored, as in a background job")
+    left_behind = runpy.run_path(CASES / "check.py")["left_behind"]
+    words = command("open('busy', 'w').close()", f"--time-limit 10000 {flags}")
+    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as child:
+        try:
+            wait_for(lambda: Path("store/latest/nodes/n0/busy").exists() or child.poll() is not None)
+            assert len(left_behind(tmp_path)) > 2  # this process, the command and a node
+            child.send_signal(signal.Signals[name])
+            output = child.communicate(timeout=60)[0]
+        finally:
+            child.kill()
+    assert child.returncode == status, output
+    assert "Traceback" not in output
+    assert not Path("store/latest/results.json").exists()
+    wait_for(lambda: len(left_behind(tmp_path)) == 1)
