@@ -54,6 +54,7 @@ def router(folder, seed):
     with dl.Processes([str(program)], 25, seed=seed, network=dl.Network(latency=0)) as ring:
         for node in ring.nodes:
             ring.call(node, {"type": "start"})
+        ring.run_for("100ms")
         sent, began = ring.metrics["sent"], time.process_time()
         ring.run_for("2s")
         return (ring.metrics["sent"] - sent) / (time.process_time() - began)

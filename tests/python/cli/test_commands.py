@@ -17,7 +17,7 @@ from distlab.cli.testing.logs import following
 
 
 def test_version_imports_no_command():
-    code = "import sys, distlab.__main__ as it; it.main(['--version']); assert 'numpy' not in sys.modules"
+    code = "import sys, distlab.__main__ as it; it.main(['--version']); assert 'distlab.cluster' not in sys.modules"
     assert subprocess.check_output([sys.executable, "-c", code], text=True) == f"distlab {dl.__version__}\n"
 
 
