@@ -6,8 +6,10 @@
 pub mod keeper;
 #[cfg(unix)]
 mod outbox;
+pub mod pacing;
 pub mod program;
 #[cfg(unix)]
 pub mod real_time;
+pub mod router;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub mod virtual_time;

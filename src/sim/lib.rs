@@ -77,8 +77,8 @@ pub use trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
 pub use trials::{Plan, Trial, cancellable_trials, trials};
 pub use value::{Value, basic};
 pub use world::{
-    ArmedTimer, Config, Invariants, Limits, NodeSnapshot, Pending, PendingKind, Restored, Service, World,
-    WorldSnapshot,
+    ArmedTimer, Config, Delivery, Handoff, Invariants, Limits, NodeSnapshot, Pending, PendingKind, Restored,
+    Service, World, WorldSnapshot,
 };
 
 // Former names, kept for compatibility.

@@ -43,6 +43,9 @@ pub(super) struct Machine<P: Protocol> {
     /// Whether the node is down because only its process was killed. Its operating system then still runs.
     #[serde(default)]
     pub(super) killed: bool,
+    /// Whether the node's handlers run outside the world.
+    #[serde(skip)]
+    pub(super) external: bool,
     /// The number of times that the node has started.
     pub(super) incarnation: u32,
     pub(super) clock: Clock,
@@ -68,6 +71,9 @@ pub(super) struct Machine<P: Protocol> {
     pub(super) clock_rng: Rng,
     /// The sequence number of the event that first starts the node, while that event is pending.
     pub(super) first_start: Option<u64>,
+    /// Whether the node's links are exempt from cuts.
+    #[serde(skip)]
+    pub(super) always_reachable: bool,
 }
 
 /// A single-server FIFO queue of inputs.
@@ -122,6 +128,8 @@ impl<P: Protocol> Node<P> {
             first_start: None,
             down: false,
             killed: false,
+            external: false,
+            always_reachable: false,
             paused: false,
             waiting: VecDeque::new(),
             resumed: (0, 0),

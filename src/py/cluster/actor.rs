@@ -1,11 +1,13 @@
 //! The node type of worlds created from Python: a built-in node (`Ours`), a node written in Python
-//! (`Theirs`), a snapshot recorder that wraps either, or a host that runs unchanged Python programs.
+//! (`Theirs`), a snapshot recorder that wraps either, a host that runs unchanged Python programs, or a
+//! placeholder for a program in another process.
 //!
 //! Built-in and Python nodes can exchange messages. A Python node receives and sends built-in messages as
 //! nested dicts, such as `{"raft": {"request_vote": {...}}}`.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_live::router;
 use distlab_protocols::snapshot::{self, Snapshot};
 use distlab_protocols::sockets::Packet;
 use distlab_protocols::{AnyCall, AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyReply, AnyTimer, AnyWrite};
@@ -27,7 +29,7 @@ use super::node::{Answer, PyNode};
 /// Defines an enum with one variant for built-in protocols and one for Python nodes, plus optional extra
 /// variants.
 macro_rules! either {
-    ($(#[$meta:meta])* $Name:ident { $($(#[$own:meta])* $Own:ident,)* } $builtin:ty, $python:ty $(, $recorder:ty, $Host:ident($host:ty))?) => {
+    ($(#[$meta:meta])* $Name:ident { $($(#[$own:meta])* $Own:ident,)* } $builtin:ty, $python:ty $(, $recorder:ty, $Host:ident($host:ty))? $(; $External:ident $(($external:ty))?)?) => {
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
@@ -42,15 +44,17 @@ macro_rules! either {
             Snapshot(Box<$recorder>),
             /// Belongs to a host.
             $Host($host),)?
+            $(/// Belongs to a program in another process.
+            $External $(($external))?,)?
         }
     };
 }
 
-either! { /** A node. */ Actor {} AnyNode, PyNode, Snapshot<Actor>, Host(HostNode) }
-either! { /** A message. */ Msg {} AnyMsg, Plain, snapshot::Msg<Actor>, Packet(Packet) }
+either! { /** A node. */ Actor {} AnyNode, PyNode, Snapshot<Actor>, Host(HostNode); External }
+either! { /** A message. */ Msg {} AnyMsg, Plain, snapshot::Msg<Actor>, Packet(Packet); External(router::Line) }
 either! { /** A timer. */ Timer {} AnyTimer, Plain }
-either! { /** A client request. */ Call {} AnyCall, Plain }
-either! { /** A response. */ Reply { /** The request does not belong to the node's protocol. */ Foreign, } AnyReply, Answer }
+either! { /** A client request. */ Call {} AnyCall, Plain; External(router::Request) }
+either! { /** A response. */ Reply { /** The request does not belong to the node's protocol. */ Foreign, } AnyReply, Answer; External(router::Response) }
 either! { /** A disk. */ #[derive(Default)] Disk { /** Not yet initialized. */ #[default] Blank, } AnyDisk, Whole<Plain> }
 either! { /** A write to a disk. */ Write {} AnyWrite, Plain }
 
@@ -65,7 +69,7 @@ fn builtin(effect: Effect<AnyNode>) -> Option<Effect<Actor>> {
 fn builtin_message(msg: &Msg) -> Option<&<AnyNode as Protocol>::Msg> {
     match msg {
         Msg::Ours(msg) => Some(msg),
-        Msg::Theirs(_) | Msg::Packet(_) => None,
+        Msg::Theirs(_) | Msg::Packet(_) | Msg::External(_) => None,
         Msg::Snapshot(msg) => match &**msg {
             snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => builtin_message(msg),
             _ => None,
@@ -203,6 +207,7 @@ impl Protocol for Actor {
             Self::Theirs(node) => Disk::Theirs(node.format()),
             Self::Snapshot(node) => node.format(),
             Self::Host(host) => Disk::Theirs(host.node.format()),
+            Self::External => Disk::Blank,
         }
     }
     fn calls_out(&self) -> bool {
@@ -210,6 +215,7 @@ impl Protocol for Actor {
             Self::Theirs(_) | Self::Host(_) => true,
             Self::Ours(node) => node.calls_out(),
             Self::Snapshot(_) => false, // `core` never returns a recorder
+            Self::External => false,
         }
     }
     fn says(&self, msg: &Msg) -> bool {
@@ -232,13 +238,14 @@ impl Protocol for Actor {
             Self::Theirs(node) => cx.lift(&PYTHON, |cx| node.on_start(cx)),
             Self::Snapshot(node) => cx.lift(&SNAPSHOT, |cx| node.on_start(cx)),
             Self::Host(host) => host.on_start(cx),
+            Self::External => {}
         }
     }
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         match (self, msg) {
             (Self::Snapshot(node), msg) => cx.lift(&SNAPSHOT, |cx| node.on_message(cx, from, msg.into())),
             (Self::Host(host), msg) => host.on_message(cx, msg),
-            (_, Msg::Packet(_)) => cx.note("foreign message", 0),
+            (_, Msg::Packet(_) | Msg::External(_)) | (Self::External, _) => cx.note("foreign message", 0),
             // A node without a recorder receives only the application's messages.
             (node, Msg::Snapshot(msg)) => match *msg {
                 snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => node.on_message(cx, from, msg),
@@ -294,7 +301,7 @@ impl Protocol for Actor {
             }
             Self::Theirs(node) => cx.lift(&PYTHON, |cx| node.on_down(cx, of, incarnation)),
             Self::Snapshot(node) => cx.lift(&SNAPSHOT, |cx| node.on_down(cx, of, incarnation)),
-            Self::Host(_) => {} // a host watches no node
+            Self::Host(_) | Self::External => {} // they watch no node
         }
     }
     fn on_kill(&self, cx: &mut Cx<'_, Self>) {
@@ -327,7 +334,7 @@ impl Protocol for Actor {
             Self::Ours(node) => node.watches(),
             Self::Theirs(node) => node.watches(),
             Self::Snapshot(node) => node.watches(),
-            Self::Host(_) => false,
+            Self::Host(_) | Self::External => false,
         }
     }
     fn edited(&mut self, disk: &Disk) {
@@ -361,6 +368,7 @@ impl Protocol for Actor {
             Self::Theirs(node) => node.role_changes(),
             Self::Snapshot(node) => node.role_changes(),
             Self::Host(_) => RoleChanges::Anytime,
+            Self::External => RoleChanges::AtStart,
         }
     }
     fn time(&self, reading: Reading) -> TimeEstimate {
@@ -369,6 +377,7 @@ impl Protocol for Actor {
             Self::Theirs(node) => node.time(reading),
             Self::Snapshot(node) => node.time(reading),
             Self::Host(host) => host.node.time(reading),
+            Self::External => TimeEstimate { time: reading, within: None },
         }
     }
     fn compose(&self, request: &Request) -> Option<Call> {
@@ -377,6 +386,7 @@ impl Protocol for Actor {
             Self::Theirs(node) => node.compose(request).map(Call::Theirs),
             Self::Snapshot(node) => node.compose(request),
             Self::Host(host) => host.node.compose(request).map(Call::Theirs),
+            Self::External => None,
         }
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
@@ -385,6 +395,8 @@ impl Protocol for Actor {
             (Call::Ours(call), _) => AnyNode::describe(call, None),
             (Call::Theirs(call), Some(Reply::Theirs(reply))) => PyNode::describe(call, Some(reply)),
             (Call::Theirs(call), _) => PyNode::describe(call, None),
+            (Call::External(call), Some(Reply::External(reply))) => call.describe(Some(reply)),
+            (Call::External(call), _) => call.describe(None),
         }
     }
     fn changed(msg: &Msg, path: &str, value: &Json) -> Result<Msg, String> {
@@ -413,12 +425,14 @@ impl Protocol for Actor {
             Msg::Theirs(msg) => PyNode::weight(msg),
             Msg::Snapshot(_) => None,
             Msg::Packet(packet) => Some(packet.size()),
+            Msg::External(line) => Some(line.text.len() as u64),
         }
     }
     fn outcome(reply: &Reply) -> Outcome {
         match reply {
             Reply::Ours(reply) => AnyNode::outcome(reply),
             Reply::Theirs(reply) => PyNode::outcome(reply),
+            Reply::External(reply) => reply.info,
             Reply::Foreign => Outcome::Fail,
         }
     }

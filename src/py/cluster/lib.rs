@@ -20,6 +20,7 @@ use pyo3::prelude::*;
 /// Adds this crate's classes and functions to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<world::PyWorld>()?;
+    m.add_class::<world::PyRouter>()?;
     m.add_class::<context::Context>()?;
     m.add_class::<host::Kernel>()?;
     m.add_function(wrap_pyfunction!(watchdog::running_handlers, m)?)?;

@@ -54,7 +54,7 @@ pub fn apply_function(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
             Ok(match msg {
                 Msg::Ours(_) => Some(Msg::Ours(from_python(&falsified, Some(&env.names), "message")?)),
                 Msg::Theirs(_) => Some(Msg::Theirs(Plain::encode(&falsified, "message")?)),
-                Msg::Snapshot(_) | Msg::Packet(_) => None,
+                Msg::Snapshot(_) | Msg::Packet(_) | Msg::External(_) => None,
             })
         })
     });

@@ -18,7 +18,13 @@ pub fn msg<'py>(py: Python<'py>, names: &Names, msg: &Msg) -> PyResult<Object<'p
         Msg::Theirs(msg) => msg.decode(py),
         Msg::Snapshot(msg) => snapshot_msg(py, names, msg),
         Msg::Packet(packet) => to_python(py, Some(names), packet),
+        Msg::External(line) => json(py, &line.text),
     }
+}
+
+/// Converts JSON text.
+fn json<'py>(py: Python<'py>, text: &str) -> PyResult<Object<'py>> {
+    py.import("json")?.call_method1("loads", (text,))
 }
 
 /// Converts a message of the snapshot protocol. Application messages are unwrapped, and others are reduced to
@@ -41,6 +47,7 @@ pub fn call<'py>(py: Python<'py>, names: &Names, call: &Call) -> PyResult<Object
     match call {
         Call::Ours(call) => to_python(py, Some(names), call),
         Call::Theirs(call) => call.decode(py),
+        Call::External(call) => json(py, &call.text),
     }
 }
 
@@ -79,6 +86,7 @@ pub fn reply<'py>(py: Python<'py>, names: &Names, reply: &Reply) -> PyResult<Obj
     match reply {
         Reply::Ours(reply) => to_python(py, Some(names), reply),
         Reply::Theirs(reply) => reply.value.decode(py),
+        Reply::External(reply) => json(py, &reply.text),
         Reply::Foreign => Ok(PyString::intern(py, "foreign").into_any()),
     }
 }
@@ -101,7 +109,7 @@ pub fn state_parts<'py>(
     state: Option<&Actor>,
 ) -> Result<Object<'py>, Error> {
     match state.map(Actor::core) {
-        None | Some(Actor::Snapshot(_)) => Ok(py.None().into_bound(py)),
+        None | Some(Actor::Snapshot(_) | Actor::External) => Ok(py.None().into_bound(py)),
         Some(Actor::Ours(state)) => parts_to_python(py, Some(names), parts, state),
         Some(Actor::Theirs(state)) => state.attribute_parts(py, parts),
         Some(Actor::Host(host)) => pick(parts, host.node.reported(py)?.as_any()),

@@ -20,6 +20,7 @@ pub mod class {
     import_exception!(distlab.errors, HistoryError);
     import_exception!(distlab.errors, InternalError);
     import_exception!(distlab.errors, InvariantViolation);
+    import_exception!(distlab.errors, LiveError);
     import_exception!(distlab.errors, LivelockError);
     import_exception!(distlab.errors, MachineError);
     import_exception!(distlab.errors, ManualModeError);

@@ -1,5 +1,5 @@
 //! Fault injection: validates faults and applies them to the world.
-use super::{Event, World};
+use super::{Event, Handoff, World};
 use crate::clock::Wander;
 use crate::error::Error;
 use crate::fault::{Crash, Fault};
@@ -111,8 +111,7 @@ impl<P: Protocol> World<P> {
             return self.apply_to_role(fault, role, *stand_in, inner);
         }
         let (now, node) = (self.core.now, fault.nodes().first().copied().unwrap_or(NO_NODE));
-        self.core.trace.record_change(Change::of_fault(now, fault.clone()));
-        self.core.summarize(row_kind(fault), node, 0, label(fault));
+        self.record_fault(node, fault);
         match fault {
             Fault::Crash { lose_unsynced: false, corrupt, .. } => return self.crash_process(node, *corrupt),
             Fault::Crash { torn, corrupt, .. } => return self.crash(node, *torn, *corrupt, false),
@@ -175,6 +174,15 @@ impl<P: Protocol> World<P> {
             Fault::Whoever { .. } => unreachable!("faults by role are handled above"),
         }
         Ok(())
+    }
+
+    /// Adds a fault to the trace, and hands it to the caller if there are external nodes.
+    fn record_fault(&mut self, node: NodeId, fault: &Fault) {
+        self.core.trace.record_change(Change::of_fault(self.core.now, fault.clone()));
+        self.core.summarize(row_kind(fault), node, 0, label(fault));
+        if let Some(handoffs) = &mut self.handoffs {
+            handoffs.push_back(Handoff::Fault(fault.clone()));
+        }
     }
 
     fn crash(&mut self, id: NodeId, torn: bool, corrupt: bool, wipe: bool) -> Result<(), Error> {
@@ -271,6 +279,9 @@ impl<P: Protocol> World<P> {
     }
 
     fn set_cut(&mut self, from: NodeId, to: NodeId, oneway: bool, cut: bool) {
+        if [from, to].iter().any(|it| self.nodes[it.index()].machine.always_reachable) {
+            return;
+        }
         self.core.links.set_blocked(from, to, cut);
         if !oneway {
             self.core.links.set_blocked(to, from, cut);

@@ -34,7 +34,7 @@ impl<P: Protocol> World<P> {
     /// `kind` is not among them. Returns `None` if a node runs user-supplied code, whose messages are not
     /// known in advance.
     pub(super) fn message_samples(&self, kind: Option<&str>) -> Result<Option<Vec<P::Msg>>, Error> {
-        if self.nodes.iter().any(|node| node.spawned().calls_out()) {
+        if self.nodes.iter().any(|node| node.machine.external || node.spawned().calls_out()) {
             return Ok(None);
         }
         let mut messages: Vec<P::Msg> = distlab_data::samples();

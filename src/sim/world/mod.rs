@@ -3,6 +3,7 @@
 //! Time is virtual, in integer nanoseconds. Events are ordered only by (time, sequence number), so runs are
 //! deterministic. Clone the world to fork a run, and serialize it to save a checkpoint.
 mod background;
+mod external;
 mod faults;
 mod invariants;
 mod killed;
@@ -24,6 +25,7 @@ mod workloads;
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
+pub use external::{Delivery, Handoff};
 pub use invariants::Invariants;
 use invariants::Watch;
 pub use manual::{Pending, PendingKind};
@@ -223,6 +225,9 @@ pub struct World<P: Protocol> {
     /// The faults that were aimed at a role, such as the leader, and are not yet repaired.
     #[serde(default = "Vec::new")]
     struck: Vec<roles::RoleFault>,
+    /// The events that the caller must execute, or `None` if no node is external.
+    #[serde(skip, default = "Option::default")]
+    handoffs: Option<VecDeque<Handoff<P>>>,
 }
 
 impl<P: Protocol> World<P> {
@@ -266,6 +271,7 @@ impl<P: Protocol> World<P> {
             last_node: None,
             at_this_instant: 0,
             struck: Vec::new(),
+            handoffs: None,
         };
         world.record_node_load();
         world

@@ -245,12 +245,7 @@ impl<P: Protocol> Core<P> {
             self.queue.push(self.now, Event::Loopback { node: to, incarnation: machine.incarnation, msg });
             return;
         }
-        self.metrics.sent += 1;
-        self.node_load.usage(from, self.now).sent += 1;
-        let kind = if self.trace.full() || self.links.network.count_kinds { label(&msg) } else { "" };
-        if self.links.network.count_kinds {
-            self.metrics.kinds.count(kind);
-        }
+        let kind = self.count_sent(from, &msg);
         if to.0 >= count {
             self.metrics.unheard += 1;
             return self.trace_dropped(from, to, kind, "no such node");
@@ -264,6 +259,18 @@ impl<P: Protocol> Core<P> {
             return self.send_over_network((sender, to), from, msg, left, machine);
         }
         self.send_over_network((from, to), from, msg, left, machine);
+    }
+
+    /// Counts a sent message. Returns its kind if the trace or the metrics need it.
+    #[inline]
+    pub(super) fn count_sent(&mut self, from: NodeId, msg: &P::Msg) -> &'static str {
+        self.metrics.sent += 1;
+        self.node_load.usage(from, self.now).sent += 1;
+        let kind = if self.trace.full() || self.links.network.count_kinds { label(msg) } else { "" };
+        if self.links.network.count_kinds {
+            self.metrics.kinds.count(kind);
+        }
+        kind
     }
 
     /// Hands a message to the network. `sender` is the claimed sender, and `from` the actual one.
@@ -329,7 +336,7 @@ impl<P: Protocol> Core<P> {
 
     /// Records the first response to an operation, and schedules the client's next request if it runs a
     /// closed loop.
-    fn answer(&mut self, node: NodeId, op: OpId, reply: P::Reply) {
+    pub(super) fn answer(&mut self, node: NodeId, op: OpId, reply: P::Reply) {
         self.record(RowKind::Reply, node, NO_NODE, op.0, || label(&reply));
         let Some(answered) = self.history.answer(op, self.now, reply) else { return };
         let (load, client) = (answered.load, answered.node);

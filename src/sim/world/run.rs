@@ -277,6 +277,11 @@ impl<P: Protocol> World<P> {
         let mut both = HasherPair(self.fingerprint, node.fingerprint);
         (self.core.now, id, &input).hash(&mut both);
         HasherPair(self.fingerprint, node.fingerprint) = both;
+        if node.machine.external {
+            let kind = kind_of(&input);
+            self.hand_off(id, input);
+            return self.check_limits(id, 0, kind);
+        }
         let now = node.machine.clock.reading(self.core.now);
         let (rows, starts) = (self.core.trace.recorded(), matches!(input, Input::Start));
         let mut port = Port { id, core: &mut self.core, machine: &mut node.machine, count, effects: 0 };

@@ -119,7 +119,9 @@ impl Inner {
                     state.cast().map_err(|_| bad_type("state", state, "a dict of attributes"))?;
                 own.with_attributes(attributes).map(Actor::Theirs)
             }
-            Actor::Host(_) => Err(NotSimulated::new_err("editing the state of a running program")),
+            Actor::Host(_) | Actor::External => {
+                Err(NotSimulated::new_err("editing the state of a running program"))
+            }
             Actor::Snapshot(_) => unreachable!("`core` never returns a recorder"),
             Actor::Ours(own) => match from_python(state, Some(&self.env.names), "state")? {
                 other if discriminant(&other) == discriminant(own) => Ok(Actor::Ours(other)),

@@ -2,8 +2,9 @@
 //! handlers, and Ctrl-C.
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
-use distlab_py_convert::errors::class::{ClusterBusy, ClusterHalted, InternalError};
+use distlab_py_convert::errors::class::{ClusterBusy, ClusterHalted, InternalError, LiveError};
 use distlab_py_convert::errors::from_engine;
 use distlab_py_convert::fault;
 use distlab_py_convert::guard::panic_message;
@@ -12,6 +13,7 @@ use parking_lot::{Mutex, MutexGuard};
 use pyo3::prelude::*;
 use pyo3::{PyTraverseError, PyVisit, intern};
 
+use super::driven::{Driven, Pace};
 use super::interrupt::Deferred;
 use crate::actor::Actor;
 use crate::context::{HandlerEnv, in_env};
@@ -19,7 +21,9 @@ use crate::host::HostNode;
 
 /// A world with the lock and the status counters that Python needs.
 pub struct Engine {
-    inner: Mutex<Inner>,
+    pub(super) inner: Arc<Mutex<Inner>>,
+    /// The clock of a world with external nodes.
+    pub(super) pace: OnceLock<Pace>,
     status: SharedStatus,
     /// The observer: a Python callback that checks the invariants written in Python. It is called, without
     /// the lock, after every event and every other change.
@@ -44,7 +48,9 @@ pub struct Inner {
     /// The reason why the world was halted permanently, such as a panic.
     halted: Option<String>,
     /// Whether the world's hosts were closed. It can then be read, but not run or changed.
-    closed: bool,
+    pub(super) closed: bool,
+    /// The driver of the external nodes, if there are any.
+    pub(super) driven: Option<Driven>,
 }
 
 /// The target wall-clock duration of a slice (a batch of events), in nanoseconds. Cancellation and Ctrl-C are
@@ -57,7 +63,15 @@ pub type Slice = Result<bool, Error>;
 impl Engine {
     pub fn new(world: World<Actor>, env: HandlerEnv, calls_out: bool) -> Self {
         let engine = Self {
-            inner: Mutex::new(Inner { world, env, calls_out, halted: None, closed: false }),
+            inner: Arc::new(Mutex::new(Inner {
+                world,
+                env,
+                calls_out,
+                halted: None,
+                closed: false,
+                driven: None,
+            })),
+            pace: OnceLock::new(),
             status: SharedStatus::default(),
             observer: Mutex::new(None),
         };
@@ -67,7 +81,7 @@ impl Engine {
 
     /// Returns the simulated time. Works while the world is running.
     pub fn now(&self) -> Time {
-        self.status.now.load(Ordering::Relaxed)
+        self.pace.get().and_then(Pace::wall_time).unwrap_or_else(|| self.status.now.load(Ordering::Relaxed))
     }
 
     /// Returns the number of inputs that nodes have handled. Works while the world is running.
@@ -80,9 +94,20 @@ impl Engine {
         self.status.cancelled.store(true, Ordering::Relaxed);
     }
 
-    /// Refuses all later runs and changes, and releases the lives of the hosts.
+    /// Returns `true` if [`cancel`](Self::cancel) was called since the last call of this method.
+    pub(super) fn take_cancelled(&self) -> bool {
+        self.status.cancelled.swap(false, Ordering::Relaxed)
+    }
+
+    /// Updates the values that [`now`](Self::now) and [`events`](Self::events) return.
+    pub(super) fn publish(&self, inner: &Inner) {
+        self.status.update(&inner.world);
+    }
+
+    /// Refuses all later runs and changes, ends all processes, and releases the lives of the hosts.
     pub fn close(&self) -> PyResult<()> {
         let mut inner = self.lock()?;
+        self.close_driver(&mut inner);
         inner.closed = true;
         let lives: Vec<_> = inner.hosts().filter_map(HostNode::release).collect();
         drop(inner);
@@ -116,7 +141,8 @@ impl Engine {
 
     /// Locks the world. Fails instead of blocking, because the lock's holder may be waiting for the GIL.
     fn lock(&self) -> PyResult<MutexGuard<'_, Inner>> {
-        self.inner.try_lock().ok_or_else(|| {
+        let locked = if self.is_driven() { self.lock_driven() } else { self.inner.try_lock() };
+        locked.ok_or_else(|| {
             ClusterBusy::new_err(
                 "the cluster is running: in another thread, or this is one of its own handlers",
             )
@@ -152,6 +178,9 @@ impl Engine {
         py: Python<'_>,
         body: &mut dyn FnMut(&mut World<Actor>) -> Result<(), Error>,
     ) -> PyResult<()> {
+        if self.is_driven() {
+            return self.enter_driven(py, &mut |world, _| Ok(body(world)?));
+        }
         let mut inner = self.open()?;
         let result = inner.enter(py, body);
         self.status.update(&inner.world);
@@ -169,6 +198,9 @@ impl Engine {
         slice: &mut (dyn FnMut(&mut World<Actor>, u64) -> Slice + Send),
         between: &mut dyn FnMut() -> PyResult<()>,
     ) -> PyResult<()> {
+        if self.is_driven() {
+            return Err(LiveError::new_err("this kind of run needs a simulated cluster, not real processes"));
+        }
         self.status.cancelled.store(false, Ordering::Relaxed);
         let mut inner = self.open()?;
         let deferred = if inner.calls_out { Deferred::begin(py)? } else { Deferred::disabled() };

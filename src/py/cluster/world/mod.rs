@@ -1,8 +1,10 @@
 //! The native `World` class, which serves all protocols. Its Python documentation is in `_core.pyi`.
 mod columns;
 mod convert;
+mod driven;
 mod engine;
 mod interrupt;
+mod router;
 mod save;
 mod snapshot;
 
@@ -23,11 +25,13 @@ use distlab_sim::{
     Config, Fault, Invariants, Nemesis, NodeId, OpId, Pending, PendingKind, Protocol, Service, Time, World,
     cancellable_trials,
 };
+use driven::Goal;
 use engine::Engine;
 pub use engine::Inner;
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyDict, PyList, PyString};
+pub use router::PyRouter;
 
 use super::actor::Actor;
 use super::context::HandlerEnv;
@@ -293,7 +297,7 @@ impl PyWorld {
     }
 
     fn step(&self, py: Python<'_>) -> PyResult<bool> {
-        self.0.enter(py, World::step)
+        if self.0.is_driven() { self.0.step_driven(py) } else { self.0.enter(py, World::step) }
     }
 
     #[pyo3(signature = (time_ns, progress = None))]
@@ -304,14 +308,19 @@ impl PyWorld {
         progress: Option<&Object<'_>>,
     ) -> PyResult<u64> {
         let before = self.0.events();
-        self.0.run(
-            py,
-            &mut |world, max_events| engine::run_slice(world, time_ns, max_events, |_| true),
-            &mut || match progress {
-                Some(progress) => progress.call1((self.0.now(), self.0.events())).map(drop),
-                None => Ok(()),
-            },
-        )?;
+        let mut report = || match progress {
+            Some(progress) => progress.call1((self.0.now(), self.0.events())).map(drop),
+            None => Ok(()),
+        };
+        if self.0.is_driven() {
+            self.0.run_driven(py, time_ns, Goal::Deadline, &mut || report().map(|()| false))?;
+        } else {
+            self.0.run(
+                py,
+                &mut |world, max_events| engine::run_slice(world, time_ns, max_events, |_| true),
+                &mut report,
+            )?;
+        }
         Ok(self.0.events() - before)
     }
 
@@ -328,6 +337,10 @@ impl PyWorld {
 
     #[pyo3(signature = (goes_on, deadline_ns = None))]
     fn run_while(&self, goes_on: &Object<'_>, deadline_ns: Option<Time>) -> PyResult<bool> {
+        if self.0.is_driven() {
+            let mut is_done = || Ok(!goes_on.call0()?.is_truthy()?);
+            return self.0.run_driven(goes_on.py(), deadline_ns, Goal::Condition, &mut is_done);
+        }
         self.0.run_while(goes_on, deadline_ns)
     }
 
@@ -349,6 +362,10 @@ impl PyWorld {
     fn run_op(&self, py: Python<'_>, op: u64, deadline_ns: Option<Time>) -> PyResult<bool> {
         let answered = |world: &World<Actor>| world.op(OpId(op)).map(|it| it.answer.is_some());
         let done = answered(&self.0.open()?.world).ok_or_else(|| no_operation(py, op))?;
+        if self.0.is_driven() {
+            let mut is_done = || Ok(answered(&self.0.open()?.world) == Some(true));
+            return self.0.run_driven(py, deadline_ns, Goal::Response(OpId(op)), &mut is_done);
+        }
         if done {
             return Ok(true);
         }
@@ -379,12 +396,15 @@ impl PyWorld {
 
     fn schedule(&self, time_ns: Time, fault: &Object<'_>) -> PyResult<u64> {
         let it: Fault = from_python(fault, Some(&self.0.open()?.env.names), "fault")?;
-        self.0.enter(fault.py(), |world| world.schedule(time_ns, it))
+        self.0.enter(fault.py(), |world| world.schedule(time_ns.max(self.0.earliest(world)), it))
     }
 
     fn schedule_all(&self, py: Python<'_>, plan: Planned<'_>) -> PyResult<()> {
         let plan = plans::read(&plan, &self.0.open()?.env.names)?;
-        self.0.enter(py, |world| world.schedule_all(plan))
+        self.0.enter(py, |world| {
+            let earliest = self.0.earliest(world);
+            world.schedule_all(plan.into_iter().map(|(at, fault)| (at.max(earliest), fault)).collect())
+        })
     }
 
     fn begin_fault_run(&self, plan: Planned<'_>, terms: &Object<'_>) -> PyResult<PyFaultRun> {
