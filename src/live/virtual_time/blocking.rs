@@ -1,0 +1,143 @@
+//! Executes system calls that can block, such as `read`, `epoll_wait` and `wait4`, without letting them block.
+//!
+//! The call runs with a `PTRACE_INTERRUPT` pending, which the kernel treats like a signal: the call completes if it
+//! can, and otherwise returns a restart code at once. The thread stays stopped there. When it is resumed, the kernel
+//! restarts the call, or runs a signal handler with the usual rules for `EINTR`.
+use distlab_sim::Time;
+use nix::libc;
+use nix::sys::ptrace;
+
+use super::clock::{MILLISECOND, NEVER};
+use super::scheduler::{State, Tracer};
+use super::tracee::{Call, Result, TimeFormat};
+
+// Results of system calls. The restart codes are internal to the kernel, and visible only to tracers.
+const EINTR: i64 = -libc::EINTR as i64;
+const EAGAIN: i64 = -libc::EAGAIN as i64;
+const ERESTARTSYS: i64 = -512;
+const ERESTARTNOHAND: i64 = -514;
+const ERESTART_RESTARTBLOCK: i64 = -516;
+
+/// The state of a call between two attempts.
+#[derive(Clone, Copy)]
+pub struct Interrupted {
+    /// The stack pointer, which tells the restarted call from one in a signal handler.
+    pub stack: u64,
+    deadline: Time,
+    /// The number of bytes that a write has transferred.
+    pub written: u64,
+}
+
+/// The form of a call's timeout, with the index of its argument.
+#[derive(Clone, Copy)]
+pub enum Timeout {
+    Milliseconds(usize),
+    Pointer(usize, TimeFormat),
+}
+
+fn would_block(result: i64) -> bool {
+    matches!(result, EINTR | ERESTART_RESTARTBLOCK..=ERESTARTSYS)
+}
+
+impl Tracer {
+    /// Like [`execute`](Self::execute), but interrupts the call if it would block.
+    pub fn attempt(&mut self, call: &Call) -> Result<i64> {
+        ptrace::interrupt(call.thread)?;
+        self.execute(call)
+    }
+
+    /// Parks a thread whose attempt ended with `result`.
+    fn block(&mut self, mut call: Call, result: i64, deadline: Time, written: u64) -> Result<()> {
+        self.thread(call.thread)?.interrupted =
+            Some(Interrupted { stack: call.registers.rsp, deadline, written });
+        self.park(call.thread, State::Blocked, deadline);
+        call.registers.rax = if result == ERESTARTSYS { result } else { ERESTARTNOHAND } as u64;
+        call.store()
+    }
+
+    /// Handles a call that has no timeout. Returns `true` if it succeeded.
+    pub fn try_call(&mut self, call: &Call) -> Result<bool> {
+        let result = self.attempt(call)?;
+        if would_block(result) {
+            self.block(*call, result, NEVER, 0)?;
+        } else if result == EAGAIN || result == 0 {
+            self.yield_after_poll(call.thread);
+        }
+        Ok(result >= 0)
+    }
+
+    /// Handles a call that has no timeout and whose success can unblock other threads.
+    pub fn try_transfer(&mut self, call: &Call) -> Result<()> {
+        self.retry_blocked |= self.try_call(call)?;
+        Ok(())
+    }
+
+    /// Handles `write` or `sendto`, which return only after the last byte if the descriptor is blocking.
+    pub fn try_write(&mut self, call: &Call, earlier: Option<Interrupted>) -> Result<()> {
+        let [_, buffer, length, ..] = call.arguments();
+        let written = earlier.map_or(0, |earlier| earlier.written.min(length));
+        let rest = call.with_argument(1, buffer.wrapping_add(written)).with_argument(2, length - written);
+        let result = self.attempt(&rest)?;
+        let written = written + result.max(0) as u64;
+        self.retry_blocked |= result >= 0;
+        if would_block(result) || (result > 0 && written < length) {
+            return self.block(*call, ERESTARTSYS, NEVER, written);
+        }
+        if result == EAGAIN {
+            self.yield_after_poll(call.thread);
+        }
+        call.finish(if written > 0 { written as i64 } else { result })
+    }
+
+    /// Handles a call with a timeout. The kernel sees no timeout before the virtual deadline, and zero after it.
+    pub fn try_poll(&mut self, call: &Call, timeout: Timeout, earlier: Option<Interrupted>) -> Result<()> {
+        let arguments = call.arguments();
+        let deadline = match earlier {
+            Some(earlier) => earlier.deadline,
+            None => self.poll_deadline(call, timeout)?,
+        };
+        let is_due = deadline <= self.clock.now;
+        let changed = match timeout {
+            Timeout::Milliseconds(index) => call.with_argument(index, if is_due { 0 } else { u64::MAX }),
+            Timeout::Pointer(index, format) if is_due => {
+                call.write_time(call.scratch(16), 0, format)?;
+                call.with_argument(index, call.scratch(16))
+            }
+            Timeout::Pointer(index, _) => call.with_argument(index, 0),
+        };
+        let result = if is_due { self.execute(&changed)? } else { self.attempt(&changed)? };
+        if let Timeout::Pointer(index, format) = timeout
+            && matches!(call.number(), libc::SYS_select | libc::SYS_pselect6 | libc::SYS_ppoll)
+        {
+            // Like the kernel, report the remaining time and tolerate read-only memory.
+            let _ = call.write_time(arguments[index], self.clock.until(deadline), format);
+        }
+        if would_block(result) {
+            // The call may have unmasked a signal that was already pending.
+            let has_mask = match call.number() {
+                libc::SYS_ppoll => arguments[3] != 0,
+                libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 => arguments[4] != 0,
+                libc::SYS_pselect6 => arguments[5] != 0 && call.read_word(arguments[5])? != 0,
+                _ => false,
+            };
+            self.retry_blocked |= has_mask && earlier.is_none();
+            return self.block(*call, result, deadline, 0);
+        }
+        if result <= 0 {
+            self.yield_after_poll(call.thread);
+        }
+        call.finish(result)
+    }
+
+    fn poll_deadline(&mut self, call: &Call, timeout: Timeout) -> Result<Time> {
+        let arguments = call.arguments();
+        let duration = match timeout {
+            Timeout::Milliseconds(index) => {
+                u64::try_from(arguments[index] as i32).map_or(NEVER, |count| count * MILLISECOND)
+            }
+            Timeout::Pointer(index, _) if arguments[index] == 0 => NEVER,
+            Timeout::Pointer(index, format) => call.read_time(arguments[index], format)?,
+        };
+        if duration == 0 { Ok(self.clock.now) } else { self.with_slack(call, self.clock.after(duration)) }
+    }
+}

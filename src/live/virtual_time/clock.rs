@@ -1,0 +1,101 @@
+//! The virtual clocks of a program, and the costs that make time pass while it spins.
+use distlab_sim::Time;
+use nix::libc;
+
+pub const MICROSECOND: Time = 1_000;
+pub const MILLISECOND: Time = 1_000_000;
+pub const SECOND: Time = 1_000_000_000;
+
+/// The deadline of a wait without a timeout.
+pub const NEVER: Time = Time::MAX;
+
+/// Deadlines from this time on, which is after 146 years, stand for "no timeout".
+pub const HORIZON: Time = 1 << 62;
+
+/// The wall clock at time 0: 2025-01-01 00:00:00 UTC.
+const REALTIME_ORIGIN: Time = 1_735_689_600 * SECOND;
+const MONOTONIC_ORIGIN: Time = 1000 * SECOND;
+
+const MAX_COST: Time = 500 * MICROSECOND;
+const POLLS_PER_DOUBLING: u64 = 32;
+
+/// The number of consecutive system calls that take no time. Calls are free at first so that a run does not depend
+/// on the state of caches, such as Python's compiled modules.
+const FREE_CALLS: u64 = 50_000;
+const CALLS_PER_DOUBLING: u64 = 2_000;
+
+#[derive(Default)]
+pub struct Clock {
+    /// The program's time, which is slightly ahead of the world's after it was charged.
+    pub now: Time,
+    /// The sum of all charges, which serves as CPU time.
+    pub used: Time,
+    offset: Time,
+    /// The number of clock readings and empty polls since the last input or output.
+    polls: u64,
+    /// The number of system calls since all threads last waited.
+    calls: u64,
+}
+
+impl Clock {
+    pub fn new(now: Time, offset: Time) -> Self {
+        Self { now, offset, ..Self::default() }
+    }
+
+    /// Returns the value of the clock with the POSIX id `clock`.
+    pub fn read(&self, clock: i32) -> Time {
+        match clock {
+            libc::CLOCK_REALTIME
+            | libc::CLOCK_REALTIME_COARSE
+            | libc::CLOCK_REALTIME_ALARM
+            | libc::CLOCK_TAI => self.now.saturating_add(REALTIME_ORIGIN + self.offset),
+            ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => self.used,
+            _ => self.now.saturating_add(MONOTONIC_ORIGIN + self.offset),
+        }
+    }
+
+    /// Returns the time after `duration`.
+    pub fn after(&self, duration: Time) -> Time {
+        self.now.saturating_add(duration)
+    }
+
+    /// Returns the time at which `clock` reaches `value`, or the present if it has.
+    pub fn when(&self, clock: i32, value: Time) -> Time {
+        self.after(value.saturating_sub(self.read(clock)))
+    }
+
+    /// Returns the time that remains until `deadline`.
+    pub fn until(&self, deadline: Time) -> Time {
+        deadline.saturating_sub(self.now)
+    }
+
+    /// Charges a clock reading or an empty poll.
+    pub fn charge_poll(&mut self) {
+        self.charge(self.polls / POLLS_PER_DOUBLING);
+        self.polls += 1;
+    }
+
+    /// Charges a system call of any kind. Returns `false` if it was free.
+    pub fn charge_call(&mut self) -> bool {
+        self.calls += 1;
+        let Some(excess) = self.calls.checked_sub(FREE_CALLS) else { return false };
+        self.charge(excess / CALLS_PER_DOUBLING);
+        true
+    }
+
+    fn charge(&mut self, doublings: u64) {
+        let cost = (MICROSECOND << doublings.min(16)).min(MAX_COST);
+        self.now = self.after(cost);
+        self.used += cost;
+    }
+
+    /// Records input or output, after which polls are cheap again.
+    pub fn record_progress(&mut self) {
+        self.polls = 0;
+    }
+
+    /// Records that all threads wait.
+    pub fn record_idle(&mut self) {
+        (self.polls, self.calls) = (0, 0);
+    }
+}

@@ -1,0 +1,174 @@
+//! Reads and writes: standard input and output, random devices, files, pipes and sockets.
+use std::collections::VecDeque;
+use std::fs;
+use std::io::{self, PipeReader, PipeWriter, Read, Write};
+use std::ops::RangeInclusive;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+
+use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::libc;
+use nix::sys::stat::{fstat, makedev};
+use nix::unistd::Pid;
+
+use super::blocking::Interrupted;
+use super::scheduler::Tracer;
+use super::tracee::{Call, Result};
+
+/// The most that one emulated call transfers. It is more than the longest allowed line.
+const MAX_TRANSFER_BYTES: u64 = 128 << 20;
+
+// The numbers of /dev/random and /dev/urandom, and of /dev/null and /dev/zero.
+const RANDOM_DEVICES: [u64; 2] = [makedev(1, 8), makedev(1, 9)];
+const EMPTY_DEVICES: [u64; 2] = [makedev(1, 3), makedev(1, 5)];
+
+/// The object behind a descriptor, whatever its number is.
+#[derive(Clone, Copy)]
+pub enum Kind {
+    Input,
+    Output,
+    Random,
+    /// An object that never blocks.
+    File,
+    /// A pipe, a socket, an eventfd or anything else that can block.
+    Channel,
+}
+
+/// The tracer's ends of standard input and output.
+pub struct Streams {
+    /// The input that is not in the pipe yet.
+    pub input: VecDeque<u8>,
+    pub output: Vec<u8>,
+    input_pipe: PipeWriter,
+    /// It stays empty after the start, because writes to it are emulated.
+    output_pipe: PipeReader,
+    /// The device and inode of each pipe.
+    input_identity: (u64, u64),
+    output_identity: (u64, u64),
+}
+
+impl Streams {
+    pub fn new(input_pipe: PipeWriter, output_pipe: PipeReader) -> io::Result<Self> {
+        fcntl(&input_pipe, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+        let [input_identity, output_identity] =
+            [fstat(&input_pipe)?, fstat(&output_pipe)?].map(|stat| (stat.st_dev, stat.st_ino));
+        let (input, output) = Default::default();
+        Ok(Self { input, output, input_pipe, output_pipe, input_identity, output_identity })
+    }
+
+    /// Waits for the empty line with which the starting shell reports that it runs.
+    pub fn wait_for_shell(&mut self) -> io::Result<()> {
+        self.output_pipe.read_exact(&mut [0])
+    }
+
+    /// Moves as much input into the pipe as fits. Returns `true` if there was any.
+    pub fn feed(&mut self) -> bool {
+        let before = self.input.len();
+        while !self.input.is_empty()
+            && let Ok(count) = self.input_pipe.write(self.input.as_slices().0)
+        {
+            self.input.drain(..count);
+        }
+        self.input.len() < before
+    }
+}
+
+/// Returns the addresses and lengths of the buffers of a read or a write.
+fn buffers(call: &Call) -> Result<Vec<(u64, u64)>> {
+    let [_, address, count, ..] = call.arguments();
+    match call.number() {
+        libc::SYS_readv | libc::SYS_writev if count > libc::UIO_MAXIOV as u64 => Err(Errno::EINVAL.into()),
+        libc::SYS_readv | libc::SYS_writev => {
+            (0..count).map(|index| call.read_pair(address + 16 * index)).collect()
+        }
+        _ => Ok(vec![(address, count)]),
+    }
+}
+
+impl Tracer {
+    /// Returns the kind of the descriptor in the first argument.
+    fn kind(&mut self, call: &Call) -> Kind {
+        let descriptor = call.arguments()[0] as i32;
+        if let Some(&kind) = self.descriptors.get(&(call.process, descriptor)) {
+            return kind;
+        }
+        let Ok(file) = fs::metadata(format!("/proc/{}/fd/{descriptor}", call.thread)) else {
+            return Kind::Channel; // the kernel reports the error
+        };
+        let is_among =
+            |devices: [u64; 2]| file.file_type().is_char_device() && devices.contains(&file.rdev());
+        let kind = match (file.dev(), file.ino()) {
+            identity if identity == self.streams.input_identity => Kind::Input,
+            identity if identity == self.streams.output_identity => Kind::Output,
+            _ if is_among(RANDOM_DEVICES) => Kind::Random,
+            _ if file.is_file() || is_among(EMPTY_DEVICES) => Kind::File,
+            _ => Kind::Channel,
+        };
+        self.descriptors.insert((call.process, descriptor), kind);
+        kind
+    }
+
+    /// Drops the state of descriptors that are being closed.
+    pub fn forget_descriptors(&mut self, process: Pid, numbers: RangeInclusive<i32>) {
+        let is_closed = |owner: Pid, number: i32| owner == process && numbers.contains(&number);
+        self.descriptors.retain(|&(owner, number), _| !is_closed(owner, number));
+        self.timers.retain(|timer| !timer.descriptor.is_some_and(|number| is_closed(timer.process, number)));
+    }
+
+    /// Handles a call that closes the descriptors from `first` to `last`.
+    pub fn close(&mut self, call: &Call, first: u64, last: u64) -> Result<()> {
+        self.forget_descriptors(call.process, first as i32..=i32::try_from(last as u32).unwrap_or(i32::MAX));
+        self.pass_to_kernel(call)
+    }
+
+    pub fn read(&mut self, call: &Call) -> Result<()> {
+        match self.kind(call) {
+            Kind::File => self.clock.record_progress(),
+            Kind::Input => {
+                if self.try_call(call)? {
+                    self.clock.record_progress();
+                    self.retry_blocked |= self.streams.feed();
+                }
+            }
+            Kind::Random => {
+                let mut total = 0;
+                for (address, length) in buffers(call)? {
+                    total +=
+                        self.write_random(call, address, length.min(MAX_TRANSFER_BYTES - total as u64))?;
+                }
+                call.finish(total)?;
+            }
+            Kind::Output | Kind::Channel => self.try_transfer(call)?,
+        }
+        Ok(())
+    }
+
+    pub fn write(&mut self, call: &Call, earlier: Option<Interrupted>) -> Result<()> {
+        match self.kind(call) {
+            Kind::File | Kind::Random => Ok(()),
+            Kind::Output => {
+                let mut bytes = Vec::new();
+                for (address, length) in buffers(call)? {
+                    let start = bytes.len();
+                    bytes.resize(length.saturating_add(start as u64).min(MAX_TRANSFER_BYTES) as usize, 0);
+                    if start + call.read_some(address, &mut bytes[start..])? < bytes.len() {
+                        return call.fail(Errno::EFAULT);
+                    }
+                }
+                self.streams.output.extend_from_slice(&bytes);
+                self.clock.record_progress();
+                call.finish(bytes.len() as i64)
+            }
+            _ if call.number() == libc::SYS_write => self.try_write(call, earlier),
+            _ => self.try_transfer(call),
+        }
+    }
+
+    /// Fills a buffer of the program with seeded random bytes, and returns their number.
+    pub fn write_random(&mut self, call: &Call, address: u64, length: u64) -> Result<i64> {
+        let length = length.min(MAX_TRANSFER_BYTES) as usize;
+        let words: Vec<_> = (0..length.div_ceil(8)).map(|_| self.rng.next_u64().to_le_bytes()).collect();
+        call.write(address, &words.as_flattened()[..length])?;
+        Ok(length as i64)
+    }
+}

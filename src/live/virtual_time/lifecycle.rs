@@ -1,0 +1,163 @@
+//! Follows the threads and processes of a program through `clone`, `exec` and exit.
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::ptrace;
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use nix::unistd::Pid;
+
+use super::clock::NEVER;
+use super::futex::Futex;
+use super::scheduler::{State, Thread, Tracer};
+use super::tracee::{Call, Error, Result};
+use super::watchdog::needs_real_clock;
+use crate::program::Failure;
+
+/// The code segment of 64-bit programs.
+const CODE_SEGMENT_64: u64 = 0x33;
+
+impl Tracer {
+    /// Waits for the next stop or death of any thread of the program, and returns it if it is a stop.
+    fn next_event(&mut self) -> Result<Option<(Pid, WaitStatus)>> {
+        // __WNOTHREAD leaves the children of all other threads of this process alone.
+        let (id, failure) = match waitpid(None, Some(WaitPidFlag::__WALL | WaitPidFlag::__WNOTHREAD)) {
+            Ok(WaitStatus::Exited(id, status)) => (id, Failure::Exited(status)),
+            Ok(WaitStatus::Signaled(id, signal, _)) => (id, Failure::Signaled(signal as i32)),
+            Ok(status) => return Ok(status.pid().map(|id| (id, status))),
+            Err(Errno::EINTR) => return Ok(None),
+            Err(Errno::EINVAL) => {
+                let problem = "received a real-time signal, which virtual time does not support";
+                return Err(Error::Fatal(needs_real_clock(problem)));
+            }
+            Err(errno) => return Err(errno.into()),
+        };
+        self.forget(id);
+        match self.watchdog.failure.get() {
+            Some(failure) => Err(Error::Fatal(failure.clone())),
+            None if id == self.root => Err(Error::Fatal(failure)),
+            None => Ok(None),
+        }
+    }
+
+    /// Waits for the next stop of a thread. Fails with `ESRCH` if it dies.
+    pub fn wait_for(&mut self, id: Pid) -> Result<WaitStatus> {
+        loop {
+            match self.next_event()? {
+                Some((stopped, status)) if stopped == id => return Ok(status),
+                // A thread that executes a program takes over the id of its process.
+                Some((_, status @ WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_EXEC))) => {
+                    return Ok(status);
+                }
+                Some((stopped, _)) => self.unannounced.push(stopped),
+                None => _ = self.thread(id)?,
+            }
+        }
+    }
+
+    /// Waits until a dying thread is gone. The main thread of a process is the last to go.
+    pub fn reap(&mut self, id: Pid) -> Result<()> {
+        while self.thread(id).is_ok() {
+            self.next_event()?;
+        }
+        Ok(())
+    }
+
+    fn forget(&mut self, id: Pid) {
+        self.unannounced.retain(|&other| other != id);
+        let Some(index) = self.threads.iter().position(|thread| thread.id == id) else { return };
+        if self.threads.remove(index).process == id {
+            self.virtual_pids.remove(&id);
+            self.timers.retain(|timer| timer.process != id);
+            self.on_address_space_released(id);
+            self.check_signals = true;
+        }
+    }
+
+    fn on_address_space_released(&mut self, process: Pid) {
+        self.forget_descriptors(process, 0..=i32::MAX);
+        self.retry_blocked = true;
+        if let Some(parent) = self.threads.iter().find(|thread| thread.state == State::Vfork(process)) {
+            self.enqueue(parent.id);
+        }
+    }
+
+    /// Adds the thread or process that `call` has created.
+    pub fn on_clone(&mut self, call: &Call, event: i32) -> Result<()> {
+        let id = Pid::from_raw(ptrace::getevent(call.thread)? as i32);
+        let [flags, _, _, exit_futex, ..] = call.arguments();
+        let has = |flag: i32| call.number() == libc::SYS_clone && flags as i32 & flag != 0;
+        let mut thread = Thread::new(id, if has(libc::CLONE_THREAD) { call.process } else { id });
+        if has(libc::CLONE_CHILD_CLEARTID) {
+            thread.exit_futex = exit_futex;
+        }
+        self.threads.push(thread);
+        self.enqueue(id);
+        if event == libc::PTRACE_EVENT_VFORK {
+            self.park(call.thread, State::Vfork(id), NEVER);
+        }
+        if self.unannounced.pop_if(|stopped| *stopped == id).is_some() {
+            return Ok(());
+        }
+        match self.wait_for(id) {
+            Ok(_) | Err(Error::Os(Errno::ESRCH)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Prepares a newly loaded program: hides the vDSO, which reads clocks without system calls, and seeds the
+    /// random bytes of the auxiliary vector.
+    pub fn on_exec(&mut self, process: Pid) -> Result<()> {
+        self.threads.retain(|thread| thread.process != process);
+        self.threads.push(Thread::new(process, process));
+        self.on_address_space_released(process);
+        let call = Call::of(process, process)?;
+        if call.registers.cs != CODE_SEGMENT_64 {
+            return Err(Error::Fatal(needs_real_clock(
+                "runs 32-bit code, which virtual time does not support",
+            )));
+        }
+        // The stack holds argc, the arguments, a null, the environment, a null, and the auxiliary vector.
+        let mut address = call.registers.rsp + 8 * (call.read_word(call.registers.rsp)? + 2);
+        while call.read_word(address)? != 0 {
+            address += 8;
+        }
+        address += 8;
+        loop {
+            match call.read_pair(address)? {
+                (libc::AT_NULL, _) => return Ok(()),
+                (libc::AT_SYSINFO_EHDR, _) => call.write(address, &libc::AT_IGNORE.to_le_bytes())?,
+                (libc::AT_RANDOM, bytes) => _ = self.write_random(&call, bytes, 16)?,
+                _ => {}
+            }
+            address += 16;
+        }
+    }
+
+    /// Handles the exit of a single thread, and wakes the thread that joins it.
+    pub fn exit_thread(&mut self, call: &Call) -> Result<()> {
+        let is_alive = |thread: &&Thread| thread.process == call.process && thread.state != State::Exited;
+        if self.threads.iter().filter(is_alive).count() == 1 {
+            return call.replaced(libc::SYS_exit_group, &[]).store();
+        }
+        let address = self.thread(call.thread)?.exit_futex;
+        if call.thread == call.process {
+            // The kernel would not report this exit before the others, so the thread stays stopped instead.
+            call.write(address, &0u32.to_le_bytes())?;
+            self.park(call.thread, State::Exited, NEVER);
+        } else {
+            ptrace::cont(call.thread, None)?;
+            self.reap(call.thread)?;
+        }
+        self.wake_futex(call.process, Futex::private(address), usize::MAX).map(drop)
+    }
+}
+
+impl Drop for Tracer {
+    fn drop(&mut self) {
+        // These ids cannot have been reused, because they have not been reaped.
+        for &id in self.threads.iter().map(|thread| &thread.id).chain(&self.unannounced) {
+            let _ = kill(id, Signal::SIGKILL);
+        }
+        while !self.threads.is_empty() && !matches!(self.next_event(), Err(Error::Os(_))) {}
+    }
+}

@@ -1,0 +1,220 @@
+//! The state of a traced program, and the round-robin scheduler that runs its threads one at a time.
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use distlab_sim::{Rng, Time};
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::ptrace;
+use nix::sys::signal::Signal;
+use nix::sys::wait::WaitStatus;
+use nix::unistd::Pid;
+
+use super::blocking::Interrupted;
+use super::clock::{Clock, HORIZON, MICROSECOND, NEVER};
+use super::descriptors::{Kind, Streams};
+use super::futex::Futex;
+use super::timers::Timer;
+use super::tracee::{Call, Error, Result};
+use super::watchdog::{Watchdog, needs_real_clock};
+use crate::program::Failure;
+
+/// A program is suspended when its time is ahead of the world's by more than this.
+const MAX_LEAD: Time = 500 * MICROSECOND;
+
+/// A program is suspended when it has written this much, so that the router can check the output.
+const MAX_OUTPUT_BYTES: usize = 1 << 20;
+
+/// The number of clock readings after which a thread yields.
+const READINGS_PER_TURN: u32 = 16;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum State {
+    Ready,
+    /// In a sleep, which stores its remaining time at this address if a signal ends it.
+    Sleeping(u64),
+    Futex(Futex),
+    /// In a call that would block in the kernel, and that must be tried again.
+    Blocked,
+    /// In `vfork`, until this child executes a program or exits.
+    Vfork(Pid),
+    /// A main thread that has exited before the other threads of its process.
+    Exited,
+}
+
+pub struct Thread {
+    pub id: Pid,
+    pub process: Pid,
+    pub state: State,
+    /// The end of the wait, or `NEVER`.
+    pub deadline: Time,
+    /// The position in the queue of ready threads or of a futex. The lowest is first.
+    pub ticket: u64,
+    /// The number of clock readings since the thread last yielded.
+    pub readings: u32,
+    /// The number of consecutive sleeps that were short enough to count as spinning.
+    pub short_sleeps: usize,
+    /// The signal to deliver when the thread is resumed.
+    pub signal: Option<Signal>,
+    /// The address of the futex that is cleared and woken when the thread exits, or 0.
+    pub exit_futex: u64,
+    pub interrupted: Option<Interrupted>,
+    /// Whether the thread is about to execute a call that could unblock others.
+    pub may_unblock: bool,
+}
+
+impl Thread {
+    pub fn new(id: Pid, process: Pid) -> Self {
+        Self {
+            id,
+            process,
+            state: State::Ready,
+            deadline: NEVER,
+            ticket: 0,
+            readings: 0,
+            short_sleeps: 0,
+            signal: None,
+            exit_futex: 0,
+            interrupted: None,
+            may_unblock: false,
+        }
+    }
+}
+
+/// A program with all its descendants. It must stay on the thread that started it.
+pub struct Tracer {
+    pub root: Pid,
+    /// The threads in order of creation. No decision may depend on the order of their ids.
+    pub threads: Vec<Thread>,
+    /// New threads whose first stop arrived before their parent's event.
+    pub unannounced: Vec<Pid>,
+    /// The result of `getpid` for each process that has needed one.
+    pub virtual_pids: BTreeMap<Pid, u64>,
+    /// A cache of the kinds of descriptors, by process and number.
+    pub descriptors: BTreeMap<(Pid, i32), Kind>,
+    pub timers: Vec<Timer>,
+    pub streams: Streams,
+    pub clock: Clock,
+    pub rng: Rng,
+    pub last_ticket: u64,
+    /// Whether a blocked call might now complete.
+    pub retry_blocked: bool,
+    /// Whether a waiting thread might have a pending signal.
+    pub check_signals: bool,
+    pub watchdog: Arc<Watchdog>,
+}
+
+impl Tracer {
+    /// Runs threads until all wait or the program is ahead of `now`. Returns the time at which to continue.
+    pub fn advance(&mut self, now: Time) -> std::result::Result<Option<Time>, Failure> {
+        self.clock.now = self.clock.now.max(now);
+        self.run(now).map_err(|error| match error {
+            Error::Fatal(failure) => failure,
+            Error::Os(errno) => needs_real_clock(&format!("could not be traced ({errno})")),
+        })
+    }
+
+    fn run(&mut self, now: Time) -> Result<Option<Time>> {
+        self.retry_blocked |= self.streams.feed();
+        while self.clock.now - now <= MAX_LEAD && self.streams.output.len() < MAX_OUTPUT_BYTES {
+            self.fire_timers();
+            self.wake_due_threads();
+            let ready = self.threads.iter().filter(|thread| thread.state == State::Ready);
+            let Some(&Thread { id, process, .. }) = ready.min_by_key(|thread| thread.ticket) else {
+                self.clock.record_idle();
+                let waits = self.threads.iter().map(|thread| thread.deadline);
+                let earliest = waits.chain(self.timers.iter().map(|timer| timer.deadline)).min();
+                return Ok(earliest.filter(|&deadline| deadline < HORIZON));
+            };
+            match self.step(id, process) {
+                Err(Error::Os(Errno::ESRCH)) => self.reap(process)?,
+                result => result?,
+            }
+        }
+        Ok(Some(self.clock.now.max(now + 1)))
+    }
+
+    fn wake_due_threads(&mut self) {
+        if std::mem::take(&mut self.check_signals) {
+            self.interrupt_waits();
+            self.retry_blocked = true;
+        }
+        let retry = std::mem::take(&mut self.retry_blocked);
+        for index in 0..self.threads.len() {
+            let Thread { id, state, deadline, .. } = self.threads[index];
+            if deadline <= self.clock.now || (retry && state == State::Blocked) {
+                self.enqueue(id);
+            }
+        }
+    }
+
+    /// Runs a thread until its next stop, and handles that.
+    fn step(&mut self, id: Pid, process: Pid) -> Result<()> {
+        self.watchdog.record(id);
+        let thread = self.thread(id)?;
+        ptrace::cont(id, thread.signal.take())?;
+        self.retry_blocked |= std::mem::take(&mut thread.may_unblock);
+        let status = self.wait_for(id)?;
+        if self.clock.charge_call() {
+            self.enqueue(id);
+        }
+        match status {
+            WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_SECCOMP) => {
+                let call = Call::of(id, process)?;
+                match self.on_syscall(&call) {
+                    Err(Error::Os(errno)) if errno != Errno::ESRCH => call.fail(errno),
+                    result => result,
+                }
+            }
+            WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_EXEC) => self.on_exec(process),
+            WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_STOP) => Ok(()),
+            WaitStatus::PtraceEvent(_, _, event) => self.on_clone(&Call::of(id, process)?, event),
+            WaitStatus::Stopped(_, signal) => self.on_signal(&Call::of(id, process)?, signal),
+            _ => Ok(()),
+        }
+    }
+
+    pub fn thread(&mut self, id: Pid) -> Result<&mut Thread> {
+        self.threads.iter_mut().find(|thread| thread.id == id).ok_or(Error::Os(Errno::ESRCH))
+    }
+
+    /// Makes a thread wait in `state`, at most until `deadline`.
+    pub fn park(&mut self, id: Pid, state: State, deadline: Time) {
+        self.last_ticket += 1;
+        let ticket = self.last_ticket;
+        if let Ok(thread) = self.thread(id) {
+            (thread.state, thread.deadline, thread.ticket, thread.readings) = (state, deadline, ticket, 0);
+        }
+    }
+
+    /// Moves a thread to the end of the ready queue.
+    pub fn enqueue(&mut self, id: Pid) {
+        self.park(id, State::Ready, NEVER);
+    }
+
+    /// Charges a call that found nothing to do, and lets the other threads run.
+    pub fn yield_after_poll(&mut self, id: Pid) {
+        self.clock.charge_poll();
+        self.enqueue(id);
+    }
+
+    /// Charges a reading of `clock`, and returns its value.
+    pub fn read_clock(&mut self, call: &Call, clock: i32) -> Result<Time> {
+        self.clock.charge_poll();
+        let thread = self.thread(call.thread)?;
+        thread.readings += 1;
+        if thread.readings == READINGS_PER_TURN {
+            self.enqueue(call.thread);
+        }
+        Ok(self.clock.read(clock))
+    }
+
+    /// Executes `call` in place of the one that its thread is entering, and returns the result. The caller must
+    /// restore the registers.
+    pub fn execute(&mut self, call: &Call) -> Result<i64> {
+        call.store()?;
+        ptrace::syscall(call.thread, None)?;
+        self.wait_for(call.thread)?;
+        Ok(ptrace::getregs(call.thread)?.rax as i64)
+    }
+}

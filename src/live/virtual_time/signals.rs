@@ -1,0 +1,102 @@
+//! Signals between the threads and processes of a program, and the emulation of `rdtsc`, which arrives as one.
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::ptrace;
+use nix::sys::signal::Signal;
+use nix::unistd::Pid;
+
+use super::scheduler::{State, Thread, Tracer};
+use super::tracee::{Call, Result, TimeFormat::Timespec};
+
+const RDTSC: [u8; 2] = [0x0f, 0x31];
+const RDTSCP: [u8; 3] = [0x0f, 0x01, 0xf9];
+
+const IGNORED_BY_DEFAULT: u64 =
+    bit(libc::SIGCHLD) | bit(libc::SIGCONT) | bit(libc::SIGURG) | bit(libc::SIGWINCH);
+
+const fn bit(signal: i32) -> u64 {
+    1 << (signal - 1)
+}
+
+/// Returns the sets of pending signals that would interrupt `thread`: its own, and those of its process.
+fn deliverable_signals(thread: Pid) -> Option<(u64, u64)> {
+    let status = std::fs::read(format!("/proc/{thread}/status")).ok()?;
+    let status = String::from_utf8_lossy(&status);
+    let set = |name: &str| {
+        u64::from_str_radix(status.lines().find_map(|line| line.strip_prefix(name))?.trim(), 16).ok()
+    };
+    let excluded = set("SigBlk:")? | set("SigIgn:")? | (IGNORED_BY_DEFAULT & !set("SigCgt:")?);
+    Some((set("SigPnd:")? & !excluded, set("ShdPnd:")? & !excluded))
+}
+
+impl Tracer {
+    /// Handles a thread that is about to receive `signal`.
+    pub fn on_signal(&mut self, call: &Call, signal: Signal) -> Result<()> {
+        if signal == Signal::SIGSEGV && self.emulate_rdtsc(*call)? {
+            return Ok(());
+        }
+        let thread = self.thread(call.thread)?;
+        thread.signal = Some(signal);
+        match thread.interrupted.take_if(|write| write.written > 0) {
+            Some(write) => call.finish(write.written as i64),
+            None => Ok(()),
+        }
+    }
+
+    /// Emulates a time-stamp counter of 1 GHz. Returns `false` if the thread is at another instruction.
+    fn emulate_rdtsc(&mut self, mut call: Call) -> Result<bool> {
+        match call.read(call.registers.rip) {
+            Ok(RDTSCP) => {
+                call.registers.rcx = 0; // the number of the core
+                call.registers.rip += RDTSCP.len() as u64;
+            }
+            Ok(code) if code.starts_with(&RDTSC) => call.registers.rip += RDTSC.len() as u64,
+            _ => return Ok(false),
+        }
+        let ticks = self.read_clock(&call, libc::CLOCK_MONOTONIC)?;
+        (call.registers.rdx, call.registers.rax) = (ticks >> 32, u64::from(ticks as u32));
+        call.store().map(|()| true)
+    }
+
+    /// Handles a call that sends `signal`.
+    pub fn send_signal(&mut self, call: &Call, signal: u64) -> Result<()> {
+        if signal as i32 == libc::SIGURG {
+            return call.finish(0); // Go preempts goroutines with it, which has no effect at a system call
+        }
+        self.execute_with_real_pid(call)?;
+        self.check_signals = true;
+        if signal as i32 == libc::SIGKILL {
+            // The victims have left their stops. They must be gone before any other thread can observe them.
+            while let Some(victim) = self.threads.iter().find(|thread| ptrace::getevent(thread.id).is_err()) {
+                self.reap(victim.process)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the emulated waits of threads that have a signal to handle.
+    pub fn interrupt_waits(&mut self) {
+        let mut served_processes = Vec::new();
+        for index in 0..self.threads.len() {
+            let Thread { id, process, state, deadline, .. } = self.threads[index];
+            let Some((own, shared)) = deliverable_signals(id) else { continue };
+            if shared != 0 && state != State::Exited && !served_processes.contains(&process) {
+                served_processes.push(process);
+            } else if own == 0 {
+                continue;
+            }
+            let remainder = match state {
+                State::Sleeping(address) => Some(address),
+                State::Futex(_) => Some(0),
+                State::Ready | State::Blocked => None,
+                State::Vfork(_) | State::Exited => continue,
+            };
+            if let (Some(address), Ok(wait)) = (remainder, Call::of(id, process)) {
+                let _ = wait.write_time(address, self.clock.until(deadline), Timespec);
+                let _ = wait.fail(Errno::EINTR);
+            }
+            self.enqueue(id);
+            self.threads[index].ticket = 0; // it runs first, so that no other thread takes the signal
+        }
+    }
+}

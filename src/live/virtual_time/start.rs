@@ -1,0 +1,144 @@
+//! Starts a program under ptrace and installs its seccomp filter.
+//!
+//! Running code between `fork` and `exec` would need `unsafe`. Instead a shell waits until the tracer has attached
+//! and then executes the program, and the tracer injects the set-up calls before the program's first instruction.
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+use std::sync::Arc;
+
+use distlab_sim::{Purpose, Rng};
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::personality::{self, Persona};
+use nix::sys::ptrace::{self, AddressType, Options};
+use nix::sys::wait::WaitStatus;
+use nix::unistd::Pid;
+
+use super::clock::Clock;
+use super::descriptors::Streams;
+use super::scheduler::{Thread, Tracer};
+use super::syscalls::UNTRACED;
+use super::tracee::{Call, Error, Result, SYSCALL_INSTRUCTION};
+use super::watchdog::Watchdog;
+use crate::program::{Failure, Launch};
+
+pub const SHELL: &str = "/bin/sh";
+
+/// Reports that the shell runs, and waits for the tracer. If that dies first, `read` fails and the shell exits.
+const SCRIPT: &str = r#"echo && read -r _ && exec "$@""#;
+
+impl Tracer {
+    /// Starts a program, and leaves it stopped before its first instruction.
+    pub fn start(launch: &Launch, watchdog: Arc<Watchdog>) -> std::result::Result<Self, Failure> {
+        let start_failure = |error: io::Error| Failure::Start(error.to_string());
+        let (root, streams) = spawn_shell(launch).map_err(start_failure)?;
+        let mut tracer = Self {
+            root,
+            threads: vec![Thread::new(root, root)],
+            unannounced: Vec::new(),
+            virtual_pids: BTreeMap::new(),
+            descriptors: BTreeMap::new(),
+            timers: Vec::new(),
+            streams,
+            clock: Clock::new(launch.now, launch.clock_offset),
+            rng: Rng::stream(launch.seed, Purpose::Node, launch.node as u32, 0),
+            last_ticket: 0,
+            retry_blocked: false,
+            check_signals: false,
+            watchdog,
+        };
+        tracer.streams.wait_for_shell().map_err(start_failure)?;
+        let reason = match tracer.attach().and_then(|()| tracer.install_traps()) {
+            Ok(()) => return Ok(tracer),
+            Err(Error::Os(errno)) => format!("this system does not allow ptrace or seccomp ({errno})"),
+            Err(Error::Fatal(Failure::Exited(127))) => "the program or its interpreter was not found".into(),
+            Err(Error::Fatal(Failure::Exited(_))) => "the file is not an executable program".into(),
+            Err(Error::Fatal(failure)) => return Err(failure),
+        };
+        Err(Failure::Start(reason))
+    }
+
+    /// Attaches to the shell and lets it execute the program.
+    fn attach(&mut self) -> Result<()> {
+        let children =
+            Options::PTRACE_O_TRACECLONE | Options::PTRACE_O_TRACEFORK | Options::PTRACE_O_TRACEVFORK;
+        let calls =
+            Options::PTRACE_O_TRACESECCOMP | Options::PTRACE_O_TRACEEXEC | Options::PTRACE_O_TRACESYSGOOD;
+        ptrace::seize(self.root, children | calls | Options::PTRACE_O_EXITKILL)?;
+        self.streams.input.push_back(b'\n');
+        self.streams.feed();
+        while !matches!(self.wait_for(self.root)?, WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_EXEC)) {
+            ptrace::cont(self.root, None)?;
+        }
+        self.on_exec(self.root)
+    }
+
+    /// Makes system calls and `rdtsc` stop the program and its descendants.
+    fn install_traps(&mut self) -> Result<()> {
+        let entry = Call::of(self.root, self.root)?;
+        self.execute(&entry)?; // returns from execve
+        let filter = seccomp_filter();
+        let header = entry.scratch(16 + 8 * filter.len());
+        entry.write(header, [filter.len() as u64, header + 16].map(u64::to_le_bytes).as_flattened())?;
+        entry.write(header + 16, filter.as_flattened())?;
+
+        let code = entry.registers.rip as AddressType;
+        let original = ptrace::read(self.root, code)?;
+        ptrace::write(self.root, code, u16::from_le_bytes(SYSCALL_INSTRUCTION).into())?;
+        for (option, value, pointer) in [
+            (libc::PR_SET_NO_NEW_PRIVS, 1, 0),
+            (libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV as u64, 0),
+            (libc::PR_SET_SECCOMP, libc::SECCOMP_MODE_FILTER.into(), header),
+        ] {
+            self.execute(&entry)?; // runs to the entry of a call, which is then replaced
+            let call = Call::of(self.root, self.root)?;
+            let result =
+                self.execute(&call.replaced(libc::SYS_prctl, &[option as u64, value, pointer, 0, 0]))?;
+            if result < 0 {
+                return Err(Errno::from_raw(-result as i32).into());
+            }
+        }
+        ptrace::write(self.root, code, original)?;
+        entry.finish(0)
+    }
+}
+
+fn spawn_shell(launch: &Launch) -> io::Result<(Pid, Streams)> {
+    let mut log = File::options().create(true).append(true).open(&launch.log)?;
+    // A persona belongs to one thread and is inherited by its children. Some containers forbid this one.
+    if personality::get().and_then(|persona| personality::set(persona | Persona::ADDR_NO_RANDOMIZE)).is_err()
+    {
+        writeln!(log, "distlab: address randomization cannot be disabled here, so this run may not repeat")?;
+    }
+    let (stdin, input) = io::pipe()?;
+    let (output, stdout) = io::pipe()?;
+    let streams = Streams::new(input, output)?;
+    let shell = Command::new(SHELL)
+        .args(["-c", SCRIPT, "distlab"])
+        .args(&launch.command)
+        .env("PYTHONDONTWRITEBYTECODE", "1") // a cache written by one run would change the addresses of the next
+        .current_dir(&launch.folder)
+        .process_group(0)
+        .stdin(stdin)
+        .stdout(stdout)
+        .stderr(log)
+        .spawn()?;
+    Ok((Pid::from_raw(shell.id() as i32), streams))
+}
+
+/// Returns a BPF program that passes every call to the tracer except those in [`UNTRACED`].
+fn seccomp_filter() -> Vec<[u8; 8]> {
+    let instruction = |code: u32, skip_if_true: usize, operand: u32| {
+        (u64::from(code) | (skip_if_true as u64) << 16 | u64::from(operand) << 32).to_le_bytes()
+    };
+    let mut filter = vec![instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0)]; // the call's number
+    for (index, &number) in UNTRACED.iter().enumerate() {
+        filter.push(instruction(libc::BPF_JMP | libc::BPF_JEQ, UNTRACED.len() - index, number as u32));
+    }
+    filter.push(instruction(libc::BPF_RET, 0, libc::SECCOMP_RET_TRACE));
+    filter.push(instruction(libc::BPF_RET, 0, libc::SECCOMP_RET_ALLOW));
+    filter
+}
