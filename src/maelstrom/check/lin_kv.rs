@@ -9,7 +9,7 @@ use distlab_check::consistency::{Budget, Flaw, Spec, linearizable};
 use distlab_sim::{Operation, Outcome, Value};
 use serde_json::json;
 
-use super::report::{Finding, Report, count};
+use super::report::{Finding, Report, count, reason_of};
 use super::run::{Run, interval, process_name, response};
 use crate::history::{convert, describe, type_of};
 use crate::{Record, Workload};
@@ -140,7 +140,7 @@ impl Search<'_> {
                 " if null and error 20 mean that the key is absent, and error 22 that it differs"
             }
         };
-        self.run.finding(format!("The history is not linearizable{condition}.\n{}", flaw.reason), &blamed)
+        self.run.finding(format!("The history is not linearizable{condition}.\n{}", reason_of(flaw)), &blamed)
     }
 }
 

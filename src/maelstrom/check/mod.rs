@@ -18,6 +18,8 @@ mod report;
 mod run;
 mod sets;
 mod statistics;
+#[cfg(test)]
+mod tests;
 mod transactions;
 mod unique_ids;
 

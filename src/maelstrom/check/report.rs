@@ -1,6 +1,7 @@
 //! The findings of a checker, and the verdict that follows from them.
 use std::fmt::Display;
 
+use distlab_check::consistency::Flaw;
 use serde_json::Value;
 
 /// The maximum number of examples in a list of the results, such as that of the wrong echoes.
@@ -96,9 +97,18 @@ pub(super) fn list(items: &[impl Display]) -> String {
 
 /// Formats data from a node for one line of a message, with a limited length and no control characters.
 pub(super) fn excerpt(data: &dyn Display) -> String {
-    const MAX_CHARS: usize = 200;
-    let text = data.to_string();
+    printable(&data.to_string(), 200)
+}
+
+/// Returns the explanation of a consistency checker, which may quote data from a node, as one line. It omits
+/// a leading name of the anomaly.
+pub(super) fn reason_of(flaw: &Flaw) -> String {
+    let rest = flaw.reason.strip_prefix(&flaw.anomaly).and_then(|rest| rest.strip_prefix([',', ':']));
+    printable(rest.unwrap_or(&flaw.reason).trim_start(), 4000)
+}
+
+fn printable(text: &str, max_chars: usize) -> String {
     let mut chars = text.chars().map(|it| if it.is_control() { ' ' } else { it });
-    let start: String = chars.by_ref().take(MAX_CHARS).collect();
+    let start: String = chars.by_ref().take(max_chars).collect();
     if chars.next().is_some() { start + "..." } else { start }
 }

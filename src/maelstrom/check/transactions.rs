@@ -15,7 +15,7 @@ use distlab_sim::{Invalid, Outcome};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
 
-use super::report::{Finding, Report, count, excerpt, list};
+use super::report::{Finding, Report, count, excerpt, list, reason_of};
 use super::run::{MAX_LISTED, Run, interval, process_name, response};
 use crate::history::{self, convert, items};
 use crate::{Options, Workload};
@@ -200,7 +200,7 @@ fn check_level(
         Some(part) => part.history.transaction_name(part.rows.partition_point(|it| *it < row as u32) as u32),
         None => history.transaction_name(row as u32),
     };
-    let text = format!("The history violates {model} ({}).\n{}", flaw.anomaly, flaw.reason);
+    let text = format!("The history violates {model} ({}).\n{}", flaw.anomaly, reason_of(&flaw));
     let blamed: Vec<_> = flaw.culprits.iter().map(|row| *row as usize).collect();
     Ok(Some((flaw.anomaly, run.labeled_finding(text, &blamed, &label))))
 }
