@@ -10,6 +10,7 @@ import sys
 import warnings
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -78,6 +79,10 @@ def _run(flags: argparse.Namespace, command: str) -> Status:
         initial = _value(flags.initial, "initial")
         history = read_history(path, flags.format, initial=initial, nil=flags.nil, keyed=flags.keyed)
         verdicts = _check(history, models, flags, initial)
+    if _lacks_values(history):
+        verdicts = [
+            replace(it, vacuous="no read or write has a value") if it.ok and not it.vacuous else it for it in verdicts
+        ]
     messages = list(dict.fromkeys(str(it.message) for it in caught))
     for message in messages:
         show_error(f"warning: {message}")
@@ -147,6 +152,15 @@ def _check(history: History, models: Sequence[str] | None, flags: argparse.Names
             raise
         hint = "No consistency model describes the workloads echo, unique-ids and kafka; distlab test checks them."
         raise HistoryError("", problem=f"{error}\n{hint}") from None
+
+
+def _lacks_values(history: History) -> bool:
+    """Return whether all operations are reads and writes of null, as in a log whose field of values is misnamed."""
+    if not len(history) or history.native.is_transactional:
+        return False
+    columns = history.columns
+    values = (it for name in ("argument", "result") for it in columns[name])
+    return all(it is None for it in values) and set(columns["kind"]) == {"read", "write"}
 
 
 def _number(text: str) -> float | str:

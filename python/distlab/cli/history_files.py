@@ -58,5 +58,4 @@ def read_history(
     except HistoryError as error:
         problem = str(error).removeprefix("history: ")
         problem = problem.replace("keyed=True", "--keyed").replace("keyed=False", "--no-keyed")
-        hint = f"It was read as {FORMATS[chosen]}; --format chooses one of {', '.join(FORMATS)}."
-        raise HistoryError(name, problem=f"{problem}\n{hint}") from None
+        raise HistoryError(name, problem=f"{problem} (read as {FORMATS[chosen]}; see --format)") from None

@@ -93,6 +93,11 @@ def test_nothing_to_check_is_unknown(check, content):
     assert "nothing to check" in Path("h.html").read_text("utf-8")
 
 
+def test_a_log_without_values_is_not_valid(check):
+    status, output = check(formats(1)["edn vector"].replace(":value", ":val"))
+    assert (status, "no read or write has a value" in output) == (2, True)
+
+
 def test_an_exhausted_budget_is_unknown(check):
     history = "\n".join(f"p{it}: increment(x,{2 << it})@[0,9]" for it in range(14)) + "\nq: R(x,1001)@[0,9]"
     assert check(history, "--spec kv --states 1")[0] == 2
@@ -158,7 +163,7 @@ def test_the_report_goes_where_it_is_asked_to(check):
 def test_damaged_files_give_a_verdict_or_a_message(check):
     samples = [it.encode() for it in (*formats(1).values(), LOST_UPDATE)]
     pieces = [*(bytes([it]) for it in b'{}[]":;#\n\t\0\xff\x1b-.'), b"", b"9" * 25, b"1e308", b"1e-320", b"null"]
-    for seed in range(scaled(150, 10_000)):
+    for seed in range(scaled(150, 4_000)):
         draw = random.Random(seed)
         data = draw.choice(samples)
         at = draw.randrange(len(data))

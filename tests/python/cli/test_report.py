@@ -54,10 +54,10 @@ def report(cluster, folder, log=b"", **results):
 
 def test_a_long_run_shows_the_part_around_the_failure(cluster, tmp_path):
     log = b"first\n" + b"." * 3_000_000 + b"\nlast"
-    found = report(cluster, tmp_path, log, reason="A read is stale.", blamed=[5, 2500], workload={"lost": [17]})
+    found = report(cluster, tmp_path, log, reason="A read is stale.", blamed=[5, 2500], workload={"keys": [17]})
     assert "Invalid A read is stale. To run it again: distlab test --seed 1" in found.text["summary"]
     assert re.findall(r"#(\d+)", found.text["blamed-operations"]) == ["5", "5", "2500", "2500"]
-    assert re.search(r"read 1,234 1,200 30 4 .* lost \[17\]", found.text["statistics"])
+    assert re.search(r"read 1,234 1,200 30 4 .* keys \[17\]", found.text["statistics"])
     assert "1.000 8.000 n1 crashed 2.000 3.000 n0 isolated" in found.text["latency"]
     assert found.anchors == {"op-2500"}
     assert f"Only 1,000 consecutive operations of {len(cluster.history):,}" in found.text["history"]
@@ -68,9 +68,21 @@ def test_a_long_run_shows_the_part_around_the_failure(cluster, tmp_path):
     assert (tmp_path / "index.html").stat().st_size < 1_000_000
 
 
+def test_a_lost_element_is_shown_where_it_was_added(cluster, tmp_path):
+    assert report(cluster, tmp_path, blamed=[5, 2500], workload={"lost": [17]}).anchors == {"op-5"}
+
+
+def test_a_bar_with_an_unknown_outcome_covers_no_other():
+    times = np.arange(3.0)
+    operations = Operations(times, times + 0.5, np.array([0, 2, 0]), lambda _: Entry("c0", "", "", ""))
+    chart = charts.interval_chart(operations, operations.around(None))
+    first, second, third = re.findall(r'<rect x="\S+" y="(\d+)"', chart.markup)
+    assert first == second != third
+
+
 def test_output_of_nodes_stays_text(cluster, tmp_path):
     log = MARKUP.encode() + b"\xff\0\x1b[31mred"
-    found = report(cluster, tmp_path, log, reason=MARKUP + "\ud800", warnings=[MARKUP], blamed=[0], workload=MARKUP)
+    found = report(cluster, tmp_path, log, reason=MARKUP + "\ud800", warnings=[MARKUP], blamed=[0], other=MARKUP)
     assert not found.tags & {"img", "script"}
     for section in ("summary", "warnings", "blamed-operations", "statistics", "history", "node-logs"):
         assert "<img src=x>&amp;" in found.text[section]

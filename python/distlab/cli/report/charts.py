@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -22,7 +23,7 @@ MAX_POINTS = 8_000
 
 # Lengths are in pixels.
 _WIDTH, _LEFT, _RIGHT = 1_100, 70, 1_080
-_LANE, _CHARACTER = 40, 7
+_LANE, _CHARACTER = 34, 7
 _FAULT_ROWS, _FAULT_ROW, _LATENCY_HEIGHT = 4, 17, 260
 
 #: The marker of each status, as a relative SVG path and as a character.
@@ -150,11 +151,13 @@ def interval_chart(operations: Operations, entries: Mapping[int, Entry], blamed:
     times = np.unique([starts, ends])
     x = _Scale(0, max(len(times) - 1, 1), _LEFT, _RIGHT)
     lefts, rights = (x(np.searchsorted(times, it)).tolist() for it in (starts, ends))
-    lanes: dict[str, list[int]] = {}
+    lanes: dict[tuple[str, int], list[int]] = {}
+    unknown: Counter[str] = Counter()  # such a bar fills its row, so the process continues in another
     for index, entry in enumerate(entries.values()):
-        lanes.setdefault(entry.process, []).append(index)
+        lanes.setdefault((entry.process, unknown[entry.process]), []).append(index)
+        unknown[entry.process] += int(is_open[index])
     parts = []
-    for lane, (process, indices) in enumerate(lanes.items()):
+    for lane, ((process, _), indices) in enumerate(lanes.items()):
         y = lane * _LANE + 26
         parts.append(tag("line", x1=_LEFT, x2=_RIGHT, y1=y, y2=y))
         parts.append(tag("text", _fit(process, _LEFT - 6), x=_LEFT - 8, y=y + 4, text_anchor="end"))

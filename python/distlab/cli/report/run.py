@@ -35,7 +35,7 @@ def write_test_report(
 ) -> None:
     """Write the report of a run as one HTML file.
 
-    Of a long run, the history and the messages show the part around the last blamed operation. Without one they show
+    Of a long run, the history and the messages show the part around a blamed operation. Without one they show
     the beginning, or the end if the run was aborted.
 
     Parameters
@@ -53,9 +53,11 @@ def write_test_report(
     """
     outcome: Outcome = "valid" if results["valid"] is True else "invalid" if results["valid"] is False else "unknown"
     operations, trace = _operations(cluster), cluster.trace
-    blamed = list(dict.fromkeys(results.get("blamed", ())))
+    blamed = sorted(dict.fromkeys(results.get("blamed", ())), key=lambda it: operations.status[it])  # ok ones first
     evidence = operations.entries(blamed[:MAX_BLAMED])
-    focus, time = max(evidence, default=None), 0.0
+    # A stale read goes wrong when it is answered, but a lost element long before the final read that lacks it.
+    choose = min if results.get("workload", {}).get("lost") else max
+    focus, time = choose(evidence, default=None), 0.0
     if focus is not None:
         time = float(np.fmax(operations.invoked[focus], operations.completed[focus]))
     elif "stats" not in results:
@@ -83,7 +85,8 @@ def _operations(cluster: Cluster) -> Operations:
         op = cluster._world.op(number)
         given = ", ".join(_ENCODER.encode(it) for it in (op["key"], op["argument"]) if it is not None)
         result = "" if op["result"] is None else f" → {_ENCODER.encode(op['result'])}"
-        return Entry(op["node"], _body(op["call"]), _body(op["reply"]), f"{op['kind']}({given}){result}")
+        response = "(no response)" if op["reply"] is None else _body(op["reply"])
+        return Entry(op["node"], _body(op["call"]), response, f"{op['kind']}({given}){result}")
 
     raw = cluster._world.outcomes()
     completed = np.where(raw["replied_ns"] >= 0, raw["replied_ns"] / units.SECOND, np.nan)
@@ -93,7 +96,7 @@ def _operations(cluster: Cluster) -> Operations:
 def _body(body: Any) -> str:
     """Format a message body as its type and its other fields, without the message ids."""
     if not isinstance(body, dict) or not isinstance(body.get("type"), str):
-        return "" if body is None else _ENCODER.encode(body)
+        return _ENCODER.encode(body)
     fields = {name: it for name, it in body.items() if name not in ("type", "msg_id", "in_reply_to")}
     return f"{body['type']} {_ENCODER.encode(fields) if fields else ''}".rstrip()
 
