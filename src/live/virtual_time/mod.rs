@@ -17,6 +17,8 @@ mod scheduler;
 mod signals;
 mod start;
 mod syscalls;
+#[cfg(test)]
+mod tests;
 mod timers;
 mod tracee;
 mod watchdog;

@@ -115,7 +115,8 @@ impl Tracer {
     }
 
     fn run(&mut self, now: Time) -> Result<Option<Time>> {
-        self.retry_blocked |= self.streams.feed();
+        self.retry_blocked |= !self.streams.input.is_empty();
+        self.streams.feed();
         while self.clock.now - now <= MAX_LEAD && self.streams.output.len() < MAX_OUTPUT_BYTES {
             self.fire_timers();
             self.wake_due_threads();

@@ -1,0 +1,176 @@
+// Scenarios that assert the behavior of system calls in virtual time. Each exits with status 0 if it holds.
+#define _GNU_SOURCE
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <signal.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <sys/epoll.h>
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/timerfd.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+static int ends[2];
+static char large[1 << 20];
+static volatile int flag;
+
+// Returns the time since the previous call, in tenths of a second.
+static long lap(void) {
+    static double previous;
+    struct timespec time;
+    clock_gettime(CLOCK_MONOTONIC, &time);
+    double elapsed = time.tv_sec + time.tv_nsec / 1e9 - previous;
+    previous += elapsed;
+    return elapsed * 10 + 0.5;
+}
+
+static pthread_t spawn(void *(*function)(void *)) {
+    pthread_t thread;
+    assert(pthread_create(&thread, NULL, function, NULL) == 0);
+    return thread;
+}
+
+static void count(int signal) { flag++; }
+static void handle(int signal, int flags) {
+    sigaction(signal, &(struct sigaction){.sa_handler = count, .sa_flags = flags}, NULL);
+}
+static void *set_flag_later(void *unused) { sleep(1); flag = 1; return NULL; }
+static void *disturb(void *unused) { for (;;) { usleep(300000); close(dup(0)); } }
+static void *exec_later(void *unused) { sleep(1); execlp("true", "true", NULL); abort(); }
+static void *write_later(void *unused) {
+    sleep(2);
+    assert(write(ends[1], large, sizeof large) == sizeof large);
+    close(ends[1]);
+    return NULL;
+}
+
+static void timeouts(void) {
+    spawn(disturb);
+    assert(poll(&(struct pollfd){0, POLLIN}, 1, 2000) == 0 && lap() == 20);
+    fd_set set = {0};
+    FD_SET(0, &set);
+    struct timeval timeout = {3, 0};
+    assert(select(1, &set, NULL, NULL, &timeout) == 0 && lap() == 30 && !FD_ISSET(0, &set) && !timeout.tv_sec);
+    assert(epoll_wait(epoll_create1(0), &(struct epoll_event){0}, 1, 500) == 0 && lap() == 5);
+    sem_t semaphore;
+    sem_init(&semaphore, 0, 0);
+    struct timespec deadline;
+    clock_gettime(CLOCK_REALTIME, &deadline);
+    deadline.tv_sec += 4;
+    assert(sem_timedwait(&semaphore, &deadline) == -1 && errno == ETIMEDOUT && lap() == 40);
+}
+
+static void channels(void) {
+    for (size_t i = 0; i < sizeof large; i++) large[i] = i % 101;
+    for (int is_socket = 0; is_socket < 2; is_socket++) {
+        assert((is_socket ? socketpair(AF_UNIX, SOCK_STREAM, 0, ends) : pipe(ends)) == 0);
+        pthread_t writer = spawn(write_later);
+        char piece[9999];
+        size_t total = 0;
+        for (ssize_t length; (length = read(ends[0], piece, sizeof piece)); total += length)
+            assert(length > 0 && memcmp(piece, large + total, length) == 0);
+        assert(total == sizeof large && pthread_join(writer, NULL) == 0 && lap() == 20);
+    }
+}
+
+static void timerfd(void) {
+    int timer = timerfd_create(CLOCK_MONOTONIC, 0);
+    uint64_t expirations;
+    timerfd_settime(timer, 0, &(struct itimerspec){{2, 0}, {1, 0}}, NULL);
+    assert(read(timer, &expirations, 8) == 8 && expirations == 1 && lap() == 10);
+    sleep(7);
+    assert(read(timer, &expirations, 8) == 8 && expirations == 3);
+    sleep(2);
+    timerfd_settime(timer, 0, &(struct itimerspec){{0, 0}, {5, 0}}, NULL);
+    assert(poll(&(struct pollfd){timer, POLLIN}, 1, -1) == 1 && lap() == 140);
+}
+
+static void signals(void) {
+    handle(SIGALRM, 0);
+    struct timespec rest;
+    alarm(1);
+    assert(nanosleep(&(struct timespec){5, 500000000}, &rest) == -1 && rest.tv_sec == 4 && lap() == 10);
+    alarm(1);
+    assert(read(0, large, 1) == -1 && errno == EINTR && lap() == 10);
+    handle(SIGALRM, SA_RESTART);
+    alarm(1);
+    assert(poll(NULL, 0, 5000) == -1 && errno == EINTR && lap() == 10);
+    assert(pipe(ends) == 0);
+    spawn(write_later);
+    alarm(1);
+    assert(read(ends[0], large, 1) == 1 && lap() == 20 && flag == 4);
+    assert(raise(SIGALRM) == 0 && kill(getpid(), SIGALRM) == 0 && flag == 6);
+}
+
+static void children(void) {
+    sem_t *started = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    sem_init(started, 1, 0);
+    for (int round = 0; round < 2; round++) {
+        int status, signal = round ? SIGKILL : SIGTERM, child = fork();
+        if (child == 0) {
+            spawn(disturb);
+            sleep(1);
+            sem_post(started);
+            sleep(1000);
+        }
+        assert(sem_wait(started) == 0 && kill(child, signal) == 0);
+        assert(waitpid(child, &status, 0) == child && WTERMSIG(status) == signal && lap() == 10);
+    }
+    assert(system("sleep 3; exit 7") == 7 << 8 && lap() == 30);
+}
+
+static void spinning(void) {
+    for (int kind = 0; kind < 4; kind++) {
+        flag = 0;
+        spawn(set_flag_later);
+        while (!flag) kind == 0 ? time(NULL) : kind == 1 ? sched_yield() : kind == 2 ? poll(NULL, 0, 0) : usleep(1);
+        assert(lap() == 10);
+    }
+}
+
+static void bad_arguments(void) {
+    assert(syscall(SYS_clock_gettime, CLOCK_REALTIME, 8L) == -1 && errno == EFAULT);
+    assert(syscall(SYS_write, 1, 8L, 5L) == -1 && errno == EFAULT);
+    assert(syscall(SYS_writev, 1, -8L, 5L) == -1 && errno == EFAULT);
+    assert(nanosleep(&(struct timespec){-1, 0}, NULL) == -1 && errno == EINVAL);
+    assert(read(999, large, 1) == -1 && errno == EBADF);
+}
+
+// Prints values that depend on the seed, and then a line of values that do not.
+static void entropy(void) {
+    long device, call;
+    assert(read(open("/dev/urandom", O_RDONLY), &device, 8) == 8 && getrandom(&call, 8, 0) == 8);
+    printf("%ld\n%ld\n%ld\n%d\n", device, call, *(long *)getauxval(AT_RANDOM), getpid());
+    printf("%p %llu %ld %ld\n", malloc(1), __builtin_ia32_rdtsc(), time(NULL), clock());
+}
+
+static void main_thread_exits(void) { spawn(set_flag_later); pthread_exit(NULL); }
+static void thread_executes(void) { spawn(exec_later); pause(); abort(); }
+
+int main(int argc, char **argv) {
+#define SCENARIO(name) if (strcmp(argv[1], #name) == 0) return lap(), name(), 0
+    SCENARIO(timeouts);
+    SCENARIO(channels);
+    SCENARIO(timerfd);
+    SCENARIO(signals);
+    SCENARIO(children);
+    SCENARIO(spinning);
+    SCENARIO(bad_arguments);
+    SCENARIO(entropy);
+    SCENARIO(main_thread_exits);
+    SCENARIO(thread_executes);
+    return 2;
+}
