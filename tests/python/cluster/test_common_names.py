@@ -195,8 +195,9 @@ def test_scorecard_takes_old_spellings_and_subclasses_that_use_them():
 # -- workloads ------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("system", CLUSTERS, ids=lambda it: it.__name__)
+@pytest.mark.parametrize("system", [it for it in CLUSTERS if it is not dl.Processes], ids=lambda it: it.__name__)
 def test_workload_lists_and_documents_the_common_parameters_in_order(system):
+    """``Processes`` is left out, because its workloads have the options of Maelstrom."""
     names, common = list(inspect.signature(system.workload).parameters), ["clients", *WorkloadOptions.__annotations__]
     assert names[names.index("clients") :][: len(common)] == common
     described = entries(inspect.getdoc(system.workload))
