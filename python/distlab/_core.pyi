@@ -585,10 +585,10 @@ class World:
 class Router:
     """Moves messages between a world and the processes of its nodes, which speak Maelstrom's protocol."""
 
-    def __new__(cls, world: World, config: Mapping[str, Any]) -> Router:
+    def __new__(cls, world: World, settings: Mapping[str, Any]) -> Router:
         """Add nodes to an empty world, and start their programs. Closing the world kills them.
 
-        ``config`` has ``nodes, command, folder, python, virtual_clock, log_send, log_receive``.
+        ``settings`` has ``nodes, command, folder, python, virtual_clock, log_send, log_receive``.
         """
 
     def is_ready(self) -> bool:
@@ -612,7 +612,7 @@ class Router:
     def cancel_faults(self) -> None:
         """Drop all scheduled faults, and repair those in force."""
 
-    def call(self, node: str, body: str, timeout: int) -> int:
+    def call(self, node: str, body_json: str, timeout: int) -> int:
         """Send a request with a body in JSON, and a timeout in ns. Return the id of the operation."""
 
     def pid(self, node: str) -> int | None:
@@ -632,6 +632,10 @@ class Router:
         """Raise a ``ParameterError`` if the options of a workload are invalid."""
 
     @staticmethod
+    def check_faults(kinds: Sequence[str], node_count: int, interval: int, duration: int) -> None:
+        """Raise a ``ParameterError`` if ``fault_plan`` needs more nodes, or would return too many faults."""
+
+    @staticmethod
     def fault_kinds() -> list[str]:
         """Return the kinds that ``fault_plan`` accepts."""
 
@@ -640,7 +644,7 @@ class Router:
         """Return the reason why this machine cannot use the virtual clock, or None if it can."""
 
     @staticmethod
-    def to_edn(json: str) -> str:
+    def to_edn(json_text: str) -> str:
         """Convert JSON to EDN."""
 
 @disjoint_base

@@ -8,7 +8,7 @@ import os
 import shutil
 import sys
 import tempfile
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -21,7 +21,7 @@ from ..cluster.journal import journaled
 from ..cluster.network import Network
 from ..cluster.operation import Op
 from ..cluster.options import ClusterOptions
-from ..cluster.plan import Plan, from_core
+from ..cluster.plan import Plan, from_core, named
 from ..cluster.portrait import Portrait
 from ..cluster.real_time import RealTime, finalize, refuse_options, refused
 from ..cluster.workload import Load
@@ -49,6 +49,7 @@ class Processes(RealTime):
 
     ``crash`` kills a process and keeps its files, synced or not. ``wipe`` also empties its working directory, and
     ``pause`` stops it. Disk, clock and Byzantine faults, forking, saving and model checking raise :class:`LiveError`.
+    Clients and services such as ``lin-kv`` never fail, and reach every node, even an isolated one.
 
     Parameters
     ----------
@@ -159,6 +160,21 @@ class Processes(RealTime):
         # Starting the nodes takes time, but at(0) must work on a new cluster as it does on every other.
         return self._world.now > self._setup_end_ns and super()._is_too_late(time_ns)
 
+    def _check_faults(self, faults: Iterable[Any]) -> None:
+        faults = list(faults)
+        super()._check_faults(faults)
+        self._require_servers(name for fault in faults if isinstance(fault, Mapping) for name in named(fault))
+
+    def _checked_fates(self, src: str, dst: str, fates: Iterable[str | Duration]) -> tuple[str, str, list[Any]]:
+        self._require_servers([src, dst])
+        return super()._checked_fates(src, dst, fates)
+
+    def _require_servers(self, names: Iterable[str]) -> None:
+        """Refuse a fault of a client or a service. The simulator rejects unknown names later."""
+        for name in names:
+            if self._world.has_node(name) and name not in self._servers:
+                raise LiveError(f"a fault of {name!r} is not available: clients, services and their links never fail")
+
     # -- reading --------------------------------------------------------------------------------------
 
     @property
@@ -193,6 +209,7 @@ class Processes(RealTime):
     state = refused(Cluster.state, _OPAQUE)
     excerpt = refused(Cluster.excerpt, _OPAQUE)
     node = refused(Cluster.node, _OPAQUE)
+    invariants = staticmethod(refused(Cluster.invariants, _OPAQUE))
     inject = refused(Cluster.inject, "send a request with call()")
     load = refused(Cluster.load, "start one of Maelstrom's workloads with workload()")
 
@@ -260,10 +277,13 @@ class Processes(RealTime):
         if self._settings is not None:
             raise LiveError("this cluster already has a workload, and a checker needs nodes that start without data")
         with self._written_run("workload", (name,), flags, lambda cluster: cluster._start(settings)):
-            self._start(settings)
+            plan = self._start(settings)
+        with self._written("", (plan,), {}, lambda _: None):  # makes the faults part of a violation's plan
+            pass
         return Load(self, 0)
 
-    def _start(self, settings: Settings) -> None:
+    def _start(self, settings: Settings) -> Plan:
+        """Send the topology, start the requests, and schedule the workload's faults, which are returned."""
         is_new = self._world.now == self._setup_end_ns
         self._nemesis_plan(settings, settings.span(self._world.now))  # refuses a bad plan before anything changes
         self._router.prepare(settings.to_data(self._world.now))
@@ -271,9 +291,11 @@ class Processes(RealTime):
         if is_new:
             self._setup_end_ns = self._world.now
         self._span_ns = settings.span(self._world.now)
-        self._plan_faults(self._nemesis_plan(settings, self._span_ns))
+        plan = self._nemesis_plan(settings, self._span_ns)
+        self._plan_faults(plan)
         self._router.start(*self._span_ns)
         self._settings, self._loaded = settings, 1
+        return plan
 
     def _nemesis_plan(self, settings: Settings, span_ns: tuple[int, int]) -> Plan:
         faults = self._router.fault_plan(settings.nemesis, settings.nemesis_interval_ns, *span_ns)
@@ -318,6 +340,8 @@ class Processes(RealTime):
                 self._finish()
             self._results = self._router.results()
         results: dict[str, Any] = json.loads(self._results)
+        if "partition" in self._started().nemesis and len(self._servers) == 1:
+            results["warnings"].append("No partition was injected, because there is only one node.")
         return results
 
     def _finish(self) -> None:

@@ -67,13 +67,14 @@ def test_a_past_time_is_an_error_on_the_virtual_clock_except_at_the_start():
 @each_clock
 def test_results_without_a_time_limit_end_the_workload(clock):
     with started("echo", clock=clock, seed=4) as cluster:
-        load = cluster.workload("echo", rate=200, timeout="50s")
+        load = cluster.workload("echo", rate=200, timeout="50s", nemesis="partition")
         assert cluster.run_until(lambda: len(load) >= 5)
         results = cluster.results()
         with pytest.raises(dl.LiveError, match="already"):
             cluster.workload("echo")
     assert (results["valid"], results["seed"], results["stats"]["ok-count"]) == (True, 4, len(load))
     assert cluster.history_edn().count(":invoke") == len(load) < 10_000
+    assert any("No partition" in it for it in results["warnings"])
     assert cluster.results() == results
 
 
@@ -109,6 +110,7 @@ def test_the_printed_code_repeats_a_violation():
         assert cluster.results()["valid"] is False
     with pytest.raises(dl.ConsistencyViolation) as violation:
         cluster.history.check("linearizable").raise_if_bad()
+    assert any("pause" in fault for _, fault in violation.value.plan)
     names = {}
     with pytest.raises(dl.ConsistencyViolation):
         exec(violation.value.replay, names)
@@ -128,7 +130,7 @@ def test_a_closed_cluster_has_its_measurements_and_plots():
     assert cluster.node_load().busiest("requests") in cluster.nodes
     assert [it.get_text() for it in cluster.plot().get_yticklabels()] == cluster.nodes
     assert "n1" in cluster._repr_html_()
-    assert "read_ok" in dl.spacetime(cluster)._repr_html_()
+    assert "lin-kv" in [it.get_text() for it in dl.spacetime(cluster).plot().get_yticklabels()]
     for ax in (load.plot(), dl.plot.latency_cdf(load), dl.plot.latency_series(cluster), cluster.plot_ring()):
         assert ax.has_data()
     plt.close("all")

@@ -8,7 +8,7 @@ use distlab_py_convert::errors::class::LiveError;
 use distlab_py_convert::errors::{bad_value, from_invalid};
 use distlab_py_convert::guard::guarded;
 use distlab_py_convert::plain::Plain;
-use distlab_sim::{Time, World};
+use distlab_sim::{NodeId, Time, World};
 use pyo3::prelude::*;
 
 use super::driven::from_driver;
@@ -164,6 +164,18 @@ impl PyRouter {
     fn check(options: &Object<'_>, node_count: usize) -> PyResult<()> {
         router::check_options(&from_python(options, None, "")?, node_count)
             .map_err(|it| from_invalid(options.py(), &it))
+    }
+
+    #[staticmethod]
+    fn check_faults(
+        py: Python<'_>,
+        kinds: Vec<String>,
+        node_count: u32,
+        interval: Time,
+        duration: Time,
+    ) -> PyResult<()> {
+        let nodes: Vec<_> = (0..node_count).map(NodeId).collect();
+        faults::plan(&kinds, &nodes, interval, 0, duration, 0).map(drop).map_err(|it| from_invalid(py, &it))
     }
 
     #[staticmethod]
