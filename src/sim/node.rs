@@ -71,7 +71,7 @@ pub(super) struct Machine<P: Protocol> {
     pub(super) clock_rng: Rng,
     /// The sequence number of the event that first starts the node, while that event is pending.
     pub(super) first_start: Option<u64>,
-    /// Whether the node's links are exempt from cuts.
+    /// Whether the node's links are exempt from cuts, and its messages from omission by their receivers.
     #[serde(skip)]
     pub(super) always_reachable: bool,
 }

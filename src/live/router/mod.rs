@@ -149,7 +149,7 @@ impl Router {
                     Role::Control => self.on_control_response(world, from, line),
                     Role::Client(client) => self.on_response(world, client, &line),
                     Role::Service(service) => {
-                        let response = self.services.handle(service, src, &line.value());
+                        let response = self.services.handle(service, src, &self.network.decode(&line.text));
                         let (dest, line) = (src.to_owned(), payload::encode::<P, _>(&response, None));
                         Ok(self.network.send(world, node, &dest, line, cause)?)
                     }

@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 
-use distlab_maelstrom::services;
+use distlab_maelstrom::{services, wire};
 use distlab_sim::{Delivery, NodeId, Purpose, Rng, Span, Time, World};
 use serde_json::{Value, json};
 
@@ -46,6 +46,8 @@ pub(super) struct Network {
     server_messages: u64,
     /// The number of messages to unknown names, and the first such name.
     unknown: (u64, String),
+    /// The warning about the first body that a client or a service could not decode exactly.
+    undecoded: Option<String>,
     /// The number of late deliveries, and the greatest lateness.
     late: (u64, Time),
     log: Option<BufWriter<File>>,
@@ -65,6 +67,7 @@ impl Network {
             client_messages: 0,
             server_messages: 0,
             unknown: Default::default(),
+            undecoded: None,
             late: (0, 0),
             log: log.map(BufWriter::new),
             logs_send: settings.log_send,
@@ -142,6 +145,19 @@ impl Network {
         if self.logs_receive { self.log(now, "recv", src, dest, line) } else { Ok(()) }
     }
 
+    /// Decodes a body for a client or a service. Returns null if that fails, and notes a warning if data is lost.
+    pub fn decode(&mut self, text: &str) -> Value {
+        let (body, problem) = match serde_json::from_str(text) {
+            Ok(body) if wire::quote_large_integers(text).is_none() => return body,
+            Ok(body) => (body, "rounded an integer beyond 64 bits".to_owned()),
+            Err(error) => (Value::Null, format!("could not decode a message ({error})")),
+        };
+        self.undecoded.get_or_insert_with(|| {
+            format!("A client or a service {problem}: {}", wire::excerpt(text.as_bytes()))
+        });
+        body
+    }
+
     fn log(&mut self, now: Time, verb: &str, src: &str, dest: &str, line: &Line) -> io::Result<()> {
         let Some(log) = &mut self.log else { return Ok(()) };
         let (seconds, src, dest) = (now as f64 / 1e9, src.escape_debug(), dest.escape_debug());
@@ -163,7 +179,7 @@ impl Network {
     }
 
     pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
+        let mut warnings = Vec::from_iter(self.undecoded.clone());
         if let (count @ 1.., name) = &self.unknown {
             warnings
                 .push(format!("Messages to unknown names, such as {name:?}, were dropped: {count} in all."));

@@ -6,7 +6,7 @@ use std::path::Path;
 use distlab_maelstrom::wire;
 use distlab_sim::Time;
 
-use crate::program::{Failure, Program};
+use crate::program::{Failure, MAX_UNREAD_BYTES, Program};
 
 /// The time that a program has to answer `init` or `topology`, in nanoseconds.
 const SETUP_TIMEOUT: Time = 10_000_000_000;
@@ -39,6 +39,7 @@ pub(super) struct Process {
     paused: bool,
     /// Input lines, each with the stage that it waits for.
     held: Vec<(Stage, Vec<u8>)>,
+    held_bytes: usize,
 }
 
 impl Process {
@@ -52,6 +53,7 @@ impl Process {
             stage_deadline: now + SETUP_TIMEOUT,
             paused: false,
             held: Vec::new(),
+            held_bytes: 0,
         }
     }
 
@@ -67,6 +69,7 @@ impl Process {
     /// Begins `stage`, and delivers the lines that waited for it.
     pub fn enter(&mut self, stage: Stage, now: Time) -> Result<(), Failure> {
         (self.stage, self.stage_deadline) = (stage, now + SETUP_TIMEOUT);
+        self.held_bytes = 0;
         std::mem::take(&mut self.held).iter().try_for_each(|(needs, line)| self.deliver(line, *needs))
     }
 
@@ -74,7 +77,8 @@ impl Process {
     pub fn deliver(&mut self, line: &[u8], needs: Stage) -> Result<(), Failure> {
         if self.stage < needs {
             self.held.push((needs, line.to_vec()));
-            return Ok(());
+            self.held_bytes += line.len();
+            return if self.held_bytes > MAX_UNREAD_BYTES { Err(Failure::Unread) } else { Ok(()) };
         }
         self.due = Some(0);
         self.program.send(line)
@@ -96,6 +100,16 @@ impl Process {
         }
     }
 
+    /// Adds the incomplete last line of the output, if there is one, to the reason why the program has ended.
+    pub fn with_last_output(&self, failure: Failure) -> Failure {
+        match self.lines.rest() {
+            [] => failure,
+            rest => {
+                Failure::Other(format!("{failure}\nIts last output has no newline: {}", wire::excerpt(rest)))
+            }
+        }
+    }
+
     /// Returns an error if the setup has timed out.
     pub fn check_setup(&self, now: Time) -> Result<(), Failure> {
         if self.stage == Stage::Ready || now < self.stage_deadline {
@@ -105,7 +119,7 @@ impl Process {
         let advice = match self.lines.rest() {
             [] => "a message must be flushed, and a response needs the request's msg_id as in_reply_to"
                 .to_owned(),
-            rest => format!("its output has no final newline: {}", shorten(&String::from_utf8_lossy(rest))),
+            rest => format!("its output has no final newline: {}", wire::excerpt(rest)),
         };
         Err(Failure::Other(format!("sent no {awaited} within 10 s; {advice}")))
     }

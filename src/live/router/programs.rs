@@ -134,12 +134,14 @@ impl Router {
         wire::write(bytes, self.delivered, src, world.node(node).name(), &line.text);
         self.delivered += 1;
         process.cause = cause;
-        let result = match (from == self.control, line.kind, process.stage()) {
-            (true, "init", Stage::Started) => {
+        // The label of a message does not identify the setup: the number of labels is limited.
+        let control_id = if from == self.control { line.value()["msg_id"].as_u64() } else { None };
+        let result = match (control_id, process.stage()) {
+            (Some(INIT_ID), Stage::Started) => {
                 process.deliver(bytes, Stage::Started).and_then(|()| process.enter(Stage::Init, world.now()))
             }
-            (true, "init", _) => Ok(()), // the `init` for an earlier incarnation was still in flight, and came first
-            (true, "topology", _) => process.deliver(bytes, Stage::Topology),
+            (Some(INIT_ID), _) => Ok(()), // the `init` for an earlier incarnation was in flight, and came first
+            (Some(TOPOLOGY_ID), _) => process.deliver(bytes, Stage::Topology),
             _ if self.network.role(from).is_client() => {
                 world.report_external_load(node, LoadReport::Request);
                 process.deliver(bytes, Stage::Ready)
@@ -174,7 +176,7 @@ impl Router {
             self.network.send(world, node, &envelope.dest, line, process.cause)?;
         }
         self.with_process(node, |process| {
-            process.due = advanced?;
+            process.due = advanced.map_err(|failure| process.with_last_output(failure))?;
             process.check_setup(now)
         })
     }

@@ -1,6 +1,6 @@
 //! The router's handling of clients: the workload, single calls and the results.
 use distlab_maelstrom::clients::{self, Clients, Event};
-use distlab_maelstrom::{Options, check, history};
+use distlab_maelstrom::{Options, Workload, check, history, wire};
 use distlab_sim::{Invalid, NO_LOAD, NodeId, OpId, Time, World};
 use serde_json::Value;
 
@@ -108,9 +108,13 @@ impl Router {
         }
         let msg_id = TOPOLOGY_ID + 1 + world.history().ops().len() as u64;
         request["msg_id"] = msg_id.into();
-        let op =
-            world.invoke_external(self.control, NO_LOAD, P::wrap_request(encode::<P, _>(&request, None)));
-        self.send_control(world, node, &request)?;
+        // The text is extended, not encoded again, which would round large integers. Its last character is `}`.
+        let fields = body[..body.trim_end().len() - 1].replace(['\r', '\n'], " ");
+        let kind = P::intern(request["type"].as_str().unwrap_or_default());
+        let line = Line { kind, text: format!(r#"{fields},"msg_id":{msg_id}}}"#).into(), info: None };
+        let call = P::wrap_request(Body { kind, text: line.text.clone(), info: None });
+        let op = world.invoke_external(self.control, NO_LOAD, call);
+        self.network.send(world, self.control, &self.settings.nodes[node.index()], line, 0)?;
         self.calls.insert(msg_id, Call { op, request, deadline: world.now().saturating_add(timeout) });
         Ok(op)
     }
@@ -138,7 +142,13 @@ impl Router {
         line: &Line,
     ) -> Result<(), Error> {
         let now = world.now();
-        self.update_clients(world, &|clients, events| clients.on_response(now, client, line.value(), events))
+        // Ids of 128 bits are common, and rounding would make different ones equal.
+        let has_ids = self.load.as_ref().is_some_and(|it| it.options.workload == Workload::UniqueIds);
+        let quoted = if has_ids { wire::quote_large_integers(&line.text) } else { None };
+        let mut body = self.network.decode(quoted.as_deref().unwrap_or(&line.text));
+        self.update_clients(world, &mut |clients, events| {
+            clients.on_response(now, client, body.take(), events)
+        })
     }
 
     /// Executes the invocations and timeouts that are due.
@@ -151,7 +161,7 @@ impl Router {
             }
             call.deadline > now
         });
-        self.update_clients(world, &|clients, events| clients.advance(now, events))
+        self.update_clients(world, &mut |clients, events| clients.advance(now, events))
     }
 
     pub(super) fn clients_deadline(&self) -> Option<Time> {
@@ -163,7 +173,7 @@ impl Router {
     fn update_clients<P: Carrier>(
         &mut self,
         world: &mut World<P>,
-        update: &dyn Fn(&mut Clients, &mut Vec<Event>),
+        update: &mut dyn FnMut(&mut Clients, &mut Vec<Event>),
     ) -> Result<(), Error> {
         let Some(Load { clients: Some(clients), nodes, operations, options, .. }) = &mut self.load else {
             return Ok(());

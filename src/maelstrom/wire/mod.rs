@@ -164,7 +164,7 @@ fn as_string(json: &str) -> Option<Cow<'_, str>> {
 }
 
 /// Returns the beginning of `line`, with control characters escaped so that a terminal shows them as text.
-fn excerpt(line: &[u8]) -> String {
+pub fn excerpt(line: &[u8]) -> String {
     let mut text = String::new();
     for character in String::from_utf8_lossy(&line[..line.len().min(EXCERPT_BYTES)]).chars() {
         if character.is_control() {
@@ -177,6 +177,37 @@ fn excerpt(line: &[u8]) -> String {
         text.push_str(" ...");
     }
     text
+}
+
+/// Replaces the integers beyond 64 bits in valid JSON with strings, which a decoder does not round. Returns `None`
+/// if there are no such integers.
+pub fn quote_large_integers(json: &str) -> Option<String> {
+    /// The length of the shortest such integer.
+    const MIN_LENGTH: usize = 20;
+    let (mut quoted, mut copied) = (String::new(), 0);
+    let (mut at, mut in_string) = (0, false);
+    let bytes = json.as_bytes();
+    while let Some(byte) = bytes.get(at) {
+        let start = at;
+        at += 1;
+        match byte {
+            b'\\' => at += 1,
+            b'"' => in_string = !in_string,
+            b'-' | b'0'..=b'9' if !in_string => {
+                while matches!(bytes.get(at), Some(b'0'..=b'9' | b'.' | b'e' | b'E' | b'+' | b'-')) {
+                    at += 1;
+                }
+                let number = &json[start..at];
+                let is_long_integer = number.len() >= MIN_LENGTH && !number.contains(['.', 'e', 'E']);
+                if is_long_integer && number.parse::<u64>().is_err() && number.parse::<i64>().is_err() {
+                    quoted.extend([&json[copied..start], "\"", number, "\""]);
+                    copied = at;
+                }
+            }
+            _ => {}
+        }
+    }
+    (copied > 0).then(|| quoted + &json[copied..])
 }
 
 /// Appends the line that delivers a message, with its newline. `body` is JSON text without a newline.

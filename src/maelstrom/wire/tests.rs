@@ -117,3 +117,25 @@ fn the_length_limit_is_exact_and_needs_no_newline() {
         assert_eq!(lines.next_line().ok().map(|line| line.map(<[u8]>::len)), expected);
     }
 }
+
+#[test]
+fn only_integers_beyond_64_bits_are_quoted() {
+    let large = ["18446744073709551616", "-9223372036854775809"];
+    let others = [
+        "18446744073709551615",
+        "-9223372036854775808",
+        "0.18446744073709551616",
+        "18446744073709551616e-3",
+        r#""é\" 18446744073709551616""#,
+        r#""\\""#,
+        "true",
+    ];
+    let values = [&large[..], &others].concat();
+    for seed in 0..500 {
+        let rng = &mut Rng::stream(seed, Purpose::Node, 0, 0);
+        let items = [(); 4].map(|()| values[below(rng, values.len())]);
+        let quoted = items.map(|it| if large.contains(&it) { format!("{it:?}") } else { it.into() });
+        let expected = (quoted != items).then(|| format!("[{}]", quoted.join(",")));
+        assert_eq!(quote_large_integers(&format!("[{}]", items.join(","))), expected, "seed {seed}");
+    }
+}

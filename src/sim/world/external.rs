@@ -45,7 +45,8 @@ impl<P: Protocol> World<P> {
         self.handoffs.get_or_insert_default();
     }
 
-    /// Exempts the links of `node` from cuts, partitions and isolations.
+    /// Exempts the links of `node` from cuts, partitions and isolations, and its messages from omission by their
+    /// receivers.
     pub fn keep_reachable(&mut self, node: NodeId) {
         self.nodes[node.index()].machine.always_reachable = true;
     }

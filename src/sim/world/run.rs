@@ -158,11 +158,13 @@ impl<P: Protocol> World<P> {
         number: u64,
         lasted: Time,
     ) -> Result<(), Error> {
-        let machine = &mut self.nodes[to.index()].machine;
         let lost = if self.core.links.blocked(from, to) {
             self.core.metrics.cut += 1;
             Some("cut")
-        } else if !machine.omissions.is_empty() && machine.omits(&msg, from, false) {
+        } else if !self.nodes[to.index()].machine.omissions.is_empty()
+            && !self.nodes[from.index()].machine.always_reachable
+            && self.nodes[to.index()].machine.omits(&msg, from, false)
+        {
             self.core.metrics.omitted += 1;
             Some("omitted")
         } else if self.nodes[to.index()].state.is_none() {

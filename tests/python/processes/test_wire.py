@@ -191,7 +191,31 @@ def test_bodies_that_cannot_be_decoded_do_not_stop_the_router(start):
     """
     with start(handlers) as cluster:
         assert call(cluster, "go")
-        assert call(cluster, "echo")
+        assert any("could not decode" in warning for warning in results_of(cluster, "echo")["warnings"])
+
+
+@pytest.mark.parametrize(("period", "valid"), [(10**9, True), slow(10, False)])
+def test_integers_beyond_64_bits_are_exact_in_calls_and_ids(start, period, valid):
+    with start(f"def on_generate(request): reply(request, id=2**100 + request['id'] % {period})") as cluster:
+        assert call(cluster, "echo", echo=2**70 + 1)["echo"] == 2**70 + 1
+        assert results_of(cluster, "unique-ids")["valid"] is valid
+
+
+def test_a_history_has_numbers_as_numbers_and_text_as_text(start):
+    values = [1.5, "1.5", 2**64 - 1, "\0\ufdd0#1.5"]
+    with start() as cluster:
+        call(cluster, "echo", echo=values)
+        assert [op.result for op in cluster.history] == [values]
+
+
+def test_omission_faults_spare_clients_and_services(start):
+    handlers = """
+        def on_go(request):
+            send("lin-tso", type="ts", msg_id=1)
+            reply(request, ts=receive()["body"]["ts"])
+    """
+    with start(handlers) as cluster:
+        assert call(cluster.omit("n0", send=1, receive=1), "go")["ts"] == 0
 
 
 @pytest.mark.parametrize(
@@ -201,6 +225,7 @@ def test_bodies_that_cannot_be_decoded_do_not_stop_the_router(start):
         ("sys.exit()", "exited with status 0"),
         slow("print('hello'); sys.exit(1)", "hello"),
         slow("write(b'\\xff\\n')", "not valid UTF-8"),
+        slow("write(b'usage'); sys.exit(2)", "status 2\n.*usage"),
         slow("send(None)", 'a string as "dest"'),
         slow("1 / 0", "ZeroDivisionError"),
         slow("os.kill(os.getpid(), 9)", "was killed by signal 9"),

@@ -1,13 +1,15 @@
 //! Converts traces, histories, node load and trial results to numpy columns.
 
+use distlab_check::consistency::history::number;
 use distlab_py_convert::bridge::{Names, to_python};
 use distlab_py_convert::plain::Plain;
 use distlab_py_convert::value::object;
 use distlab_sim::{
     Change, History, NO_LOAD, NO_NODE, NodeId, NodeLoad, Op, Operation, Outcome, Protocol, Row, RowKind,
-    SortedMap, TimeEstimate, Trial, Usage,
+    SortedMap, TimeEstimate, Trial, Usage, Value,
 };
 use numpy::PyArray1;
+use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
 
@@ -215,6 +217,7 @@ pub fn values<'py>(
     op: &Op<Actor>,
     described: &Operation,
 ) -> PyResult<[Bound<'py, PyAny>; 3]> {
+    let object = if matches!(op.call, Call::External(_)) { program_object } else { object };
     let key = object(py, &described.key)?;
     let Call::Theirs(call) = &op.call else {
         return Ok([key, object(py, &described.argument)?, object(py, &described.result)?]);
@@ -222,6 +225,23 @@ pub fn values<'py>(
     // The requests and responses of Python nodes may hold values that `Value` cannot represent.
     let result = op.reply().map(|it| shown::reply(py, names, it)).transpose()?;
     Ok([key, argument_of(py, call)?, result.into_pyobject(py)?])
+}
+
+/// Converts a value from a program's JSON. Its strings are never decoded as objects, and a number that is no `i64`
+/// has the marker of the consistency checkers.
+fn program_object<'py>(py: Python<'py>, value: &Value) -> PyResult<Bound<'py, PyAny>> {
+    match value {
+        Value::List(items) => {
+            let items: PyResult<Vec<_>> = items.iter().map(|it| program_object(py, it)).collect();
+            Ok(PyList::new(py, items?)?.into_any())
+        }
+        Value::Text(text) => match number::digits(value).map(|it| (it.parse::<u64>(), it.parse::<f64>())) {
+            Some((Ok(integer), _)) => integer.into_bound_py_any(py),
+            Some((_, Ok(float))) => float.into_bound_py_any(py),
+            _ => str::to_owned(text).into_bound_py_any(py),
+        },
+        _ => object(py, value),
+    }
 }
 
 /// Returns the argument of a call `(kind, key, *arguments)`: `None`, the only one, or a list of several. A
