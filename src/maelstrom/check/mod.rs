@@ -16,6 +16,7 @@ mod kafka;
 mod lin_kv;
 mod report;
 mod run;
+mod sessions;
 mod sets;
 mod statistics;
 #[cfg(test)]

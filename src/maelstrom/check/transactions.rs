@@ -17,6 +17,7 @@ use serde_json::json;
 
 use super::report::{Finding, Report, count, excerpt, list, reason_of};
 use super::run::{MAX_LISTED, Run, interval, process_name, response};
+use super::sessions;
 use crate::history::{self, convert, items};
 use crate::{Options, Workload};
 
@@ -174,10 +175,13 @@ fn check_level(
     history: &History,
     model: Model,
 ) -> Result<Option<(String, Finding)>, Box<dyn Error>> {
-    let infers_write_order =
-        model == Model::ReadUncommitted && run.options.workload == Workload::TxnRwRegister;
+    let has_registers = run.options.workload == Workload::TxnRwRegister;
+    let infers_write_order = has_registers && model == Model::ReadUncommitted;
+    let merges_sessions = has_registers && sessions::should_merge(history, model);
     let (history, checked) = if infers_write_order {
         (&with_overwritten_reads(history), Model::ReadCommitted)
+    } else if merges_sessions {
+        (&sessions::merge(history, run.records)?, model)
     } else {
         (history, model)
     };
@@ -195,6 +199,10 @@ fn check_level(
     if infers_write_order {
         flaw.anomaly = "G0".into();
         flaw.reason += " Each overwrites the value that it read, so the writes form a cycle.";
+    }
+    if merges_sessions && flaw.culprits.iter().any(|row| run.records[*row as usize].outcome == Outcome::Info)
+    {
+        flaw.reason += " A transaction of unknown outcome counts as completed once its write has been read.";
     }
     let label = |row: usize| match &shrunk {
         Some(part) => part.history.transaction_name(part.rows.partition_point(|it| *it < row as u32) as u32),

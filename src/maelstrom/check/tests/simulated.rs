@@ -3,13 +3,14 @@ use std::collections::BTreeMap;
 
 use distlab_check::consistency::checker::{self, Objects};
 use distlab_check::consistency::history::formats::jepsen;
-use distlab_check::consistency::{Budget, Model, Spec};
+use distlab_check::consistency::{Budget, Model, Spec, transactions};
 use distlab_sim::Rng;
 use serde_json::{Value, json};
 
 use super::{MILLISECOND, Test, rng};
 use crate::Options;
 use crate::Workload::{self, *};
+use crate::check::sessions;
 use crate::clients::{Clients, Event};
 use crate::history::{describe, entries, items, to_edn, type_of};
 
@@ -164,4 +165,34 @@ fn corrupt_responses_give_a_printable_verdict_and_readable_edn() {
         let read = jepsen::read(&to_edn(workload, &test.records), &jepsen::ReadOptions::default());
         assert_eq!(read.map(|it| it.history.len()), Ok(test.records.len()), "seed {seed}");
     }
+}
+
+#[test]
+fn merging_sessions_preserves_verdicts() {
+    let models =
+        [Model::StrictSerializable, Model::Serializable, Model::SnapshotIsolation, Model::CausalCerone];
+    let mut violations = 0;
+    for seed in 0..60 {
+        let rng = &mut rng(seed);
+        let mut test = simulate(TxnRwRegister, 2, 200, 50, rng);
+        // Some transactions begin with a read of the previous value.
+        for response in test.records.iter_mut().filter_map(|it| it.response.as_mut()) {
+            let first = &mut response["txn"][0];
+            if let Some(value) =
+                first[2].as_u64().filter(|it| *it > 1 && first[0] == "r" && rng.below(8) == 0)
+            {
+                first[2] = (value - 1).into();
+            }
+        }
+        let text = to_edn(TxnRwRegister, &test.records);
+        let history = jepsen::read(&text, &jepsen::ReadOptions::default()).unwrap().history;
+        for model in models {
+            assert!(sessions::should_merge(&history, model), "seed {seed}");
+            test.options.consistency_models = vec![model.name().into()];
+            let expected = transactions::check(&history, model, &Budget::default()).unwrap().ok;
+            assert_eq!(test.results()["valid"], json!(expected), "seed {seed}, {model}");
+            violations += u32::from(expected == Some(false));
+        }
+    }
+    assert!((24..216).contains(&violations), "{violations}");
 }
