@@ -41,7 +41,7 @@ impl Carrier for Actor {
 /// Returns the launcher for virtual time, or the reason why there is none.
 fn virtual_launcher() -> Result<Box<dyn Launcher>, String> {
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-    return Err("the virtual clock is not connected".into());
+    return Ok(Box::new(distlab_live::virtual_time::VirtualLauncher::new()?));
     #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
     Err("the virtual clock needs Linux on x86-64".into())
 }
