@@ -220,7 +220,7 @@ class Processes(RealTime):
     # -- requests -------------------------------------------------------------------------------------
 
     @journaled
-    def call(self, node: str, body: Mapping[str, Any], *, timeout: Duration = "5s") -> Op:  # type: ignore[override]
+    def call(self, node: str, body: Mapping[str, Any], *, timeout: Duration = "5s") -> Op:
         """Send a request to a node, and return the operation. Its ``reply`` is the body of the response.
 
         The operation is part of :attr:`history`, but not of the workload that :meth:`results` checks.
@@ -285,7 +285,6 @@ class Processes(RealTime):
     def _start(self, settings: Settings) -> Plan:
         """Send the topology, start the requests, and schedule the workload's faults, which are returned."""
         is_new = self._world.now == self._setup_end_ns
-        self._nemesis_plan(settings, settings.span(self._world.now))  # refuses a bad plan before anything changes
         self._router.prepare(settings.to_data(self._world.now))
         self._wait_for(self._router.is_ready)
         if is_new:

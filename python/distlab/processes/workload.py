@@ -74,8 +74,9 @@ class Settings:
             nemesis_interval_ns=units.positive(flags.get("nemesis_interval", "10s"), "nemesis_interval"),
             recovery_ns=nanoseconds(flags.get("recovery", "10s"), "recovery"),
         )
-        with units.called("", "options"):
-            Router.check(settings.to_data(0), node_count)
+        start_ns, until_ns = settings.span(0)
+        Router.check(settings.to_data(0), node_count)
+        Router.check_faults(settings.nemesis, node_count, settings.nemesis_interval_ns, until_ns - start_ns)
         return settings
 
     @property

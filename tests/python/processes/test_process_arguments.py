@@ -76,7 +76,7 @@ BAD_FLAGS = {
     "concurrency": [0, "0n", "n", "2x", 2**31],
     "until": [0],
     "time_limit": [0],
-    "nemesis": ["partition,fire", [7]],
+    "nemesis": ["partition,fire", "ring", [7]],
     "nemesis_interval": [0],
     "availability": [1.5],
     "consistency_models": [[]],
