@@ -21,8 +21,8 @@ struct Log<'a> {
     offsets: BTreeMap<i128, (&'a Value, usize)>,
     /// The messages that clients tried to send, by value.
     messages: BTreeMap<i64, Message>,
-    /// The last successful final poll that requested the key.
-    final_poll: Option<usize>,
+    /// The last successful final poll from each requested offset.
+    final_polls: BTreeMap<i128, usize>,
 }
 
 struct Message {
@@ -56,8 +56,9 @@ pub(super) fn check(run: &Run<'_>) -> Report {
                 continue;
             }
             let explain = || format!("message {value} was acknowledged, but no poll returned it");
-            match log.final_poll {
-                Some(poll) => anomalies.add("unseen", key, &[message.send, poll], &explain),
+            let offset = message.offset.map_or(0, |(offset, _)| offset.max(0));
+            match log.final_polls.range(..=offset).next_back() {
+                Some((_, &poll)) => anomalies.add("unseen", key, &[message.send, poll], &explain),
                 None => {
                     report.unknown =
                         Some(format!("No final poll of the log {key:?} succeeded: {}.", explain()))
@@ -107,8 +108,8 @@ fn reconstruct_logs<'a>(run: &Run<'a>, anomalies: &mut Anomalies<'_>) -> BTreeMa
         }
     }
     for (poll, record, response) in run.successes("poll") {
-        for (key, _) in entries(&record.request["offsets"]).filter(|_| record.is_final) {
-            logs.entry(key).or_default().final_poll = Some(poll);
+        for (key, start) in entries(&record.request["offsets"]).filter(|_| record.is_final) {
+            logs.entry(key).or_default().final_polls.extend(integer(start).map(|start| (start, poll)));
         }
         for (key, pairs) in entries(&response["msgs"]) {
             let log = logs.entry(key).or_default();

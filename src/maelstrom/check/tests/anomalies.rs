@@ -200,6 +200,8 @@ fn logs_must_be_consistent_complete_and_polled_in_order() {
     case(reassigned, Tolerated("(wrong-poll-start)", &[5]));
     let backward = parse("send K 1 -> 1; send K 2 -> 0; final poll {K:0} -> {K:[[0,2],[1,1]]}");
     assert_verdict(&backward, Tolerated("(nonmonotonic-send)", &[0, 1]));
+    let scanned = parse("send K 1 -> 1; final poll {K:0} -> {}; final poll {K:2} -> {}");
+    assert_verdict(&scanned, Invalid("(unseen)", &[0, 1]));
     assert_verdict(&parse(sends), Unknown("No final poll"));
     assert_verdict(&parse("final poll {} -> {}"), Unknown("No send"));
 }
