@@ -83,6 +83,20 @@ def test_a_node_that_exits_leaves_a_report_and_cannot_print_a_verdict():
 
 
 @pytest.mark.slow
+def test_a_node_that_fails_on_its_topology_is_reported():
+    status, output = run(command("pass", "-w broadcast"))
+    assert (status, results()["valid"]) == (255, "unknown")
+    assert "on_topology" in output
+    assert "on_topology" in Path("store/latest/index.html").read_text()
+
+
+@pytest.mark.slow
+def test_the_summary_counts_the_faults():
+    _, output = run(command("pass", "--node-count 3 --nemesis partition,kill --nemesis-interval 1000 --seed 1"))
+    assert " 1 kill, 1 partition\n" in output
+
+
+@pytest.mark.slow
 def test_a_test_without_requests_is_unknown():
     assert run(command("pass", "--rate 0"))[0] == 2
     assert results()["valid"] == "unknown"

@@ -41,7 +41,7 @@ def _announce(settings: Settings) -> None:
     program, *arguments = settings.command
     first, last = settings.seeds[0], settings.seeds[-1]
     seeds = f"seed {first}" if first == last else f"seeds {first} to {last}"
-    nodes = "1 node" if len(settings.nodes) == 1 else f"{len(settings.nodes)} nodes"
+    nodes = _counted(len(settings.nodes), "node")
     duration = f"{settings.options['time_limit']:g} s of {settings.clock} time"
     show(f"Testing {shell_command([program])}: {settings.workload}, {nodes}, {duration}, {seeds}")
     if arguments:
@@ -56,6 +56,8 @@ def _summary(settings: Settings, outcome: Outcome) -> Iterator[str]:
     report = outcome.folder / store.REPORT
     yield ""
     if outcome.status != Status.ERROR:
+        faults = ", ".join(_counted(count, kind) for kind, count in outcome.faults.items())
+        yield f"faults          {faults or 'none'}"
         yield from _figures(outcome.results)
     yield f"report          {report}" if report.exists() else f"files           {outcome.folder}"
     yield f"repeat          {settings.repeat_command(outcome.seed)}"
@@ -74,6 +76,10 @@ def _figures(results: dict[str, Any]) -> Iterator[str]:
     if latencies := results["workload"].get("stable-latencies"):
         yield f"stable latency  median {latencies['0.5']} ms, maximum {latencies['1']} ms"
     yield f"fingerprint     {results['fingerprint']}"
+
+
+def _counted(count: int, noun: str) -> str:
+    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
 
 
 def _indented(text: str) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from importlib import import_module
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -16,36 +17,46 @@ from ..status import Status
 from .logs import following
 from .settings import Settings
 
+_FAULT_NAMES = {"crash": "kill", "pause": "pause", "partition": "partition"}
+
 
 class Outcome(NamedTuple):
-    """A finished test. ``results`` is the content of its ``results.json``."""
+    """A finished test. ``results`` is the content of its ``results.json``, and ``faults`` has counts by kind."""
 
     seed: int
     folder: Path
     status: Status
     results: dict[str, Any]
+    faults: dict[str, int]
 
 
 def run_test(settings: Settings, seed: int, folder: Path) -> Outcome:
     """Run the test with this seed in an empty folder. No node is running when this returns or raises."""
     logs = {node: folder / "node-logs" / f"{node}.log" for node in settings.nodes}
-    cluster = None
+    cluster = load = None
     with following(_printed_logs(settings, seed, folder, logs)):
         try:
             with _start(settings, seed, folder) as cluster:
-                cluster.workload(settings.workload, **settings.options)
+                load = cluster.workload(settings.workload, **settings.options)
                 import_module("distlab.cli.report")  # takes about 0.1 s, during which the real clock runs the test
                 results = cluster.results()
             status = Status.of(results["valid"])
         except dl.LiveError as error:
             status, results = Status.ERROR, {"valid": "unknown", "reason": str(error), "seed": seed}
+    faults = {} if cluster is None else _count_faults(cluster)
     if cluster is not None:
-        written(cluster.history_edn(), folder / "history.edn")
+        written("" if load is None else cluster.history_edn(), folder / "history.edn")
         _write_report(cluster, results, folder, settings.repeat_command(seed), logs)
     text = json.dumps(results, indent=2)
     written(_core.Router.to_edn(text), folder / "results.edn")
     written(text + "\n", folder / "results.json")  # last, so that it marks a complete folder
-    return Outcome(seed, folder, status, results)
+    return Outcome(seed, folder, status, results, faults)
+
+
+def _count_faults(cluster: dl.Processes) -> dict[str, int]:
+    """Return the number of planned faults of each kind. A fault of several nodes counts once."""
+    starts = {(begin, next(iter(fault))) for begin, _, fault in cluster._run_record().plan.episodes}
+    return Counter(_FAULT_NAMES.get(kind, "network fault") for _, kind in sorted(starts))
 
 
 def _start(settings: Settings, seed: int, folder: Path) -> dl.Processes:

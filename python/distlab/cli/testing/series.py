@@ -10,6 +10,7 @@ import threading
 import traceback
 from collections import deque
 from collections.abc import Generator
+from importlib import import_module
 from itertools import islice
 from multiprocessing.connection import Connection, wait
 
@@ -36,6 +37,7 @@ def in_parallel(settings: Settings) -> Generator[Outcome, None, None]:
     Closing the generator cancels the later tests and removes their folders, so the store ends up as after
     :func:`in_sequence`.
     """
+    import_module("distlab.cli.report")  # once, instead of in each worker
     seeds = iter(settings.seeds)
     workers: deque[_Worker] = deque()
     linked = None
@@ -113,7 +115,7 @@ class _Worker:
         self.pipe.close()
 
     def _failure(self, reason: str) -> Outcome:
-        return Outcome(self.seed, self.folder, Status.ERROR, {"reason": reason})
+        return Outcome(self.seed, self.folder, Status.ERROR, {"reason": reason}, {})
 
 
 def _exit_with_parent() -> None:
