@@ -105,7 +105,8 @@ class NodeLoad(Savable):
         rows = _rows_of(nodes, world.names)
         raw = world.node_load()
         width = raw["width_ns"]
-        begin, end = _window(raw, world.now, start, until)
+        now = min(world.now, raw["bins"] * width)  # a real clock may have passed the last bin
+        begin, end = _window(raw, now, start, until)
         first = min(begin // width, raw["bins"] - 1)
         last = max(-(-end // width), first + 1)
         step = _default_step(last - first, width) if every is None else _step(every, width)

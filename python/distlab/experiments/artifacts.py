@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from .._saved import write_whole, written
+from ..cluster.real_time import RealTime
 from ..cluster.source import refusal
 
 if TYPE_CHECKING:
@@ -47,7 +48,8 @@ def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -
         files[prefix + "trace.jsonl"] = partial(_trace, cluster)
         files[prefix + "history.jsonl"] = partial(_history, cluster)
         files[prefix + "replay.py"] = partial(_replay, cluster, error=watcher.error, command=lines[0])
-        files[prefix + "player.html"] = partial(_page, cluster)
+        if not isinstance(cluster, RealTime):  # a player needs forks
+            files[prefix + "player.html"] = partial(_page, cluster)
     saved = []
     # The player repeats the run, and with it the output and the warnings of the user's handlers.
     with redirect_stdout(StringIO()), redirect_stderr(StringIO()), warnings.catch_warnings(action="ignore"):

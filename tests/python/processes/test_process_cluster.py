@@ -118,6 +118,14 @@ def test_the_printed_code_repeats_a_violation():
         assert again.results() == cluster.results()
 
 
+def test_the_load_of_nodes_can_be_read_while_time_goes_on():
+    with started("echo") as cluster:
+        cluster.workload("echo", rate=1_000, concurrency=500)
+        ends = [cluster.node_load(clients=True).edges[-1] for _ in range(20)]
+        assert ends == sorted(ends)
+        assert 0 < ends[-1] <= cluster.now
+
+
 def test_a_closed_cluster_has_its_measurements_and_plots():
     with started("kv_proxy", 2) as cluster:
         load = cluster.workload("lin-kv", rate=300, timeout="50s")
