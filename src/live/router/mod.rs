@@ -68,6 +68,14 @@ pub struct Router {
     delivered: u64,
     /// A reusable buffer for input and output.
     buffer: Vec<u8>,
+    /// The id of the process that created the router.
+    owner: u32,
+}
+
+impl Drop for Router {
+    fn drop(&mut self) {
+        self.end_programs();
+    }
 }
 
 impl Router {
@@ -102,6 +110,7 @@ impl Router {
             repairs: Vec::new(),
             delivered: 0,
             buffer: Vec::new(),
+            owner: std::process::id(),
         })
     }
 
@@ -127,6 +136,15 @@ impl Router {
             world.discard(id)?;
         }
         Ok(std::mem::take(&mut self.repairs).iter().try_for_each(|it| world.apply(it))?)
+    }
+
+    /// Kills all programs, except in a fork of the owner, which has neither their processes nor their threads.
+    fn end_programs(&mut self) {
+        let processes: Vec<_> = self.processes.iter_mut().map(Option::take).collect();
+        let programs = (processes, self.launcher.take());
+        if self.owner != std::process::id() {
+            std::mem::forget(programs);
+        }
     }
 
     fn execute<P: Carrier>(&mut self, world: &mut World<P>, handoff: Handoff<P>) -> Result<(), Error> {
@@ -188,7 +206,6 @@ impl<P: Carrier> Driver<P> for Router {
     }
 
     fn close(&mut self) {
-        self.processes.fill_with(|| None);
-        self.launcher = None;
+        self.end_programs();
     }
 }

@@ -176,7 +176,7 @@ def test_forks_of_the_owner_neither_kill_the_nodes_nor_keep_them_alive(folder, c
     script = """
         if (fork := os.fork()) == 0:
             sys.exit()
-        os.waitpid(fork, 0)
+        assert os.waitpid(fork, 0)[1] == 0
         if os.fork():
             op = cluster.call("n0", {"type": "echo"}, timeout="60s")
             cluster.run_until(op)
