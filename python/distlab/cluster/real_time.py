@@ -69,6 +69,7 @@ class RealTime(Cluster):
 
     _has_real_clock: bool = True  # whether time goes on between calls
     _is_closed: bool = False
+    _owner_pid: int  # a fork of this process lacks the threads that run the world, and may inherit their locks
     # The reason for refusing each kind of fault or hazard; "kind.field" refuses it only if that field is set.
     _refused_faults: ClassVar[Mapping[str, str]] = {
         "slow": _OWN_SPEED,
@@ -185,6 +186,7 @@ class RealTime(Cluster):
 
     def _new_world(self, settings: dict[str, Any]) -> World:
         world = super()._new_world(settings)
+        self._owner_pid = os.getpid()
         finalize(self, world.close)
         return world
 
@@ -193,12 +195,15 @@ class RealTime(Cluster):
 
         The history, the trace and the metrics can still be read, but the cluster cannot run any further.
         """
-        self._world.close()
+        if os.getpid() == self._owner_pid:
+            self._world.close()
         self._is_closed = True
 
     def _require_open(self) -> None:
         if self._is_closed:
             raise LiveError("the cluster is closed: it can be read, but not run or changed")
+        if os.getpid() != self._owner_pid:
+            raise LiveError("the cluster belongs to the process that created it: a fork must create its own")
 
     def _release(self) -> None:
         self.close()

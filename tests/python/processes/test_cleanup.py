@@ -175,8 +175,13 @@ def test_nothing_outlives_a_script_that_does_not_close_its_cluster(folder, clock
 def test_forks_of_the_owner_neither_kill_the_nodes_nor_keep_them_alive(folder, clock):
     script = """
         if (fork := os.fork()) == 0:
+            with cluster:
+                try:
+                    cluster.crash("n0")
+                except dl.LiveError:
+                    sys.exit(7)
             sys.exit()
-        assert os.waitpid(fork, 0)[1] == 0
+        assert os.WEXITSTATUS(os.waitpid(fork, 0)[1]) == 7
         if os.fork():
             op = cluster.call("n0", {"type": "echo"}, timeout="60s")
             cluster.run_until(op)
