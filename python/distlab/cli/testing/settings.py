@@ -8,7 +8,7 @@ import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import distlab as dl
 
@@ -48,7 +48,7 @@ class Settings:
         self.given = given
         self.command: list[str] = [given["bin"], *arguments]
         self.workload: str = given.get("workload", "lin-kv")
-        self.clock: str = given.get("clock", "real")
+        self.clock: Literal["real", "virtual"] = given.get("clock", "real")
         self.store = Path(given.get("store", store.DEFAULT))
         self.options: dict[str, Any] = {"time_limit": 60.0}
         self.options |= {it.keyword: given[it.keyword] for it in flags.WORKLOAD if it.keyword in given}
