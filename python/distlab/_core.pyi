@@ -609,6 +609,9 @@ class Router:
     def begin_final_reads(self) -> None:
         """Make every client send its final read."""
 
+    def set_latency(self, latency: Any) -> None:
+        """Replace the latency of the network with a distribution, given as data."""
+
     def cancel_faults(self) -> None:
         """Drop all scheduled faults, and repair those in force."""
 

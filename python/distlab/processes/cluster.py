@@ -25,7 +25,7 @@ from ..cluster.plan import Plan, from_core, named
 from ..cluster.portrait import Portrait
 from ..cluster.real_time import RealTime, finalize, refuse_options, refused
 from ..cluster.workload import Load
-from ..distributions import moments
+from ..distributions import distribution, moments
 from ..errors import LiveError, UnknownNode
 from ..units import Duration
 from .checking import checked_clock, checked_nodes, prepared_folder, request_json
@@ -257,6 +257,8 @@ class Processes(RealTime):
             - ``nemesis=()``: the kinds of random faults, such as ``"partition"``, ``"kill"``, ``"pause"``, ``"lossy"``.
             - ``nemesis_interval="10s"``: the mean time from a fault to its repair, and from there to the next fault.
             - ``recovery="10s"``: the time from the last repair to the final reads.
+            - ``latency``, ``latency_dist="constant"``: replace the network's latency by one with this mean, which may
+              also be ``"uniform"`` or ``"exponential"``. As for the flag, a plain number is in *milliseconds*.
             - ``topology="grid"``: the neighbors for broadcast; also ``"line"``, ``"total"``, ``"tree2"`` to
               ``"tree4"``.
             - ``availability=None``: the fraction of requests that must succeed, or ``"total"``.
@@ -285,6 +287,8 @@ class Processes(RealTime):
     def _start(self, settings: Settings) -> Plan:
         """Send the topology, start the requests, and schedule the workload's faults, which are returned."""
         is_new = self._world.now == self._setup_end_ns
+        if settings.latency is not None:
+            self._router.set_latency(distribution(settings.latency, "latency"))
         self._router.prepare(settings.to_data(self._world.now))
         self._wait_for(self._router.is_ready)
         if is_new:

@@ -10,10 +10,11 @@ from typing import Any, Literal, TypedDict
 
 from .. import units
 from .._core import Router, nanoseconds
+from ..distributions import Distribution, Exponential, Uniform
 from ..errors import ParameterError
 from ..units import Duration, Rate
 
-__all__ = ["TOPOLOGIES", "WORKLOADS", "Flags", "Settings"]
+__all__ = ["TOPOLOGIES", "WORKLOADS", "Flags", "Settings", "latency_distribution"]
 
 _WITH_FINAL_READS = ("broadcast", "g-set", "g-counter", "pn-counter", "kafka")
 WORKLOADS = ("echo", "unique-ids", *_WITH_FINAL_READS, "lin-kv", "txn-list-append", "txn-rw-register")
@@ -35,6 +36,8 @@ class Flags(TypedDict, total=False):
     nemesis: str | Sequence[str]
     nemesis_interval: Duration
     recovery: Duration
+    latency: Duration
+    latency_dist: Literal["constant", "uniform", "exponential"]
     topology: str
     availability: float | Literal["total"] | None
     consistency_models: str | Sequence[str]
@@ -55,6 +58,7 @@ class Settings:
     nemesis: Sequence[str]
     nemesis_interval_ns: int
     recovery_ns: int
+    latency: Distribution | float | None  # replaces the network's latency
 
     @classmethod
     def of(cls, name: str, flags: Mapping[str, Any], node_count: int, mean_latency_ns: int = 0) -> Settings:
@@ -65,7 +69,12 @@ class Settings:
         if until is not None and limit is not None:
             raise ParameterError("time_limit", limit, "None, since until is given")
         kinds = _names(flags.get("nemesis", ()), "nemesis")
+        latency = None
+        if "latency" in flags or "latency_dist" in flags:
+            mean_latency_ns = _latency_ns(flags["latency"]) if "latency" in flags else mean_latency_ns
+            latency = latency_distribution(units.seconds(mean_latency_ns), flags.get("latency_dist", "constant"))
         settings = cls(
+            latency=latency,
             options=_options(name, flags, node_count, mean_latency_ns),
             start_ns=0 if start is None else nanoseconds(start, "start"),
             until_ns=None if until is None else units.positive(until, "until"),
@@ -104,12 +113,22 @@ class Settings:
         return {**self.options, "start": start_ns, "until": until_ns}
 
 
+def latency_distribution(mean: float, shape: str) -> Distribution | float:
+    """Return one of Maelstrom's latency distributions, for a mean in seconds."""
+    if units.choice(shape, "latency_dist", ("constant", "uniform", "exponential")) == "constant" or not mean:
+        return mean
+    return Uniform(0, 2 * mean) if shape == "uniform" else Exponential(mean)
+
+
+def _latency_ns(latency: Any) -> int:
+    if isinstance(latency, Real):
+        latency = units.real(latency, "latency", "0 to 1e9 milliseconds, or text such as '100ms'", most=1e9) / 1000
+    return nanoseconds(latency, "latency")
+
+
 def _check_names(flags: Mapping[str, Any]) -> None:
     known = Flags.__annotations__
-    for name, value in flags.items():
-        if name in ("latency", "latency_dist"):
-            problem = "the latency belongs to the cluster: pass network=Network(latency=...) to Processes"
-            raise ParameterError(name, value, "an option of the workload", problem)
+    for name in flags:
         if name not in known:
             raise TypeError(f"workload() got an unexpected keyword argument {name!r}; it takes {', '.join(known)}")
 

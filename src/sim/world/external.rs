@@ -66,6 +66,16 @@ impl<P: Protocol> World<P> {
         &self.core.links.network
     }
 
+    /// Replaces the network's latency for the messages that are sent from now on.
+    ///
+    /// # Errors
+    /// Returns [`Error::Parameter`](crate::Error::Parameter) if the distribution is invalid.
+    pub fn set_latency(&mut self, latency: crate::Distribution) -> Result<(), crate::Error> {
+        latency.check().map_err(|it| it.within("latency"))?;
+        self.core.links.network.latency = latency;
+        Ok(())
+    }
+
     /// Sends a message from an external node, in reaction to the event `cause`.
     pub fn send_external(&mut self, from: NodeId, to: NodeId, msg: P::Msg, delivery: Delivery, cause: u64) {
         let (count, core) = (self.nodes.len() as u32, &mut self.core);

@@ -84,7 +84,7 @@ BAD_FLAGS = {
 }
 
 
-@pytest.mark.parametrize("name", [*Flags.__annotations__, "latency"])
+@pytest.mark.parametrize("name", Flags.__annotations__)
 def test_bad_flags_are_rejected_by_name(name):
     for value in ["x", -1, float("nan"), object(), *BAD_FLAGS.get(name, [])]:
         with pytest.raises(REJECTED, match=f"^{name}"):

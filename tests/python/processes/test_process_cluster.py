@@ -142,3 +142,12 @@ def test_a_closed_cluster_has_its_measurements_and_plots():
     for ax in (load.plot(), dl.plot.latency_cdf(load), dl.plot.latency_series(cluster), cluster.plot_ring()):
         assert ax.has_data()
     plt.close("all")
+
+
+@pytest.mark.parametrize("latency", [40, "40ms"])
+def test_a_workload_sets_the_latency_as_the_flag_does(latency):
+    with started("kv_proxy", 1) as cluster:
+        cluster.workload("lin-kv", rate=0, latency=latency)
+        op = cluster.call("n0", {"type": "write", "key": 1, "value": 2})
+        assert cluster.run_until(op) and op.status == "ok"
+        assert op.latency >= 0.08, "the network delays the message to the service and its response"

@@ -14,6 +14,7 @@ import distlab as dl
 
 from ..._process import cores
 from ...errors import ParameterError, ParameterTypeError
+from ...processes.workload import latency_distribution
 from .. import store
 from ..terminal import shell_command
 from . import flags
@@ -79,8 +80,7 @@ class Settings:
     def network(self) -> dl.Network:
         """Return the network with the given latency distribution."""
         mean = self.given.get("latency", 0) / 1000
-        shapes = {"constant": mean, "uniform": dl.Uniform(0, 2 * mean), "exponential": dl.Exponential(mean)}
-        return dl.Network(latency=shapes[self.given.get("latency_dist", "constant")] if mean else 0)
+        return dl.Network(latency=latency_distribution(mean, self.given.get("latency_dist", "constant")))
 
     def repeat_command(self, seed: int) -> str:
         """Return the shell command that runs the one test with this seed."""

@@ -114,6 +114,11 @@ impl PyRouter {
         self.change(py, |router, world| router.prepare(world, options))
     }
 
+    fn set_latency(&self, py: Python<'_>, latency: &Object<'_>) -> PyResult<()> {
+        let latency = from_python(latency, None, "latency")?;
+        self.engine().enter(py, |world| world.set_latency(latency))
+    }
+
     fn start(&self, py: Python<'_>, start: Time, until: Time) -> PyResult<()> {
         self.change(py, |router, world| router.start(start, until, world.seed()))
     }
