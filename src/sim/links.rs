@@ -302,6 +302,11 @@ impl Links {
         !self.fronts.is_empty()
     }
 
+    /// Returns the active weather as (from, to, weather).
+    pub(super) fn weather(&self) -> Vec<(Option<NodeId>, Option<NodeId>, Weather)> {
+        self.fronts.iter().map(|it| (it.from, it.to, it.weather.clone())).collect()
+    }
+
     pub(super) fn set_weather(&mut self, from: Option<NodeId>, to: Option<NodeId>, weather: Weather) {
         self.fronts.retain(|it| (it.from, it.to) != (from, to));
         if !weather.is_calm() {

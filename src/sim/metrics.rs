@@ -50,6 +50,37 @@ pub struct Metrics {
     pub kinds: Kinds,
 }
 
+impl Metrics {
+    /// Adds all counts of `other`.
+    pub(crate) fn add(&mut self, other: &Self) {
+        self.events += other.events;
+        self.sent += other.sent;
+        self.delivered += other.delivered;
+        self.lost += other.lost;
+        self.cut += other.cut;
+        self.corrupt += other.corrupt;
+        self.omitted += other.omitted;
+        self.duplicated += other.duplicated;
+        self.unheard += other.unheard;
+        self.bytes += other.bytes;
+        self.timers += other.timers;
+        self.calls += other.calls;
+        self.replies += other.replies;
+        self.writes += other.writes;
+        self.syncs += other.syncs;
+        self.lied += other.lied;
+        for (note, count) in &other.notes {
+            *self.notes.entry(note.clone()).or_default() += count;
+        }
+        for (kind, count) in &other.kinds.counts {
+            match self.kinds.counts.iter_mut().find(|(known, _)| known == kind) {
+                Some((_, total)) => *total += count,
+                None => self.kinds.counts.push((kind.clone(), *count)),
+            }
+        }
+    }
+}
+
 /// Message counts by kind, in order of first occurrence. Optimized for few kinds and frequent increments.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "BTreeMap<Label, u64>")]

@@ -74,6 +74,9 @@ pub(super) struct Machine<P: Protocol> {
     /// Whether the node's links are exempt from cuts, and its messages from omission by their receivers.
     #[serde(skip)]
     pub(super) always_reachable: bool,
+    /// Whether the node is external, and also executes its own pauses and slowdowns and traces its own inputs.
+    #[serde(skip)]
+    pub(super) remote: bool,
 }
 
 /// A single-server FIFO queue of inputs.
@@ -130,6 +133,7 @@ impl<P: Protocol> Node<P> {
             killed: false,
             external: false,
             always_reachable: false,
+            remote: false,
             paused: false,
             waiting: VecDeque::new(),
             resumed: (0, 0),

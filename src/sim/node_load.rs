@@ -17,7 +17,7 @@ const MIN_BINS: u64 = 40;
 const MAX_BINS: u64 = 1_000;
 
 /// A fact about a node's load that only its protocol knows. It has no effect on the run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum LoadReport {
     /// The node handles one request of a client.

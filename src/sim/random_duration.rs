@@ -15,7 +15,8 @@ use super::invalid::Invalid;
 pub struct RandomDuration(Arc<(Distribution, Vec<u8>)>);
 
 impl RandomDuration {
-    pub(crate) fn distribution(&self) -> &Distribution {
+    /// Returns the distribution, which a [`Backend`](crate::Backend) samples.
+    pub fn distribution(&self) -> &Distribution {
         &self.0.0
     }
 }

@@ -125,6 +125,11 @@ impl Timeline {
         number
     }
 
+    /// Adjusts the later changes for a row that was inserted at `time`.
+    pub(crate) fn count_row_at(&mut self, time: Time) {
+        self.changes.iter_mut().rev().take_while(|it| it.time > time).for_each(|it| it.row += 1);
+    }
+
     /// Appends `change`, unless it only repeats its node's role.
     pub(crate) fn push(&mut self, change: Change, capacity: usize) {
         if change.node != NO_NODE {

@@ -210,6 +210,16 @@ impl Trace {
         self.rows.push_back(row);
     }
 
+    /// Inserts a row after all rows that are not later.
+    pub(super) fn insert(&mut self, row: Row) {
+        self.rows.insert(self.rows.partition_point(|it| it.time <= row.time), row);
+        self.timeline.count_row_at(row.time);
+        if self.rows.len() > self.capacity {
+            self.rows.pop_front();
+            self.dropped += 1;
+        }
+    }
+
     pub(super) fn number_of(&mut self, label: &str) -> u32 {
         if let Some(&number) = self.numbers.get(label) {
             return number;

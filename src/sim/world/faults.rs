@@ -231,6 +231,7 @@ impl<P: Protocol> World<P> {
         let ran = node.go_down(self.core.now);
         *self.core.node_load.levels(id, self.core.now) = Levels::default();
         if !was_down {
+            self.remote_roles.remove(&id);
             self.notify_watchers(id);
         }
         ran

@@ -11,6 +11,7 @@ mod lies;
 mod manual;
 mod notices;
 mod port;
+mod remote;
 mod restore;
 mod roles;
 mod run;
@@ -22,7 +23,8 @@ mod timeline;
 mod transit;
 mod workloads;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 pub use external::{Delivery, Handoff};
@@ -228,6 +230,9 @@ pub struct World<P: Protocol> {
     /// The events that the caller must execute, or `None` if no node is external.
     #[serde(skip, default = "Option::default")]
     handoffs: Option<VecDeque<Handoff<P>>>,
+    /// The role and term that each running remote node has last reported.
+    #[serde(skip)]
+    remote_roles: BTreeMap<NodeId, Option<(Arc<str>, i64)>>,
 }
 
 impl<P: Protocol> World<P> {
@@ -272,6 +277,7 @@ impl<P: Protocol> World<P> {
             at_this_instant: 0,
             struck: Vec::new(),
             handoffs: None,
+            remote_roles: BTreeMap::new(),
         };
         world.record_node_load();
         world

@@ -84,7 +84,7 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
     fn choose(&mut self, choice: Choice) -> u32 {
         match self.core.script.pop_front() {
             Some(answer) => scripted(answer, choice),
-            None => choose(&mut self.machine.rng, choice),
+            None => choice.sample(&mut self.machine.rng),
         }
     }
 
@@ -140,10 +140,13 @@ pub(super) fn size_of_message<P: Protocol>(msg: &P::Msg) -> u64 {
     })
 }
 
-fn choose(rng: &mut Rng, choice: Choice) -> u32 {
-    match choice {
-        Choice::OneOf(n) => rng.below(n.into()) as u32,
-        Choice::Chance(per_million) => u32::from(rng.below(1_000_000) < u64::from(per_million)),
+impl Choice {
+    /// Draws the result at random.
+    pub fn sample(self, rng: &mut Rng) -> u32 {
+        match self {
+            Self::OneOf(n) => rng.below(n.into()) as u32,
+            Self::Chance(per_million) => u32::from(rng.below(1_000_000) < u64::from(per_million)),
+        }
     }
 }
 

@@ -7,8 +7,8 @@ use crate::error::Error;
 use crate::fault::Fault;
 use crate::label::label;
 use crate::protocol::{NodeId, Protocol};
+use crate::timeline::role_in;
 use crate::trace::{NO_NODE, RowKind};
-use crate::value::Value;
 
 /// A fault that was aimed at a role and is not yet repaired.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -49,14 +49,12 @@ impl<P: Protocol> World<P> {
         let mut found: Option<(i64, NodeId)> = None;
         for (index, node) in self.nodes.iter().enumerate() {
             let Some(state) = node.state() else { continue };
-            let facts = state.status(node.disk());
-            let fact = |name: &str| facts.iter().find(|it| it.0 == name).map(|it| &it.1);
-            if !matches!(fact("role"), Some(Value::Text(it)) if **it == *role) {
-                continue;
-            }
-            let term = if let Some(Value::Int(term)) = fact("term") { *term } else { 0 };
+            let id = NodeId(index as u32);
+            let held =
+                if node.machine.remote { self.remote_role(id) } else { role_in(state.status(node.disk())) };
+            let Some((_, term)) = held.filter(|(it, _)| **it == *role) else { continue };
             if found.is_none_or(|(latest, _)| term > latest) {
-                found = Some((term, NodeId(index as u32)));
+                found = Some((term, id));
             }
         }
         found.map(|(_, node)| node)

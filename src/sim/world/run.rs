@@ -186,7 +186,9 @@ impl<P: Protocol> World<P> {
         if self.core.links.network.needs_sizes() {
             usage.bytes_received = usage.bytes_received.saturating_add(size_of_message::<P>(&msg));
         }
-        self.core.record(RowKind::Deliver, to, sender, number, || label(&msg));
+        if self.core.trace.full() && !self.nodes[to.index()].machine.remote {
+            self.core.row(RowKind::Deliver, to, sender, number, label(&msg));
+        }
         self.serve(to, Input::Message(sender, msg), lasted)
     }
 
@@ -256,7 +258,7 @@ impl<P: Protocol> World<P> {
         let count = self.nodes.len() as u32;
         let node = &mut self.nodes[id.index()];
         let Some(state) = &mut node.state else { return Ok(()) };
-        if node.machine.paused {
+        if node.machine.paused && !node.machine.remote {
             if matches!(input, Input::Call(..)) || matches!(input, Input::Message(from, _) if from != id) {
                 self.core.node_load.levels(id, self.core.now).held += 1;
             }

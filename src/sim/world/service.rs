@@ -71,7 +71,7 @@ impl<P: Protocol> World<P> {
                 (takes as Time).saturating_add(processor.extra)
             }
         };
-        if service == 0 && processor.free_at <= now {
+        if service == 0 && processor.free_at <= now || machine.remote {
             self.core.lasted = lasted;
             return self.dispatch(id, input);
         }

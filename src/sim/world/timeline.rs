@@ -48,7 +48,8 @@ impl<P: Protocol> World<P> {
         if self.core.trace.summary()
             && let Some(state) = node.state()
         {
-            let role = state.traced_role(node.disk());
+            let role =
+                if node.machine.remote { self.remote_role(id) } else { state.traced_role(node.disk()) };
             self.core.trace.record_role(self.core.now, id, role);
         }
     }
