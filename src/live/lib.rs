@@ -11,5 +11,7 @@ pub mod program;
 #[cfg(unix)]
 pub mod real_time;
 pub mod router;
+#[cfg(unix)]
+pub mod storage;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub mod virtual_time;
