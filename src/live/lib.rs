@@ -5,6 +5,8 @@
 #[cfg(unix)]
 pub mod keeper;
 #[cfg(unix)]
+pub mod links;
+#[cfg(unix)]
 mod outbox;
 pub mod pacing;
 pub mod program;
