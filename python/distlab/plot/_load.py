@@ -14,7 +14,7 @@ from .._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, expect
 from ..checkers.records import Latency
 from ..cluster import Cluster
 from ..cluster.workload import Load as RunningLoad
-from ..errors import ParameterError
+from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as given
 from . import _style as style
 from ._changes import fault_intervals
@@ -55,7 +55,8 @@ def latency_cdf(
         The operations; of a cluster, all in its history. A mapping has the columns ``invoked, completed, latency``
         (seconds; nan while pending), ``status`` (0 ok, 1 failed, 2 unknown) and ``kind`` (text). Every operation with a
         response counts, as in :meth:`distlab.Latency.quantile`; the legend says how many of them did not succeed. Pass
-        ``load.latency.only("ok")`` to leave those out.
+        ``load.latency.only("ok")`` to leave those out. A mapping of names to any of these, such as
+        ``{"measured": load, "simulated": guess}``, draws a curve for each name.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     by : "kind", optional
@@ -84,17 +85,22 @@ def latency_cdf(
     """
     expect(LIST, quantiles=quantiles)
     given.check_common(ax, seed)
-    columns = Load.of(load)
+    sources = _named_loads(load)
+    loads = [(prefix, Load.of(source)) for prefix, source in sources]
+    latency = np.concatenate([it.latency for _, it in loads])
     units.choice(scale, "scale", ("linear", "logit"))
     if by not in (None, "kind"):
         raise ParameterError("by", by, "'kind' or None")
     ax = given.axes(ax)
-    groups = [("all", columns)] if by is None else list(_by_kind(columns))
-    for colour, (name, group) in zip(_cycle(), groups, strict=False):
-        _cdf_curve(ax, group, "" if by is None else f"{name}: ", colour, quantiles, alone=len(groups) == 1)
-    hidden = _log_latencies(ax.xaxis, columns.latency, load)
+    groups = []
+    for prefix, whole in loads:
+        kinds = [(f"{prefix}{kind}: ", part) for kind, part in _by_kind(whole)] if by else []
+        groups += kinds or [(prefix, whole)]
+    for colour, (prefix, group) in zip(_cycle(), groups, strict=False):
+        _cdf_curve(ax, group, prefix, colour, quantiles, alone=len(groups) == 1)
+    hidden = _log_latencies(ax.xaxis, latency, sources[0][1])
     if scale == "logit":
-        ax.set(yscale="logit", ylim=(0.01, 1 - 0.5 / max(len(columns.latency), 100)))
+        ax.set(yscale="logit", ylim=(0.01, 1 - 0.5 / max(100, *(len(it.latency) for _, it in loads))))
         ticks = [0.01, 0.1, 0.5, *(1 - 10.0**-i for i in range(1, 8))]
         shown = [it for it in ticks if it <= ax.get_ylim()[1]]
         ax.set_yticks(shown, [f"{it:.7g}" for it in shown])
@@ -106,6 +112,26 @@ def latency_cdf(
     style.legend(ax, loc="upper left" if scale == "logit" else "lower right")
     style.caption(ax, hidden, style.seed_text(seed))
     return ax
+
+
+def _is_load(source: Any) -> bool:
+    """Return whether ``source`` holds whole operations, as opposed to a single column."""
+    return isinstance(source, Mapping | Cluster) or isinstance(getattr(source, "columns", None), Mapping)
+
+
+def _named_loads(load: Any) -> list[tuple[str, Any]]:
+    """Return each load of a mapping of names with its prefix for the legend, or a single load without a prefix."""
+    if not isinstance(load, Mapping):
+        return [("", load)]
+    if not load:
+        raise ParameterError("load", load, "a mapping with at least one load, or with the columns of one")
+    others = [name for name, it in load.items() if not (isinstance(it, Latency) or _is_load(it))]
+    if any(name in Load.__dataclass_fields__ for name in others):
+        return [("", load)]
+    if others:
+        allowed = "a Load, Cluster, History or Latency, or a mapping of columns"
+        raise ParameterTypeError(f"load[{others[0]!r}]", load[others[0]], allowed)
+    return [(f"{name}: ", it) for name, it in load.items()]
 
 
 def _log_latencies(axis: Any, latency: Floats, source: Any) -> str | None:
@@ -230,7 +256,7 @@ def latency_steps(
 
 def _latencies(source: Any, parameter: str) -> Floats:
     """Return the latencies in seconds, with nan for operations without a response."""
-    if isinstance(source, Mapping | Cluster) or isinstance(getattr(source, "columns", None), Mapping):
+    if _is_load(source):
         return Load.of(source).latency
     found = given.numbers(source, parameter, "a load, or latencies in seconds")
     if found.ndim != 1:

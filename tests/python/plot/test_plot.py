@@ -160,6 +160,29 @@ def test_cdf_by_kind_draws_a_curve_for_each():
     assert ax.get_yscale() == "logit"
 
 
+def test_cdf_draws_a_curve_for_each_named_load():
+    raft = dl.Raft(3)
+    load = raft.workload(limit=20)
+    raft.run_for("2s")
+    columns = make_load(50)
+    ax = dl.plot.latency_cdf({"latency": load, "_b": columns, "c": raft, 4: load.latency}, quantiles=[])
+    assert [name.split(":")[0] for name in legend(ax)] == ["latency", "_b", "c", "4"]
+    slowest = np.max(load.latency)
+    assert [it.get_xdata()[-1] for it in ax.lines] == [slowest, np.nanmax(columns["latency"]), slowest, slowest]
+
+
+def test_cdf_of_named_loads_by_kind_lists_an_empty_load_too():
+    ax = dl.plot.latency_cdf({"a": make_load(), "idle": dl.Raft(3)}, by="kind", scale="logit")
+    assert [name.rpartition(":")[0] for name in legend(ax)] == ["a: get", "a: put", "idle"]
+
+
+def test_cdf_names_the_entry_that_is_no_load():
+    with pytest.raises(dl.ParameterTypeError, match=r"load\['b'\]"):
+        dl.plot.latency_cdf({"a": make_load(), "b": 5})
+    with pytest.raises(dl.ParameterError, match="at least one load"):
+        dl.plot.latency_cdf({})
+
+
 def test_series_marks_unsuccessful_operations_and_shades_faults():
     load = make_load()
     ax = dl.plot.latency_series(load, faults=FAULTS)
