@@ -74,6 +74,7 @@ bench: $(CORE) .venv/extra-dev wheel ## run all benchmarks; those in Python meas
 	PYTHONPATH=.venv/measured $(BIN)/python -m pytest --numprocesses=0 --benchmark-timer=time.process_time benches
 	PYTHONPATH=.venv/measured $(BIN)/python benches/growth.py
 	PYTHONPATH=.venv/measured $(BIN)/python benches/processes.py
+	PYTHONPATH=.venv/measured $(BIN)/python benches/live.py
 
 clean: ## remove everything that was built or installed
 	rm -rf .venv target out dist LICENSE-THIRD-PARTY python/distlab/_core.*.so
