@@ -7,7 +7,7 @@ import sysconfig
 from functools import lru_cache
 from pathlib import Path
 
-__all__ = ["is_users"]
+__all__ = ["is_installed", "is_users"]
 
 
 def is_users(module: str) -> bool:
@@ -15,11 +15,11 @@ def is_users(module: str) -> bool:
     file = getattr(sys.modules.get(module), "__file__", None)
     if file is None or module.partition(".")[0] == "distlab":
         return module == "__main__"
-    return not _is_installed(file)
+    return not is_installed(file)
 
 
 @lru_cache(maxsize=1024)
-def _is_installed(file: str) -> bool:
+def is_installed(file: str) -> bool:
     path = Path(file).resolve()
     folders = (Path(sysconfig.get_path(it)).resolve() for it in ("stdlib", "purelib", "platlib"))
     return not {"site-packages", "dist-packages"}.isdisjoint(path.parts) or any(map(path.is_relative_to, folders))

@@ -24,6 +24,7 @@ from ..units import Duration
 from ._durations import in_nanoseconds
 from .by_hand import ByHand
 from .faults import Call, FaultVerbs, Hazard
+from .going_live import GoingLive
 from .invariants import Invariants, Monitored
 from .journal import journaled
 from .network import Disk, Network
@@ -68,7 +69,7 @@ class Checkpoint(Protocol):
         """Return a cluster at that moment."""
 
 
-class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, Repeatable, Picklable):
+class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, Repeatable, Picklable, GoingLive):
     """A simulated cluster: nodes with their network, disks and clocks. The same seed gives the same run.
 
     Create one with a protocol's class, such as :class:`distlab.Raft`, or with :meth:`of` from your own nodes.
@@ -123,6 +124,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     _adds_clients: ClassVar[bool] = False  # whether a workload creates its clients, though there is no client()
     _forks_by_replay: ClassVar[bool] = False  # whether a fork costs as much as the run so far
     _has_long_faults: ClassVar[bool] = False  # whether some random faults must outlast timeouts of several seconds
+    _runs_live = True
+    _world_settings: Mapping[str, Any] = {}  # the settings that the world was created with; empty if it was loaded
     _loaded: int = 0  # number of workloads started
     _default_trace: ClassVar[TraceLevel] = "summary"  # a subclass that overrides it passes it to this constructor
     _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded")  # attributes to save, besides those of base classes
@@ -162,7 +165,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     def _begin(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
         """Create the simulated world from its settings, and start the nodes."""
         fits(NODE_BYTES * len(nodes), "nodes", len(nodes))
-        self._world = self._new_world(settings)
+        self._world, self._world_settings = self._new_world(settings), settings
         self._scheduled: list[tuple[int, int, Callable[[Any], object]]] = []
         self._planned = 0
         self._lineage = object()  # token shared by a cluster and its forks, compared by identity

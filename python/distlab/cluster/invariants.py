@@ -113,6 +113,7 @@ class Monitored(Journal):
     _protocol: ClassVar[str]
     _added: Mapping[str, Predicate] = MappingProxyType({})  # predicates that were passed as arguments, by name
     _checked: Mapping[str, Predicate] = MappingProxyType({})  # predicates that are checked after every step
+    _is_watched: bool = False  # whether the last call of watch() chose any invariants
     _violated: tuple[Any, ...] | None = None  # arguments of the InvariantViolation that has stopped the cluster
 
     if TYPE_CHECKING:
@@ -137,6 +138,7 @@ class Monitored(Journal):
         chosen = self._named_invariants(invariants)
         self._added = {**self._added, **_predicates_in(chosen)}
         built_in, own = self._split_invariants(chosen)
+        self._is_watched = bool(built_in or own)
         self._check_each_step(own)
         with self._annotating_violations():
             self._world.watch(built_in)

@@ -254,6 +254,7 @@ class RunRecord(NamedTuple):
     deeds: tuple[RecordedCall, ...]
     left_out: int
     history: str = ""  # code that returns the history being checked; empty if a recorded call checks it itself
+    is_live: bool = False
 
     @property
     def time(self) -> float:
@@ -275,6 +276,8 @@ class RunRecord(NamedTuple):
             source.require("cluster", "it was loaded from a file: cluster = dl.load(path)")
         else:
             lines.append(f"cluster = {source.code(self.kind)}({source.arguments(*self.made)})")
+        if self.is_live:
+            lines.append("cluster = cluster.live()  # the calls are the same, but a live run does not repeat exactly")
         if self.tolerance is not None:
             lines.append(f"cluster.tolerance = {source.code(self.tolerance)}")
         deeds, events = [it for it in self.deeds if it.name], None

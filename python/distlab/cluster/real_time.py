@@ -146,6 +146,7 @@ class RealTime(Cluster):
 
     # -- refusals -------------------------------------------------------------------------------------
 
+    live = refused(Cluster.live, "this cluster is already running")
     fork = refused(Cluster.fork, _NOT_DATA)
     save = refused(Cluster.save, _NOT_DATA)
     load_from = staticmethod(refused(Cluster.load_from, _NOT_DATA))
@@ -206,10 +207,4 @@ class RealTime(Cluster):
             raise LiveError("the cluster belongs to the process that created it: a fork must create its own")
 
     def _release(self) -> None:
-        self.close()
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *exception: object) -> None:
         self.close()

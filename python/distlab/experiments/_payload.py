@@ -27,11 +27,14 @@ class NotLoaded(Exception):
     """A worker could not unpickle a payload."""
 
 
-def payloads(value: Any, *, is_prepared: bool = False) -> Iterator[bytes]:
+def payloads(
+    value: Any, *, is_prepared: bool = False, visit: Callable[[Any], None] = lambda _: None
+) -> Iterator[bytes]:
     """Yield alternative pickles of ``value``. Each is a fallback for workers that cannot load the previous one.
 
     ``is_prepared`` says that the workers have the main script, and that an initializer has set up its globals. They
-    must then use their own functions, classes and globals instead of copies of this process's.
+    must then use their own functions, classes and globals instead of copies of this process's. ``visit`` sees
+    the objects that the user's code refers to, if that is pickled by value.
     """
     writers: list[Callable[[Any], bytes]]
     try:
@@ -40,7 +43,7 @@ def payloads(value: Any, *, is_prepared: bool = False) -> Iterator[bytes]:
         writers = [pickle.dumps]
     else:
         writers = [partial(_with_own_main, cloudpickle)] if is_prepared else []
-        writers += [partial(_dumps, cloudpickle), partial(_with_modules_by_value, cloudpickle)]
+        writers += [partial(it, cloudpickle, visit=visit) for it in (_dumps, _with_modules_by_value)]
     # Functions of one module share their globals in a pickle, so this one gives the worker access to the copies.
     anchor = FunctionType(_anchor.__code__, vars(sys.modules["__main__"])) if is_prepared and writers[1:] else None
     for write in writers:
@@ -107,7 +110,7 @@ def _with_own_main(cloudpickle: Any, value: Any) -> bytes:
     return _dumps(cloudpickle, value, is_by_name)
 
 
-def _with_modules_by_value(cloudpickle: Any, value: Any) -> bytes:
+def _with_modules_by_value(cloudpickle: Any, value: Any, visit: Callable[[Any], None]) -> bytes:
     """Pickle the code of all the user's modules by value, for workers that do not have their files."""
     registered: list[ModuleType] = []
 
@@ -120,7 +123,7 @@ def _with_modules_by_value(cloudpickle: Any, value: Any) -> bytes:
         return False
 
     try:
-        return _dumps(cloudpickle, value, register)
+        return _dumps(cloudpickle, value, register, visit)
     finally:
         for module in registered:
             with suppress(ValueError):  # another thread has removed it
@@ -137,11 +140,17 @@ def _is_portable(module: Any) -> bool:
     return bool(file.endswith(".py")) and is_users(module.__name__)
 
 
-def _dumps(cloudpickle: Any, value: Any, is_by_name: Callable[[Any], bool] = lambda _: False) -> bytes:
+def _dumps(
+    cloudpickle: Any,
+    value: Any,
+    is_by_name: Callable[[Any], bool] = lambda _: False,
+    visit: Callable[[Any], None] = lambda _: None,
+) -> bytes:
     """Pickle with cloudpickle. ``is_by_name`` sees each object first, and may leave it to the standard pickler."""
     sources: dict[str, list[str]] = {}
 
     def reducer_override(self: Any, thing: Any) -> Any:
+        visit(thing)
         if isinstance(thing, CodeType) and thing.co_filename != "<string>":
             sources[thing.co_filename] = linecache.getlines(thing.co_filename)
             return marshal.loads, (marshal.dumps(thing),)  # cloudpickle may drop the name of the file

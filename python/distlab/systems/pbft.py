@@ -112,6 +112,7 @@ class Pbft(StoreCluster):
     """
 
     _protocol = "pbft"
+    _runs_live = True
     _request_kinds = PHASES
     _breaking_point = Limit(("lie",), options={"nodes": 4}, weaker={"nodes": 3})
     _roles = ("primary",)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Unpack
+from typing import Any, ClassVar, Unpack
 
 from .. import units
 from .._core import decode, machine_class, state_machine, stored_value
@@ -130,6 +130,7 @@ class StoreClient:
 class ClientCluster(Cluster):
     """The base class of clusters that have servers and clients of one protocol."""
 
+    _membership_attributes: ClassVar[tuple[str, ...]] = ("_servers",)
     _servers: list[str]
     _client_config: Any
 
@@ -160,6 +161,10 @@ class ClientCluster(Cluster):
         if new := [name for name in names if name not in existing]:
             self._join(identical(new, {self._protocol: {"client": self._new_client()}}))
         return names
+
+    def _server_data(self) -> dict[str, Any]:
+        """Return a new server, in the simulator's format."""
+        return {self._protocol: {"server": {"config": self._client_config}}}
 
     def _new_client(self) -> dict[str, Any]:
         """Return the initial state of a new client."""

@@ -174,9 +174,11 @@ class Dynamo(ClientCluster):
         amid={"with hints": Amid("hints")},
     )
     _protocol = "dynamo"
+    _runs_live = True
     _request_kinds = frozenset(REQUESTS)
     _breaking_point = Limit(("disk_lies",), within=("crash",))
     _mutant_scenarios = MappingProxyType(PROVOKED)
+    _membership_attributes = ("_changes", "_members", "_servers")
     _kept = ("_changes", "_client_config", "_members", "_servers")
 
     def __init__(
@@ -244,7 +246,7 @@ class Dynamo(ClientCluster):
         self._client_config["quorum"] = self._quorum({**default, "pr": pr, "pw": pw})
         _check_size(self._client_config, len(names), compares=anti_entropy is not None)
         self._servers, self._members, self._changes = list(names), list(names), []
-        Cluster.__init__(self, identical(names, self._new_server()), **options)
+        Cluster.__init__(self, identical(names, self._server_data()), **options)
         self._fit_tolerance()
 
     def _fit_tolerance(self) -> None:
@@ -259,9 +261,6 @@ class Dynamo(ClientCluster):
     """The members after all requested membership changes."""
     _changes: list[dict[str, Any]]
     """All requested membership changes, in the simulator's format."""
-
-    def _new_server(self) -> Any:
-        return {"dynamo": {"server": {"config": self._client_config}}}
 
     def _new_client(self) -> dict[str, Any]:
         """Return the state of a new client. It gets the latest view, because all initial members may have left."""
@@ -318,11 +317,8 @@ class Dynamo(ClientCluster):
         """
         units.text(key, "key", "the name of a key")
         most = self._client_config["ring"]["n"] if count is None else units.count(count, "count", least=0)
-        copy = self.fork()  # a call would change the run
-        node = next(filter(copy.up, self._servers), self._servers[0])
-        if not copy.up(node):
-            copy.recover(node)
-        found: list[str] = copy._admin_call(node, {"owners": {"key": key}})["owners"]["nodes"]
+        cluster, node = self._responder(self._servers)
+        found: list[str] = cluster._admin_call(node, {"owners": {"key": key}})["owners"]["nodes"]
         return found[:most]
 
     def view(self, node: str) -> dict[str, list[str]]:
@@ -435,7 +431,7 @@ class Dynamo(ClientCluster):
         if rack is not None:
             units.text(rack, "rack", "the name of a rack")
         _check_size(self._client_config, len(self._members) + 1, compares=self._client_config["compare"] is not None)
-        self._join({name: self._new_server()})
+        self._join({name: self._server_data()})
         self._servers, self._members = [*self._servers, name], [*self._members, name]
         self._change(name, {"member": {"node": name, "name": name, "rack": rack}, "joins": True})
         return self

@@ -43,6 +43,14 @@ __all__ = ["Raft"]
 MEMBERSHIP = {"state": {"raft": {"server": {"config": True, "members": True, "applied": True}}}}
 """The parts of a server's state that contain the membership."""
 
+SIMULATED_ONLY = {
+    **dict.fromkeys(("tick", "send_heartbeats", "beat"), "their timers fire by themselves"),
+    **dict.fromkeys(("set_state", "set_timing"), "the state of a running process cannot be edited"),
+    "campaign": "their timers fire by themselves. Choose a leader with transfer()",
+    "durable_index": "it crashes a copy of the server, and a running process cannot be copied",
+}
+"""The methods that a live cluster refuses, with the reasons."""
+
 ADMINISTRATION = ("transfer", "forget_leader", "change_membership", "compact")
 
 
@@ -137,6 +145,8 @@ class Raft(StoreCluster):
 
     mutants = MUTANTS
     _protocol = "raft"
+    _runs_live = True
+    _simulated_only = SIMULATED_ONLY
     tolerance = TOLERANCE
     _roles = ("leader",)
     _mutant_scenarios = PROVOKED
@@ -209,7 +219,7 @@ class Raft(StoreCluster):
     @property
     def leader(self) -> str | None:
         """The leader, or None if no leader is up. If several servers are leaders, the one with the latest term."""
-        leading = [(status["term"], name) for name, status in self._live() if status["role"] == "leader"]
+        leading = [(status["term"], name) for name, status in self._running() if status["role"] == "leader"]
         return max(leading)[1] if leading else None
 
     def has_leader(self) -> bool:
@@ -217,7 +227,7 @@ class Raft(StoreCluster):
 
         Later terms of servers that are not voters in the leader's configuration are ignored.
         """
-        live = dict(self._live())
+        live = dict(self._running())
         leading = [(status["term"], name) for name, status in live.items() if status["role"] == "leader"]
         if not leading:
             return False
@@ -225,8 +235,11 @@ class Raft(StoreCluster):
         later = {name for name, status in live.items() if status["term"] > term}
         return not later or later.isdisjoint(_voters(self.membership(leader)))
 
-    def _live(self) -> list[tuple[str, dict[str, Any]]]:
+    def _running(self) -> list[tuple[str, dict[str, Any]]]:
         return [(name, self._world.status(name)) for name in self._servers if self._world.is_up(name)]
+
+    def _server_data(self) -> dict[str, Any]:
+        return {"raft": {"server": {"config": self._server_config}}}
 
     def _server(self, node: Any) -> str:
         if node not in self._servers:
@@ -398,11 +411,11 @@ class Raft(StoreCluster):
         voters=(a b) learners=(c)
         """
         if node is None:
-            latest = [(status["term"], name) for name, status in self._live()]
+            latest = [(status["term"], name) for name, status in self._running()]
             node = self.leader or (max(latest)[1] if latest else self._servers[0])
         live, _ = self._world.state(self._server(node), MEMBERSHIP)
         if live is None:
-            if not self._live():
+            if not self._running():
                 return Membership(self._server_config["voters"], (), self._server_config["learners"])
             raise ParameterError("node", node, "a server that is up")
         return _membership(live["raft"]["server"])
@@ -526,7 +539,7 @@ class Raft(StoreCluster):
         if not self._server_config:
             problem = "the servers' settings are unknown, because none was up when the cluster was saved"
             raise ParameterError("name", name, "a cluster that was saved with at least one server up", problem)
-        self._join({name: {"raft": {"server": {"config": self._server_config}}}})
+        self._join({name: self._server_data()})
         self._servers.append(name)
         return self
 
@@ -594,7 +607,7 @@ class Raft(StoreCluster):
         """Return the server for a request: ``node``, else the leader, else any server (which will refuse it)."""
         if node is not None:
             return self._server(node)
-        live = [name for name, _ in self._live()]
+        live = [name for name, _ in self._running()]
         return self.leader or (live or self._servers)[0]
 
     def compact(self, node: str, index: int | None = None) -> Op:

@@ -358,7 +358,7 @@ class ReplicatedCluster(StoreCluster):
         if units.name(name, "name", "the name of a server") in self._world.names:
             raise ParameterError("name", name, "a name that is not taken; existing servers rejoin automatically")
         self._needs_arbiter("join", "epoch")
-        self._join({name: {self._protocol: {"server": {"config": self._client_config}}}})
+        self._join({name: self._server_data()})
         self._servers = [*self._servers, name]  # forks share the list
         return self
 

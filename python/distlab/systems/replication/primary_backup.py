@@ -92,6 +92,7 @@ class PrimaryBackup(ReplicatedCluster):
     )
     _mutant_scenarios = AUTHORITY
     _protocol = "primary_backup"
+    _runs_live = True
     _scheme = "primary_backup"
     _roles = ("primary",)
 

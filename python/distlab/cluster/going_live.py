@@ -1,0 +1,108 @@
+"""The methods that start, inspect and stop a live cluster. ``distlab.live`` implements them."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
+
+from ..errors import LiveError
+
+if TYPE_CHECKING:
+    from .base import Cluster
+
+__all__ = ["GoingLive"]
+
+
+class GoingLive:
+    """The part of :class:`Cluster` that runs its nodes as real processes."""
+
+    _runs_live: ClassVar[bool] = False  # each of the package's classes sets this itself; only users' classes inherit it
+    _simulated_only: ClassVar[Mapping[str, str]] = {}  # the system's own methods that are refused live, with reasons
+    _membership_attributes: ClassVar[tuple[str, ...]] = ()  # lists that are restored when a folder is opened again
+
+    def live(
+        self,
+        folder: str | os.PathLike[str] | None = None,
+        *,
+        hosts: Mapping[str, tuple[str, Sequence[str]]] | None = None,
+    ) -> Self:
+        """Start the same nodes as real processes, on TCP and synced files, and return them as a new cluster.
+
+        This works for ``Raft``, ``Chain``, ``PrimaryBackup``, ``Dynamo``, ``Pbft`` and ``Cluster.of``, with up to 100
+        nodes, on Linux and macOS. It returns at time 0, when all nodes are connected. From then on time is real, and
+        passes between calls too. The options ``network``, ``service`` and ``Disk.sync`` are not applied.
+
+        This cluster is left unchanged. Its clients, faults and scheduled code are carried over. Classes of nodes or
+        state machines that are defined in a script, a notebook or a function need the package ``cloudpickle``.
+
+        Parameters
+        ----------
+        folder : str or path, optional
+            The folder for the nodes' files, which is locked and kept. A cluster that is created in the same way can
+            open it again, and continues with its data, clients and added servers. By default a temporary folder is
+            used and removed.
+        hosts : mapping, optional
+            For each node, the IP address to listen on and the command that starts a Python with the same distlab
+            there, as in ``{"n0": ("192.0.2.5", ["ssh", "a.example", "python3"])}``. By default nodes run on this
+            machine and listen on 127.0.0.1.
+
+        Raises
+        ------
+        LiveError
+            If this cluster has run, has requests, workloads or edited state, checks invariants or is in manual mode;
+            if a class cannot be sent; if the folder is locked or another cluster's; or if a node cannot start.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> with dl.Raft(3).live() as raft:  # doctest: +SKIP
+        ...     raft.run_until(raft.client("ann").put("x", 1))
+        True
+        """
+        from ..live.cluster import start
+
+        return cast("Self", start(cast("Cluster", self), folder, hosts))
+
+    def process(self, node: str) -> dict[str, Any]:
+        """Return the ``pid``, the ``address`` as (host, port) and the ``folder`` of a node of a live cluster.
+
+        ``pid`` is None while the node is down.
+
+        Raises
+        ------
+        LiveError
+            If the cluster is simulated.
+        """
+        cast("Cluster", self)._known(node)
+        raise LiveError("process() needs the cluster that live() returns: a simulated node has no process")
+
+    def calibrate(self) -> dict[str, Any]:
+        """Measure a live cluster for about 2 s, and return ``network``, ``disk`` and ``service`` for a simulation.
+
+        Pass them on as in ``dl.Raft(3, **raft.calibrate())``. The state of the protocol is not changed.
+
+        Raises
+        ------
+        LiveError
+            If the cluster is simulated or closed.
+        """
+        raise LiveError("calibrate() needs the cluster that live() returns, whose network and disks it measures")
+
+    def close(self) -> None:
+        """Kill the processes of a live cluster, as leaving a ``with`` block does. A simulation is not affected.
+
+        The history, the workloads, the trace and the metrics can still be read. Closing twice is harmless.
+        """
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def _responder(self, nodes: list[str]) -> tuple[Self, str]:
+        """Return a cluster and a running one of ``nodes``, for a read-only request that must not change the run."""
+        copy = cast("Cluster", self).fork()
+        node = next(filter(copy.up, nodes), nodes[0])
+        return cast("Self", copy if copy.up(node) else copy.recover(node)), node
