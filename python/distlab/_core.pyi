@@ -1003,6 +1003,9 @@ def matching_lines(text: str, pattern: str) -> list[str]:
 def in_order(values: list[Any]) -> list[Any]:
     """Sort values by their encodings."""
 
+def audit_codec(world: World, until_ns: int) -> dict[tuple[str, str], int]:
+    """Test the codec of live clusters on a fork of a world. Return the largest size in bytes of each kind of value."""
+
 def machine_class(kind: str) -> type | None:
     """Return the class of state machines to which :func:`state_machine` gave this name."""
 

@@ -2,6 +2,7 @@
 //! I/O or reads the wall clock.
 #![allow(clippy::disallowed_types)] // for the wall clock
 
+pub mod codec;
 #[cfg(unix)]
 pub mod keeper;
 #[cfg(unix)]

@@ -315,7 +315,7 @@ pub enum Effect<P: Protocol> {
     /// Subscribes to the crashes of a node, with the given notification delay. `None` unsubscribes.
     Watch(NodeId, Option<Time>),
     /// Reports a disk write by giving its inverse. The simulator omits this effect when it needs no undo
-    /// record.
+    /// record. After [`Cx::logging_writes`], it gives the write itself.
     Wrote(<P::Disk as Storage>::Write),
     /// Records a notable event with an associated number (see [`Cx::note`]).
     Note(Label, u64),
@@ -425,6 +425,8 @@ pub struct Cx<'a, P: Protocol> {
     clock_read: Cell<bool>,
     /// Whether the backend records the routine events of `remark`.
     remarks: bool,
+    /// Whether writes are reported as themselves, and not as their inverses.
+    logs_writes: bool,
     /// If set, writes only increment this counter and are not reported to the backend.
     writes: Option<&'a Cell<u64>>,
     disk: &'a mut P::Disk,
@@ -435,7 +437,23 @@ impl<'a, P: Protocol> Cx<'a, P> {
     /// Creates the context for one handler call. Engines call this; protocols do not need it.
     pub fn new(id: NodeId, now: Reading, disk: &'a mut P::Disk, backend: &'a mut dyn Backend<P>) -> Self {
         let remarks = backend.takes_remarks();
-        Self { id, now, clock_read: Cell::new(false), remarks, writes: None, disk, backend }
+        Self {
+            id,
+            now,
+            clock_read: Cell::new(false),
+            remarks,
+            logs_writes: false,
+            writes: None,
+            disk,
+            backend,
+        }
+    }
+
+    /// Makes [`Effect::Wrote`] carry each write itself instead of its inverse, for a backend that keeps a redo
+    /// log. Applying these writes in order to the earlier disk gives the later one.
+    #[must_use]
+    pub fn logging_writes(self) -> Self {
+        Self { logs_writes: true, ..self }
     }
 
     /// If `writes` is set, counts writes there instead of emitting them. Used when no undo record is needed.
@@ -547,6 +565,9 @@ impl<'a, P: Protocol> Cx<'a, P> {
     /// sync.
     #[inline]
     pub fn write(&mut self, write: <P::Disk as Storage>::Write) {
+        if self.logs_writes {
+            return self.write_logged(write);
+        }
         let inverse = self.disk.apply(write);
         self.wrote(|| inverse);
     }
@@ -558,7 +579,22 @@ impl<'a, P: Protocol> Cx<'a, P> {
         &mut self,
         change: impl FnOnce(&mut P::Disk) -> Option<I>,
     ) -> bool {
-        change(self.disk).map(|inverse| self.wrote(inverse)).is_some()
+        let Some(inverse) = change(self.disk) else { return false };
+        if self.logs_writes {
+            // Undoing the change returns the write that makes it.
+            let write = self.disk.apply(inverse());
+            self.write_logged(write);
+        } else {
+            self.wrote(inverse);
+        }
+        true
+    }
+    /// Applies and reports `write`. It is out of line, so that simulations pay only for a branch.
+    #[cold]
+    #[inline(never)]
+    fn write_logged(&mut self, write: <P::Disk as Storage>::Write) {
+        self.disk.apply(write.clone());
+        self.backend.emit(Effect::Wrote(write));
     }
     #[inline]
     fn wrote(&mut self, inverse: impl FnOnce() -> <P::Disk as Storage>::Write) {
@@ -642,6 +678,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
             now,
             clock_read: Cell::new(false),
             remarks,
+            logs_writes: self.logs_writes,
             writes: self.writes,
             disk,
             backend: &mut lifted,

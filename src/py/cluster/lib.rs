@@ -3,6 +3,7 @@
 #![allow(missing_docs)] // only the bindings use this crate
 
 mod actor;
+mod codec;
 mod context;
 mod explore;
 mod host;
@@ -25,6 +26,7 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<host::Kernel>()?;
     m.add_function(wrap_pyfunction!(watchdog::running_handlers, m)?)?;
     m.add_function(wrap_pyfunction!(watchdog::reset_watchdog, m)?)?;
+    m.add_function(wrap_pyfunction!(codec::audit_codec, m)?)?;
     m.add_class::<plans::PyFaultRun>()?;
     m.add_function(wrap_pyfunction!(plans::paired_faults, m)?)?;
     m.add_function(wrap_pyfunction!(plans::shrink_plan, m)?)?;
