@@ -8,6 +8,8 @@ mod connection;
 mod frames;
 mod handshake;
 mod pending;
+#[cfg(test)]
+mod tests;
 
 use std::io::{self, ErrorKind};
 use std::mem;
