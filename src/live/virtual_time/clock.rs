@@ -33,7 +33,7 @@ pub struct Clock {
     offset: Time,
     /// The number of clock readings and empty polls since the last input or output.
     polls: u64,
-    /// The number of system calls since all threads last waited.
+    /// The number of system calls since the program last waited or spun on polls.
     calls: u64,
 }
 
@@ -73,6 +73,9 @@ impl Clock {
     pub fn charge_poll(&mut self) {
         self.charge(self.polls / POLLS_PER_DOUBLING);
         self.polls += 1;
+        if self.is_spinning() {
+            self.calls = 0; // polls make time pass, so the other calls can stay free
+        }
     }
 
     /// Charges a system call of any kind. Returns `false` if it was free.
@@ -84,7 +87,16 @@ impl Clock {
     }
 
     fn charge(&mut self, doublings: u64) {
-        let cost = (MICROSECOND << doublings.min(16)).min(MAX_COST);
+        self.spend((MICROSECOND << doublings.min(16)).min(MAX_COST));
+    }
+
+    /// Returns `true` if a poll costs more than the minimum.
+    pub fn is_spinning(&self) -> bool {
+        self.polls >= POLLS_PER_DOUBLING
+    }
+
+    /// Advances the time by `cost`, which counts as CPU time.
+    pub fn spend(&mut self, cost: Time) {
         self.now = self.after(cost);
         self.used += cost;
     }

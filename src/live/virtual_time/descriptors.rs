@@ -3,16 +3,19 @@ use std::collections::VecDeque;
 use std::fs;
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::ops::RangeInclusive;
+use std::os::fd::AsFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::libc;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::stat::{fstat, makedev};
 use nix::unistd::Pid;
 
 use super::blocking::Interrupted;
-use super::scheduler::Tracer;
+use super::clock::NEVER;
+use super::scheduler::{State, Tracer};
 use super::tracee::{Call, Result};
 
 /// The most that one emulated call transfers. It is more than the longest allowed line.
@@ -40,6 +43,8 @@ pub struct Streams {
     pub input: VecDeque<u8>,
     pub output: Vec<u8>,
     input_pipe: PipeWriter,
+    /// A duplicate of the program's end, which shares its flags.
+    stdin: PipeReader,
     /// It stays empty after the start, because writes to it are emulated.
     output_pipe: PipeReader,
     /// The device and inode of each pipe.
@@ -48,17 +53,31 @@ pub struct Streams {
 }
 
 impl Streams {
-    pub fn new(input_pipe: PipeWriter, output_pipe: PipeReader) -> io::Result<Self> {
+    pub fn new(stdin: PipeReader, input_pipe: PipeWriter, output_pipe: PipeReader) -> io::Result<Self> {
         fcntl(&input_pipe, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
         let [input_identity, output_identity] =
             [fstat(&input_pipe)?, fstat(&output_pipe)?].map(|stat| (stat.st_dev, stat.st_ino));
         let (input, output) = Default::default();
-        Ok(Self { input, output, input_pipe, output_pipe, input_identity, output_identity })
+        Ok(Self { input, output, input_pipe, stdin, output_pipe, input_identity, output_identity })
     }
 
     /// Waits for the empty line with which the starting shell reports that it runs.
     pub fn wait_for_shell(&mut self) -> io::Result<()> {
         self.output_pipe.read_exact(&mut [0])
+    }
+
+    /// Returns `true` if the pipe holds input.
+    pub fn is_readable(&self) -> bool {
+        loop {
+            match poll(&mut [PollFd::new(self.stdin.as_fd(), PollFlags::POLLIN)], PollTimeout::ZERO) {
+                Err(Errno::EINTR) => {}
+                result => return result == Ok(1),
+            }
+        }
+    }
+
+    fn is_blocking(&self) -> bool {
+        fcntl(&self.stdin, FcntlArg::F_GETFL).is_ok_and(|flags| flags & libc::O_NONBLOCK == 0)
     }
 
     /// Moves as much input into the pipe as fits. Returns `true` if there was any.
@@ -124,12 +143,7 @@ impl Tracer {
     pub fn read(&mut self, call: &Call) -> Result<()> {
         match self.kind(call) {
             Kind::File => self.clock.record_progress(),
-            Kind::Input => {
-                if self.try_call(call)? {
-                    self.clock.record_progress();
-                    self.retry_blocked |= self.streams.feed();
-                }
-            }
+            Kind::Input => self.read_input(call)?,
             Kind::Random => {
                 let mut total = 0;
                 for (address, length) in buffers(call)? {
@@ -141,6 +155,35 @@ impl Tracer {
             Kind::Output | Kind::Channel => self.try_transfer(call)?,
         }
         Ok(())
+    }
+
+    /// Handles a read of standard input. The tracer knows whether it would block, which saves three stops of four.
+    fn read_input(&mut self, call: &Call) -> Result<()> {
+        let [descriptor, _, length, ..] = call.arguments();
+        if !self.streams.is_readable() {
+            // Another descriptor may have been opened as /dev/stdin, with flags of its own.
+            if descriptor != 0 || length == 0 || !self.streams.is_blocking() {
+                return self.try_call(call).map(drop);
+            }
+            self.park(call.thread, State::Reading, NEVER);
+        }
+        self.thread(call.thread).map(|thread| thread.is_reading = true)
+    }
+
+    /// Moves pending input into the pipe.
+    pub fn deliver_input(&mut self) {
+        if self.streams.feed() {
+            self.clock.record_progress();
+            self.announce_input();
+        }
+    }
+
+    /// Wakes one thread that reads standard input or, if there is none, all that may be polling it.
+    pub fn announce_input(&mut self) {
+        match self.threads.iter().find(|thread| thread.state == State::Reading) {
+            Some(reader) => self.enqueue(reader.id),
+            None => self.retry_blocked = true,
+        }
     }
 
     pub fn write(&mut self, call: &Call, earlier: Option<Interrupted>) -> Result<()> {

@@ -75,6 +75,7 @@ impl Tracer {
 
     fn on_address_space_released(&mut self, process: Pid) {
         self.forget_descriptors(process, 0..=i32::MAX);
+        self.grant = None;
         self.retry_blocked = true;
         if let Some(parent) = self.threads.iter().find(|thread| thread.state == State::Vfork(process)) {
             self.enqueue(parent.id);
@@ -90,6 +91,7 @@ impl Tracer {
         if has(libc::CLONE_CHILD_CLEARTID) {
             thread.exit_futex = exit_futex;
         }
+        thread.vdso = self.thread(call.thread)?.vdso;
         self.threads.push(thread);
         self.enqueue(id);
         if event == libc::PTRACE_EVENT_VFORK {
@@ -104,8 +106,7 @@ impl Tracer {
         }
     }
 
-    /// Prepares a newly loaded program: hides the vDSO, which reads clocks without system calls, and seeds the
-    /// random bytes of the auxiliary vector.
+    /// Prepares a newly loaded program: replaces the vDSO and the random bytes in its auxiliary vector.
     pub fn on_exec(&mut self, process: Pid) -> Result<()> {
         self.threads.retain(|thread| thread.process != process);
         self.threads.push(Thread::new(process, process));
@@ -116,6 +117,9 @@ impl Tracer {
                 "runs 32-bit code, which virtual time does not support",
             )));
         }
+        self.execute(&call)?; // returns from execve
+        let vdso_entry =
+            self.map_vdso(&call)?.map_or([libc::AT_IGNORE, 0], |image| [libc::AT_SYSINFO_EHDR, image]);
         // The stack holds argc, the arguments, a null, the environment, a null, and the auxiliary vector.
         let mut address = call.registers.rsp + 8 * (call.read_word(call.registers.rsp)? + 2);
         while call.read_word(address)? != 0 {
@@ -125,7 +129,9 @@ impl Tracer {
         loop {
             match call.read_pair(address)? {
                 (libc::AT_NULL, _) => return Ok(()),
-                (libc::AT_SYSINFO_EHDR, _) => call.write(address, &libc::AT_IGNORE.to_le_bytes())?,
+                (libc::AT_SYSINFO_EHDR, _) => {
+                    call.write(address, vdso_entry.map(u64::to_le_bytes).as_flattened())?
+                }
                 (libc::AT_RANDOM, bytes) => _ = self.write_random(&call, bytes, 16)?,
                 _ => {}
             }

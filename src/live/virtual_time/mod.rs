@@ -21,6 +21,7 @@ mod syscalls;
 mod tests;
 mod timers;
 mod tracee;
+mod vdso;
 mod watchdog;
 
 use std::sync::Arc;

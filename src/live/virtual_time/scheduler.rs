@@ -16,6 +16,7 @@ use super::descriptors::{Kind, Streams};
 use super::futex::Futex;
 use super::timers::Timer;
 use super::tracee::{Call, Error, Result};
+use super::vdso::Grant;
 use super::watchdog::{Watchdog, needs_real_clock};
 use crate::program::Failure;
 
@@ -36,6 +37,8 @@ pub enum State {
     Futex(Futex),
     /// In a call that would block in the kernel, and that must be tried again.
     Blocked,
+    /// At the entry of a blocking read of standard input, which is empty.
+    Reading,
     /// In `vfork`, until this child executes a program or exits.
     Vfork(Pid),
     /// A main thread that has exited before the other threads of its process.
@@ -61,6 +64,10 @@ pub struct Thread {
     pub interrupted: Option<Interrupted>,
     /// Whether the thread is about to execute a call that could unblock others.
     pub may_unblock: bool,
+    /// Whether the thread is at the entry of a read of standard input.
+    pub is_reading: bool,
+    /// The address of the replacement for the vDSO.
+    pub vdso: Option<u64>,
 }
 
 impl Thread {
@@ -77,6 +84,8 @@ impl Thread {
             exit_futex: 0,
             interrupted: None,
             may_unblock: false,
+            is_reading: false,
+            vdso: None,
         }
     }
 }
@@ -95,6 +104,7 @@ pub struct Tracer {
     pub timers: Vec<Timer>,
     pub streams: Streams,
     pub clock: Clock,
+    pub grant: Option<Grant>,
     pub rng: Rng,
     pub last_ticket: u64,
     /// Whether a blocked call might now complete.
@@ -115,9 +125,8 @@ impl Tracer {
     }
 
     fn run(&mut self, now: Time) -> Result<Option<Time>> {
-        self.retry_blocked |= !self.streams.input.is_empty();
-        self.streams.feed();
         while self.clock.now - now <= MAX_LEAD && self.streams.output.len() < MAX_OUTPUT_BYTES {
+            self.deliver_input();
             self.fire_timers();
             self.wake_due_threads();
             let ready = self.threads.iter().filter(|thread| thread.state == State::Ready);
@@ -152,25 +161,36 @@ impl Tracer {
     /// Runs a thread until its next stop, and handles that.
     fn step(&mut self, id: Pid, process: Pid) -> Result<()> {
         self.watchdog.record(id);
+        let is_reading = std::mem::take(&mut self.thread(id)?.is_reading);
+        if is_reading && !self.streams.is_readable() {
+            // A signal has woken the thread, or another one has taken the input. The kernel handles both.
+            self.try_call(&Call::of(id, process)?)?;
+            self.thread(id)?.state = State::Ready;
+        }
+        self.grant_readings(id, process)?;
         let thread = self.thread(id)?;
         ptrace::cont(id, thread.signal.take())?;
         self.retry_blocked |= std::mem::take(&mut thread.may_unblock);
         let status = self.wait_for(id)?;
+        if is_reading && self.streams.is_readable() {
+            self.announce_input();
+        }
+        if let WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_EXEC) = status {
+            return self.on_exec(process);
+        }
+        let call = Call::of(id, process)?;
+        self.charge_readings(&call)?;
         if self.clock.charge_call() {
             self.enqueue(id);
         }
         match status {
-            WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_SECCOMP) => {
-                let call = Call::of(id, process)?;
-                match self.on_syscall(&call) {
-                    Err(Error::Os(errno)) if errno != Errno::ESRCH => call.fail(errno),
-                    result => result,
-                }
-            }
-            WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_EXEC) => self.on_exec(process),
+            WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_SECCOMP) => match self.on_syscall(&call) {
+                Err(Error::Os(errno)) if errno != Errno::ESRCH => call.fail(errno),
+                result => result,
+            },
             WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_STOP) => Ok(()),
-            WaitStatus::PtraceEvent(_, _, event) => self.on_clone(&Call::of(id, process)?, event),
-            WaitStatus::Stopped(_, signal) => self.on_signal(&Call::of(id, process)?, signal),
+            WaitStatus::PtraceEvent(_, _, event) => self.on_clone(&call, event),
+            WaitStatus::Stopped(_, signal) => self.on_signal(&call, signal),
             _ => Ok(()),
         }
     }

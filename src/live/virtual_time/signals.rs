@@ -88,7 +88,7 @@ impl Tracer {
             let remainder = match state {
                 State::Sleeping(address) => Some(address),
                 State::Futex(_) => Some(0),
-                State::Ready | State::Blocked => None,
+                State::Ready | State::Blocked | State::Reading => None,
                 State::Vfork(_) | State::Exited => continue,
             };
             if let (Some(address), Ok(wait)) = (remainder, Call::of(id, process)) {

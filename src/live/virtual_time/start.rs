@@ -3,6 +3,7 @@
 //! Running code between `fork` and `exec` would need `unsafe`. Instead a shell waits until the tracer has attached
 //! and then executes the program, and the tracer injects the set-up calls before the program's first instruction.
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
@@ -45,6 +46,7 @@ impl Tracer {
             streams,
             clock: Clock::new(launch.now, launch.clock_offset),
             rng: Rng::stream(launch.seed, Purpose::Node, launch.node as u32, 0),
+            grant: None,
             last_ticket: 0,
             retry_blocked: false,
             check_signals: false,
@@ -79,30 +81,42 @@ impl Tracer {
     /// Makes system calls and `rdtsc` stop the program and its descendants.
     fn install_traps(&mut self) -> Result<()> {
         let entry = Call::of(self.root, self.root)?;
-        self.execute(&entry)?; // returns from execve
+
         let filter = seccomp_filter();
         let header = entry.scratch(16 + 8 * filter.len());
         entry.write(header, [filter.len() as u64, header + 16].map(u64::to_le_bytes).as_flattened())?;
         entry.write(header + 16, filter.as_flattened())?;
 
-        let code = entry.registers.rip as AddressType;
-        let original = ptrace::read(self.root, code)?;
-        ptrace::write(self.root, code, u16::from_le_bytes(SYSCALL_INSTRUCTION).into())?;
         for (option, value, pointer) in [
             (libc::PR_SET_NO_NEW_PRIVS, 1, 0),
             (libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV as u64, 0),
             (libc::PR_SET_SECCOMP, libc::SECCOMP_MODE_FILTER.into(), header),
         ] {
-            self.execute(&entry)?; // runs to the entry of a call, which is then replaced
-            let call = Call::of(self.root, self.root)?;
-            let result =
-                self.execute(&call.replaced(libc::SYS_prctl, &[option as u64, value, pointer, 0, 0]))?;
+            let result = self.inject(&entry, libc::SYS_prctl, &[option as u64, value, pointer, 0, 0])?;
             if result < 0 {
                 return Err(Errno::from_raw(-result as i32).into());
             }
         }
-        ptrace::write(self.root, code, original)?;
-        entry.finish(0)
+        Ok(())
+    }
+
+    /// Executes a call in a thread that is stopped before its first instruction. The filter must not trap the call.
+    pub fn inject(&mut self, entry: &Call, number: i64, arguments: &[u64]) -> Result<i64> {
+        let code = entry.registers.rip as AddressType;
+        let original = ptrace::read(entry.thread, code)?;
+        ptrace::write(entry.thread, code, u16::from_le_bytes(SYSCALL_INSTRUCTION).into())?;
+        // The thread runs to the entry of a call, which is then replaced. Signals on the way are delivered as usual.
+        ptrace::syscall(entry.thread, None)?;
+        loop {
+            match self.wait_for(entry.thread)? {
+                WaitStatus::PtraceSyscall(_) => break,
+                WaitStatus::Stopped(_, signal) => ptrace::syscall(entry.thread, signal)?,
+                _ => ptrace::syscall(entry.thread, None)?,
+            }
+        }
+        let result = self.execute(&Call::of(entry.thread, entry.process)?.replaced(number, arguments))?;
+        ptrace::write(entry.thread, code, original)?;
+        entry.finish(0).map(|()| result)
     }
 }
 
@@ -115,11 +129,15 @@ fn spawn_shell(launch: &Launch) -> io::Result<(Pid, Streams)> {
     }
     let (stdin, input) = io::pipe()?;
     let (output, stdout) = io::pipe()?;
-    let streams = Streams::new(input, output)?;
+    let streams = Streams::new(stdin.try_clone()?, input, output)?;
+    // A JVM would scan the statistics files that other JVMs leave in /tmp.
+    let mut java_options = OsString::from("-XX:-UsePerfData ");
+    java_options.extend(std::env::var_os("JAVA_TOOL_OPTIONS"));
     let shell = Command::new(SHELL)
         .args(["-c", SCRIPT, "distlab"])
         .args(&launch.command)
         .env("PYTHONDONTWRITEBYTECODE", "1") // a cache written by one run would change the addresses of the next
+        .env("JAVA_TOOL_OPTIONS", java_options)
         .current_dir(&launch.folder)
         .process_group(0)
         .stdin(stdin)

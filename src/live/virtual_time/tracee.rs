@@ -129,15 +129,17 @@ impl Call {
 
     /// Writes `bytes`, unless `address` is null, which marks an optional result as unwanted.
     pub fn write(&self, address: u64, bytes: &[u8]) -> Result<()> {
-        let remote = RemoteIoVec { base: address as usize, len: bytes.len() };
-        if address != 0 && process_vm_writev(self.thread, &[IoSlice::new(bytes)], &[remote])? < bytes.len() {
-            return Err(Errno::EFAULT.into());
-        }
-        Ok(())
+        if address == 0 { Ok(()) } else { write_memory(self.thread, address, bytes) }
     }
 
     pub fn write_time(&self, address: u64, time: Time, format: TimeFormat) -> Result<()> {
         let fields = [(time / SECOND).to_le_bytes(), (time % SECOND / format as u64).to_le_bytes()];
         self.write(address, fields.as_flattened())
     }
+}
+
+pub fn write_memory(thread: Pid, address: u64, bytes: &[u8]) -> Result<()> {
+    let remote = RemoteIoVec { base: address as usize, len: bytes.len() };
+    let written = process_vm_writev(thread, &[IoSlice::new(bytes)], &[remote])?;
+    if written == bytes.len() { Ok(()) } else { Err(Errno::EFAULT.into()) }
 }

@@ -69,8 +69,8 @@ fn run(program: &mut dyn Program) -> (String, Option<Failure>) {
 #[test]
 fn system_calls_behave_as_in_real_time() {
     let folder = Folder::with_scenarios();
-    let names =
-        "timeouts channels timerfd signals children spinning bad_arguments main_thread_exits thread_executes";
+    let names = "timeouts channels timerfd signals children spinning bad_arguments clock_readings \
+                 main_thread_exits thread_executes";
     for name in names.split(' ') {
         let (_, end) = run(&mut *folder.start(&format!("exec ./scenarios {name}"), 1));
         assert_eq!(end, Some(Failure::Exited(0)), "{name}: {}", folder.log());

@@ -141,6 +141,20 @@ static void spinning(void) {
     }
 }
 
+// Readings through the vDSO and through the system call are those of one strictly increasing clock.
+static void clock_readings(void) {
+    for (long clock = CLOCK_REALTIME; clock <= CLOCK_MONOTONIC; clock++) {
+        for (long i = 0, previous = 0; i < 2000; i++) {
+            struct timespec time;
+            assert((i % 50 ? clock_gettime(clock, &time) : syscall(SYS_clock_gettime, clock, &time)) == 0);
+            long now = time.tv_sec * 1000000000 + time.tv_nsec;
+            assert(i == 0 || (now >= previous + 1000 && now <= previous + (i < 500 ? 1000 : 500000)));
+            previous = now;
+        }
+        sleep(1);
+    }
+}
+
 static void bad_arguments(void) {
     assert(syscall(SYS_clock_gettime, CLOCK_REALTIME, 8L) == -1 && errno == EFAULT);
     assert(syscall(SYS_write, 1, 8L, 5L) == -1 && errno == EFAULT);
@@ -169,6 +183,7 @@ int main(int argc, char **argv) {
     SCENARIO(children);
     SCENARIO(spinning);
     SCENARIO(bad_arguments);
+    SCENARIO(clock_readings);
     SCENARIO(entropy);
     SCENARIO(main_thread_exits);
     SCENARIO(thread_executes);
