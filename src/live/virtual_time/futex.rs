@@ -1,11 +1,12 @@
 //! Emulates futexes, with first-in, first-out queues and virtual timeouts.
 use nix::errno::Errno;
 use nix::libc;
+use nix::sys::ptrace;
 use nix::unistd::Pid;
 
 use super::clock::NEVER;
 use super::scheduler::{State, Tracer};
-use super::tracee::{Call, Result, TimeFormat::Timespec};
+use super::tracee::{Call, RESULT_REGISTER, Result, TimeFormat::Timespec};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Futex {
@@ -47,11 +48,11 @@ impl Tracer {
                 call.fail(Errno::ETIMEDOUT) // a wake-up replaces this result
             }
             libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
-                call.finish(self.wake_futex(call.process, futex, count)?)
+                call.finish(self.wake_futex(call.process, futex, count))
             }
             libc::FUTEX_CMP_REQUEUE if !holds(third_value)? => call.fail(Errno::EAGAIN),
             libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
-                let woken = self.wake_futex(call.process, futex, count)?;
+                let woken = self.wake_futex(call.process, futex, count);
                 let moved = self.waiters(call.process, futex, timeout as u32 as usize); // a count in this call
                 for &id in &moved {
                     self.thread(id)?.state = State::Futex(Futex { address: target, ..futex });
@@ -78,7 +79,7 @@ impl Tracer {
     }
 
     /// Wakes up to `count` waiters of `process`, and returns their number.
-    pub fn wake_futex(&mut self, process: Pid, futex: Futex, count: usize) -> Result<i64> {
+    pub fn wake_futex(&mut self, process: Pid, futex: Futex, count: usize) -> i64 {
         let mut waiters = self.waiters(process, futex, count);
         let woken = waiters.len() as i64;
         if futex.is_shared {
@@ -91,9 +92,9 @@ impl Tracer {
         }
         for id in waiters {
             // A waiter that was killed from outside is reaped when its turn comes.
-            let _ = Call::of(id, self.thread(id)?.process).and_then(|wait| wait.finish(0));
+            let _ = ptrace::write_user(id, RESULT_REGISTER, 0);
             self.enqueue(id);
         }
-        Ok(woken)
+        woken
     }
 }

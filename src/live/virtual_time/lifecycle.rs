@@ -154,7 +154,8 @@ impl Tracer {
             ptrace::cont(call.thread, None)?;
             self.reap(call.thread)?;
         }
-        self.wake_futex(call.process, Futex::private(address), usize::MAX).map(drop)
+        self.wake_futex(call.process, Futex::private(address), usize::MAX);
+        Ok(())
     }
 }
 

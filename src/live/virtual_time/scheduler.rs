@@ -15,13 +15,16 @@ use super::clock::{Clock, HORIZON, MICROSECOND, NEVER};
 use super::descriptors::{Kind, Streams};
 use super::futex::Futex;
 use super::timers::Timer;
-use super::tracee::{Call, Error, Result};
+use super::tracee::{Call, Error, RESULT_REGISTER, Result};
 use super::vdso::Grant;
-use super::watchdog::{Watchdog, needs_real_clock};
+use super::watchdog::{BusyPeriod, Watchdog, needs_real_clock};
 use crate::program::Failure;
 
 /// A program is suspended when its time is ahead of the world's by more than this.
 const MAX_LEAD: Time = 500 * MICROSECOND;
+
+/// A wait that ends within this time of the world's is completed at once, which saves a return to the router.
+const LOOKAHEAD: Time = 150 * MICROSECOND;
 
 /// A program is suspended when it has written this much, so that the router can check the output.
 const MAX_OUTPUT_BYTES: usize = 1 << 20;
@@ -111,6 +114,7 @@ pub struct Tracer {
     pub retry_blocked: bool,
     /// Whether a waiting thread might have a pending signal.
     pub check_signals: bool,
+    pub busy: BusyPeriod,
     pub watchdog: Arc<Watchdog>,
 }
 
@@ -132,10 +136,17 @@ impl Tracer {
             let ready = self.threads.iter().filter(|thread| thread.state == State::Ready);
             let Some(&Thread { id, process, .. }) = ready.min_by_key(|thread| thread.ticket) else {
                 self.clock.record_idle();
+
                 let waits = self.threads.iter().map(|thread| thread.deadline);
                 let earliest = waits.chain(self.timers.iter().map(|timer| timer.deadline)).min();
-                return Ok(earliest.filter(|&deadline| deadline < HORIZON));
+                self.busy.record_wait(self.clock.until(earliest.unwrap_or(NEVER)));
+                match earliest.filter(|&deadline| deadline < HORIZON) {
+                    Some(deadline) if deadline - now <= LOOKAHEAD => self.clock.now = deadline,
+                    deadline => return Ok(deadline),
+                }
+                continue;
             };
+            self.busy.check(process, self.clock.now, &self.watchdog).map_err(Error::Fatal)?;
             match self.step(id, process) {
                 Err(Error::Os(Errno::ESRCH)) => self.reap(process)?,
                 result => result?,
@@ -236,6 +247,6 @@ impl Tracer {
         call.store()?;
         ptrace::syscall(call.thread, None)?;
         self.wait_for(call.thread)?;
-        Ok(ptrace::getregs(call.thread)?.rax as i64)
+        Ok(ptrace::read_user(call.thread, RESULT_REGISTER)?)
     }
 }

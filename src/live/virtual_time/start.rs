@@ -23,7 +23,7 @@ use super::descriptors::Streams;
 use super::scheduler::{Thread, Tracer};
 use super::syscalls::UNTRACED;
 use super::tracee::{Call, Error, Result, SYSCALL_INSTRUCTION};
-use super::watchdog::Watchdog;
+use super::watchdog::{BusyPeriod, Watchdog};
 use crate::program::{Failure, Launch};
 
 pub const SHELL: &str = "/bin/sh";
@@ -47,6 +47,7 @@ impl Tracer {
             clock: Clock::new(launch.now, launch.clock_offset),
             rng: Rng::stream(launch.seed, Purpose::Node, launch.node as u32, 0),
             grant: None,
+            busy: BusyPeriod::default(),
             last_ticket: 0,
             retry_blocked: false,
             check_signals: false,

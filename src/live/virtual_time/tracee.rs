@@ -14,6 +14,9 @@ use crate::program::Failure;
 /// The encoding of the `syscall` instruction.
 pub const SYSCALL_INSTRUCTION: [u8; 2] = [0x0f, 0x05];
 
+/// The offset of `rax`, which holds the result of a system call, in ptrace's user area.
+pub const RESULT_REGISTER: ptrace::AddressType = std::mem::offset_of!(user_regs_struct, rax) as _;
+
 /// The reason why the handling of a stop ended early.
 pub enum Error {
     /// `ESRCH` means that the thread is dead. Any other code becomes the result of its system call.

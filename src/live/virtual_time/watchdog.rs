@@ -1,19 +1,29 @@
-//! Kills a program whose running thread does not return to the tracer.
+//! Ends a program that keeps virtual time from advancing.
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
+use distlab_sim::Time;
 use nix::sys::signal::{Signal, kill};
+use nix::time::{ClockId, clock_getcpuclockid};
 use nix::unistd::Pid;
 
 use super::Response;
+use super::clock::{MILLISECOND, SECOND};
 use crate::program::Failure;
 
 const PERIOD: Duration = Duration::from_millis(100);
 
 /// The unit of CPU times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
+
+/// A busy program has its CPU time read once in this many stops.
+const STOPS_PER_SAMPLE: u64 = 31;
+
+/// A shorter wait does not end a busy period, because the threads of a runtime wait briefly for each other.
+const LONG_WAIT: Time = 20 * MILLISECOND;
 
 /// The progress of a tracer, shared with the thread that waits for it.
 #[derive(Default)]
@@ -64,6 +74,42 @@ impl Watchdog {
             let _ = self.failure.set(needs_real_clock(&problem));
             let _ = kill(thread, Signal::SIGKILL);
         }
+    }
+}
+
+/// Up to one second of virtual time without a long wait. Limiting its CPU time catches an endless
+/// computation that makes occasional system calls, for example in a garbage collector.
+#[derive(Default)]
+pub struct BusyPeriod {
+    start: Time,
+    stops: u64,
+    /// The CPU time of each process when it was first sampled.
+    cpu_before: BTreeMap<Pid, Duration>,
+}
+
+impl BusyPeriod {
+    /// Records that all threads wait, for `duration` unless input arrives.
+    pub fn record_wait(&mut self, duration: Time) {
+        if duration >= LONG_WAIT {
+            self.stops = 0;
+        }
+    }
+
+    /// Counts a stop of `process`, and fails if that has exceeded the watchdog's limit in this period.
+    pub fn check(&mut self, process: Pid, now: Time, watchdog: &Watchdog) -> Result<(), Failure> {
+        if self.stops == 0 || now - self.start >= SECOND {
+            *self = Self { start: now, ..Self::default() };
+        }
+        self.stops += 1;
+        if self.stops.is_multiple_of(STOPS_PER_SAMPLE)
+            && let Ok(cpu) = clock_getcpuclockid(process).and_then(ClockId::now).map(Duration::from)
+            && cpu >= *self.cpu_before.entry(process).or_insert(cpu) + watchdog.limit
+        {
+            let seconds = watchdog.limit.as_secs_f64();
+            let problem = format!("used {seconds} s of CPU time within one second of virtual time");
+            return Err(needs_real_clock(&problem));
+        }
+        Ok(())
     }
 }
 

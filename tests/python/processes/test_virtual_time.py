@@ -64,7 +64,9 @@ def test_every_way_to_wait_takes_simulated_time():
             "subprocess.run(['timeout', '3600', 'sleep', '9999'])",
             "in_process(3600)",
         ]:
-            assert 3600 <= call(cluster, "wait", code=code, timeout="4000s")["seconds"] < 3600.1, code
+            op = cluster.call("n0", {"type": "wait", "code": code}, timeout="4000s")
+            assert cluster.run_until(op, timeout="3601s"), code
+            assert 3600 <= op.reply["seconds"] < 3600.1, code
 
 
 @pytest.mark.parametrize(

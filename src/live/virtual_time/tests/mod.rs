@@ -114,10 +114,14 @@ fn endless_output_and_endless_calls_return_to_the_caller() {
 }
 
 #[test]
-fn a_program_that_never_returns_to_the_tracer_is_killed() {
+fn a_program_that_stops_virtual_time_is_killed() {
     let folder = Folder::new();
     let mut launcher = VirtualLauncher { cpu_limit: Duration::from_millis(200) };
-    for (script, reason) in [("(while :; do :; done); cat", "CPU time"), ("mkfifo f; cat f", "blocked")] {
+    for (script, reason) in [
+        ("(while :; do :; done); cat", "without a system call"),
+        ("while [ -d . ]; do i=0; while [ $((i += 1)) -lt 999 ]; do :; done; done", "within one second"),
+        ("mkfifo f; cat f", "blocked"),
+    ] {
         let text = run(&mut *launcher.launch(&folder.launch(script, 1)).unwrap()).1.unwrap().to_string();
         assert!(text.contains(reason) && text.contains("real clock"), "{text}");
     }
