@@ -21,7 +21,7 @@ use crate::world::PyWorld;
 type Sizes = BTreeMap<(&'static str, &'static str), usize>;
 
 /// Runs a fork of `world` until `until_ns`, and checks a sample of the handler calls: the 1st, 2nd, 4th, 8th and so
-/// on of each kind of input at each node.
+/// on of each kind of input at each node. Also checks a restart of every node, before and after the run.
 #[pyfunction]
 pub fn audit_codec(world: &PyWorld, until_ns: Time) -> PyResult<Sizes> {
     let inner = world.inner()?;
@@ -31,6 +31,7 @@ pub fn audit_codec(world: &PyWorld, until_ns: Time) -> PyResult<Sizes> {
 
 fn audit(mut world: World<Actor>, until_ns: Time) -> Result<Sizes, String> {
     let (mut sizes, mut counts) = (Sizes::new(), BTreeMap::new());
+    check_restarts(&world, &mut sizes)?;
     while let Some(next) = world.pending().into_iter().min_by_key(|it| it.at).filter(|it| it.at <= until_ns) {
         let op = OpId(world.history().ops().len() as u64);
         let (kind, input) = match next.kind {
@@ -38,14 +39,13 @@ fn audit(mut world: World<Actor>, until_ns: Time) -> Result<Sizes, String> {
             PendingKind::Timer(timer) => (label(timer), Some(Input::Timer(timer.clone()))),
             PendingKind::Call(call) => (label(call), Some(Input::Call(op, call.clone()))),
             PendingKind::Notice(of) => ("down", Some(Input::Down(of, world.node(of).incarnation()))),
-            PendingKind::Start => ("start", Some(Input::Start)),
             PendingKind::Load => ("request", None), // known only after the event
             _ => ("other", None),
         };
         let count: &mut u64 = counts.entry((next.node, kind)).or_default();
         *count += 1;
         let sampled = next.node.filter(|_| count.is_power_of_two());
-        let before = sampled.and_then(|id| NodeCopy::of(&world, id, next.at, kind == "start"));
+        let before = sampled.and_then(|id| Some(NodeCopy::of(&world, id, world.node(id).state()?, next.at)));
         world.deliver(next.id).map_err(|error| error.to_string())?;
         let Some(before) = before else { continue };
         let request = || world.op(op).filter(|it| it.node == before.id);
@@ -54,11 +54,21 @@ fn audit(mut world: World<Actor>, until_ns: Time) -> Result<Sizes, String> {
             check_handler(before, input, &mut sizes).map_err(|error| format!("{kind} at {name}: {error}"))?;
         }
     }
+    check_restarts(&world, &mut sizes)?;
     Ok(sizes)
 }
 
+fn check_restarts(world: &World<Actor>, sizes: &mut Sizes) -> Result<(), String> {
+    (0..).zip(world.nodes()).try_for_each(|(id, node)| {
+        let mut before = NodeCopy::of(world, NodeId(id), node.spawned(), world.now());
+        before.incarnation += 1;
+        check_handler(before, Input::Start, sizes)
+            .map_err(|error| format!("start of {}: {error}", node.name()))
+    })
+}
+
 /// Runs a handler on a node and on a decoded copy, which shares no memory with it and has lost all skipped fields.
-/// Both must do the same, and replaying the encoded writes must give the same disk.
+/// Both must do the same, and replaying the copy's logged writes must give the node's disk.
 fn check_handler(mut node: NodeCopy, input: Input<Actor>, sizes: &mut Sizes) -> Result<(), String> {
     let mut copy_msg =
         |msg: &Msg| copy(msg, ("message", label(msg)), Actor::encode_msg, Actor::decode_msg, sizes);
@@ -71,9 +81,13 @@ fn check_handler(mut node: NodeCopy, input: Input<Actor>, sizes: &mut Sizes) -> 
     };
     let state = copy(&node.state, ("state", ""), Actor::encode_node, Actor::decode_node, sizes)?;
     let mut replayed = copy(&node.disk, ("disk", ""), Actor::encode_disk, Actor::decode_disk, sizes)?;
-    let mut decoded = NodeCopy { state, disk: replayed.clone(), ..node };
-    let effects = node.handle(input);
-    if decoded.handle(decoded_input) != effects || decoded.state != node.state {
+    let mut decoded = NodeCopy { state, disk: replayed.clone(), logs_writes: true, ..node };
+    let (expected, effects) = (node.handle(input), decoded.handle(decoded_input));
+    if effects.messages != expected.messages
+        || effects.replies != expected.replies
+        || decoded.state != node.state
+        || decoded.disk != node.disk
+    {
         return Err("the decoded node behaves differently".into());
     }
     for (_, msg) in &effects.messages {
@@ -132,22 +146,23 @@ struct NodeCopy {
     id: NodeId,
     now: Reading,
     incarnation: u32,
+    logs_writes: bool,
     state: Actor,
     disk: Disk,
 }
 
 impl NodeCopy {
-    /// Copies a node for an input at time `at`. Returns `None` if the node is down and does not start.
-    fn of(world: &World<Actor>, id: NodeId, at: Time, starts: bool) -> Option<Self> {
+    /// Copies a node with the given in-memory state, for an input at time `at`.
+    fn of(world: &World<Actor>, id: NodeId, state: &Actor, at: Time) -> Self {
         let node = world.node(id);
-        let state = if starts { node.spawned() } else { node.state()? }.clone();
-        let (now, incarnation) = (node.clock().reading(at), node.incarnation().max(1));
-        Some(Self { id, now, incarnation, state, disk: node.disk().clone() })
+        let (now, incarnation) = (node.clock().reading(at), node.incarnation());
+        Self { id, now, incarnation, logs_writes: false, state: state.clone(), disk: node.disk().clone() }
     }
 
     fn handle(&mut self, input: Input<Actor>) -> Effects {
         let mut effects = Effects { now: self.now, incarnation: self.incarnation, ..Effects::default() };
-        let cx = &mut Cx::new(self.id, self.now, &mut self.disk, &mut effects).logging_writes();
+        let cx = Cx::new(self.id, self.now, &mut self.disk, &mut effects);
+        let cx = &mut if self.logs_writes { cx.logging_writes() } else { cx };
         match input {
             Input::Start => self.state.on_start(cx),
             Input::Message(from, msg) => self.state.on_message(cx, from, msg),
@@ -160,7 +175,7 @@ impl NodeCopy {
 }
 
 /// A backend that collects the effects that would leave a node's process.
-#[derive(Default, PartialEq)]
+#[derive(Default)]
 struct Effects {
     now: Reading,
     incarnation: u32,
