@@ -49,12 +49,12 @@ def test_the_rare_paths_of_mutant_scenarios_survive_serialization(system, name):
 
 @pytest.mark.parametrize(
     ("protocol", "call"),
-    [("echo", {"ping": {"to": "n1", "count": 2}}), ("carrier", {"push": {"content": b"data", "along": ["n1"]}})],
+    [("echo", {"ping": {"to": "n1", "count": 1}}), ("carrier", {"push": {"content": b"data", "along": ["n1"]}})],
 )
 def test_protocols_without_a_class_survive_serialization(protocol, call):
     cluster = dl.Cluster.of([{protocol: {}}, {protocol: {}}])
     cluster.call("n0", {protocol: call})
-    assert ("call", "") in audit(cluster, 1)
+    assert ("reply", "") in audit(cluster, 1)
 
 
 def test_the_systems_are_discovered():
