@@ -582,6 +582,33 @@ class World:
         """Load a saved world, and return it with its ``notes``."""
 
 @final
+class Live:
+    """Runs nodes of a world as processes, on TCP and synced files."""
+
+    def __new__(cls, world: World, source: World, settings: Mapping[str, Any]) -> Live:
+        """Copy the nodes of ``source`` into an empty world, and wait until their processes are connected.
+
+        ``settings`` has ``python, processes, fsync, payload, boots_file``. ``processes`` maps names to
+        ``folder, ip, host_command, temporary``; other nodes run in this process. Closing the world kills all.
+        """
+
+    def declare(self, name: str, settings: Mapping[str, Any]) -> None:
+        """Make a node that is yet to be spawned a process."""
+
+    def process(self, node: str | int) -> tuple[int | None, tuple[str, int] | None]:
+        """Return the process id and the address of a node. Both are None while it is down."""
+
+    def probe(self, duration: int) -> dict[str, Any]:
+        """Measure the running nodes for ``duration``. All times are in nanoseconds.
+
+        Returns ``round_trips`` as ``(node, peer, times)``, where the owner is named ``""``, and by node the times of
+        ``syncs`` and ``cpu``: the CPU time so far, with the number of inputs.
+        """
+
+def run_node(hooks: object) -> None:
+    """Run this process as a node of a live cluster, and exit. ``hooks`` has ``prepare`` and ``pack_error``."""
+
+@final
 class Router:
     """Moves messages between a world and the processes of its nodes, which speak Maelstrom's protocol."""
 

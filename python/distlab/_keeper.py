@@ -6,7 +6,7 @@ client is ``src/live/keeper/``. Words are separated by one space, and byte strin
 Commands:
 
 - ``start STREAMS FOLDER LOG PROGRAM ARGUMENT...`` starts the child, once. ``STREAMS`` is ``relay``, or ``IN,OUT``: two
-  inherited descriptors that become the child's standard input and output.
+  inherited descriptors that become the child's standard input and output. An empty ``PROGRAM`` is this interpreter.
 - ``input BYTES`` writes to the standard input of a relayed child.
 - ``signal NAME`` signals the child and its descendants.
 
@@ -207,6 +207,7 @@ class _Keeper:
         match words:
             case ["start", streams, *strings] if self.child is None:
                 folder, log, *command = map(bytes.fromhex, strings)
+                command[0] = command[0] or os.fsencode(sys.executable)
                 self.start(self.open_streams(streams), folder, log, command)
             case ["input", data] if self.child_input is not None:
                 self.write(self.child_input, bytes.fromhex(data))

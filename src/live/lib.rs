@@ -2,6 +2,8 @@
 //! I/O or reads the wall clock.
 #![allow(clippy::disallowed_types)] // for the wall clock
 
+#[cfg(unix)]
+pub mod cluster;
 pub mod codec;
 #[cfg(unix)]
 pub mod keeper;

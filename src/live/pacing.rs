@@ -31,6 +31,9 @@ impl From<io::Error> for Error {
 
 /// Runs the external nodes of a world.
 pub trait Driver<P: Protocol>: Any + Send {
+    /// Notes the instant of time 0, in real time.
+    fn on_clock_start(&mut self, _zero: Instant) {}
+
     /// Notes that a descriptor registered under `token` has become ready.
     fn on_ready(&mut self, token: Token);
 
@@ -67,6 +70,11 @@ pub struct WallClock {
 }
 
 impl WallClock {
+    /// Returns the instant at which the clock was started.
+    pub fn zero(&self) -> Instant {
+        self.zero
+    }
+
     /// Returns the nanoseconds since the clock was started.
     pub fn now(&self) -> Time {
         self.zero.elapsed().as_nanos() as Time
@@ -102,10 +110,27 @@ impl Waiter {
 
     /// Waits for a descriptor for at most `timeout` nanoseconds. It may return earlier.
     pub fn wait(&mut self, timeout: Time) -> io::Result<()> {
-        match self.poll.poll(&mut self.events, Some(Duration::from_nanos(timeout.min(LONGEST_WAIT)))) {
+        let timeout = Duration::from_nanos(timeout.min(LONGEST_WAIT));
+        #[cfg(target_os = "linux")]
+        let timeout = self.refine(timeout);
+        match self.poll.poll(&mut self.events, Some(timeout)) {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => Ok(()),
             result => result,
         }
+    }
+
+    /// Returns a timeout in whole milliseconds, to which `epoll` would round up. Executes a shorter wait itself.
+    #[cfg(target_os = "linux")]
+    fn refine(&self, timeout: Duration) -> Duration {
+        use std::os::fd::AsFd;
+
+        use nix::poll::{PollFd, PollFlags, ppoll};
+        let whole = Duration::from_millis(timeout.as_millis() as u64);
+        if whole.is_zero() && !timeout.is_zero() {
+            let epoll = PollFd::new(self.poll.registry().as_fd(), PollFlags::POLLIN);
+            let _ = ppoll(&mut [epoll], Some(timeout.into()), None); // a wait may end early
+        }
+        whole
     }
 
     /// Returns the tokens that the last wait found ready.

@@ -29,7 +29,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The child that a keeper starts. Paths refer to the keeper's host.
 #[derive(Clone, Copy, Debug)]
 pub struct Job<'a> {
-    /// The absolute path of the program, and its arguments.
+    /// The absolute path of the program, and its arguments. An empty path stands for the keeper's interpreter.
     pub command: &'a [OsString],
     /// The working directory.
     pub folder: &'a Path,
@@ -278,12 +278,12 @@ fn parse_report(line: &[u8]) -> Option<Report> {
     })
 }
 
-fn to_hex(bytes: &[u8]) -> String {
+pub(crate) fn to_hex(bytes: &[u8]) -> String {
     let digit = |value: u8| char::from(b"0123456789abcdef"[usize::from(value)]);
     bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
 }
 
-fn from_hex(text: &str) -> Option<Vec<u8>> {
+pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
     (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
 }
 

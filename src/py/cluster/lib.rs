@@ -22,6 +22,7 @@ use pyo3::prelude::*;
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<world::PyWorld>()?;
     m.add_class::<world::PyRouter>()?;
+    world::live::register(m)?;
     m.add_class::<context::Context>()?;
     m.add_class::<host::Kernel>()?;
     m.add_function(wrap_pyfunction!(watchdog::running_handlers, m)?)?;

@@ -22,7 +22,14 @@ use pyo3::prelude::*;
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     // The numpy crate initializes itself on first use by running Python code, and panics if Ctrl-C interrupts
     // that. A first use at the end of a long call is likely to meet a pending Ctrl-C, so initialize it now.
-    drop(numpy::PyArrayMethods::readonly(&numpy::PyArray1::<u8>::from_vec(m.py(), Vec::new())));
+    // A live node uses no arrays, and must start quickly.
+    let is_live_node = m
+        .py()
+        .import("__main__")
+        .and_then(|it| it.getattr("__spec__")?.getattr("name")?.eq("distlab.live.node"));
+    if !is_live_node.unwrap_or(false) {
+        drop(numpy::PyArrayMethods::readonly(&numpy::PyArray1::<u8>::from_vec(m.py(), Vec::new())));
+    }
     m.add_class::<history::PyHistory>()?;
     m.add_function(wrap_pyfunction!(available_cores, m)?)?;
     arrow::register(m)?;

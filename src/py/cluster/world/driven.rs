@@ -38,7 +38,7 @@ type Action<'a> = &'a mut dyn FnMut(&mut World<Actor>, &mut dyn Driver<Actor>) -
 
 /// The driver of a world's external nodes.
 pub struct Driven {
-    driver: Box<dyn Driver<Actor>>,
+    pub(super) driver: Box<dyn Driver<Actor>>,
     /// The error that has ended all processes. Every later run raises it.
     failure: Option<Failure>,
 }
@@ -59,6 +59,8 @@ pub struct RealTime {
     clock: WallClock,
     /// Notified when an operation has completed.
     answered: Condvar,
+    /// Notified after each turn of the background thread.
+    polled: Condvar,
     /// Whether the world is closed, so that its time stands still.
     stopped: AtomicBool,
 }
@@ -103,7 +105,7 @@ impl Inner {
 
     /// Runs `action`, unless the world is closed or has failed. An error or a panic ends all processes. Returns
     /// `true` if the world can continue.
-    fn drive(&mut self, action: Action<'_>) -> bool {
+    pub(super) fn drive(&mut self, action: Action<'_>) -> bool {
         let Self { world, env, driven: Some(driven @ Driven { failure: None, .. }), closed: false, .. } =
             self
         else {
@@ -123,7 +125,7 @@ impl Inner {
     }
 
     /// Returns an error if the world is closed or has failed.
-    fn ensure_running(&self, py: Python<'_>) -> PyResult<()> {
+    pub(super) fn ensure_running(&self, py: Python<'_>) -> PyResult<()> {
         match self.driven.as_ref().and_then(|it| it.failure.as_ref()) {
             _ if self.closed => Err(LiveError::new_err(
                 "the cluster is closed: its history, trace and metrics can be read, but it cannot run or change",
@@ -170,21 +172,25 @@ impl Engine {
     pub fn attach(
         &self,
         py: Python<'_>,
-        driver: Box<dyn Driver<Actor>>,
+        mut driver: Box<dyn Driver<Actor>>,
         waiter: Option<Waiter>,
     ) -> PyResult<()> {
-        self.open()?.driven = Some(Driven { driver, failure: None });
+        let mut locked = self.open()?;
         let mut pace = Pace::Virtual;
         if let Some(waiter) = waiter {
             let (clock, stopped) = (waiter.start_clock()?, AtomicBool::new(false));
-            let real = Arc::new(RealTime { clock, answered: Condvar::new(), stopped });
+            driver.on_clock_start(clock.zero());
+            let real =
+                Arc::new(RealTime { clock, answered: Condvar::new(), polled: Condvar::new(), stopped });
             let inner = Arc::downgrade(&self.inner);
             pace = Pace::Real(real.clone());
             thread::Builder::new()
                 .name("distlab".into())
                 .spawn(move || follow_clock(&inner, &real, waiter))?;
         }
+        locked.driven = Some(Driven { driver, failure: None });
         self.pace.get_or_init(|| pace);
+        drop(locked);
         self.enter_driven(py, &mut |_, _| Ok(()))
     }
 
@@ -261,6 +267,7 @@ impl Engine {
         let mut is_over = false;
         loop {
             self.open()?.ensure_running(py)?;
+            self.open()?.raise_node_failure(py)?;
             py.check_signals()?;
             let done = is_done()?;
             if done || is_over || self.take_cancelled() {
@@ -276,6 +283,26 @@ impl Engine {
                 is_over
             });
         }
+    }
+
+    /// Waits in real time, without the lock and the GIL, until the background thread has made `is_done` true.
+    #[cfg(unix)]
+    pub(super) fn wait_for_driver(
+        &self,
+        py: Python<'_>,
+        is_done: &(dyn Fn(&Inner) -> bool + Sync),
+    ) -> PyResult<()> {
+        let real = self.real_time().expect("the world runs in real time");
+        let wait = || {
+            let mut inner = self.inner.lock();
+            real.polled.wait_while_for(&mut inner, |it| !is_done(it), SLICE);
+            is_done(&inner)
+        };
+        while !py.detach(wait) {
+            self.open()?.ensure_running(py)?;
+            py.check_signals()?;
+        }
+        Ok(())
     }
 
     /// Stops the clock and ends all processes.
@@ -326,6 +353,7 @@ fn follow_clock(inner: &Weak<Mutex<Inner>>, real: &RealTime, mut waiter: Waiter)
             advance(world, driver, real.clock.now())?;
             advance(world, driver, real.clock.now())?;
             due = next_due(world, driver);
+            real.polled.notify_all();
             if world.history().answered() != answered {
                 real.answered.notify_all();
             }

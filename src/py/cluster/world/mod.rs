@@ -4,6 +4,8 @@ mod convert;
 mod driven;
 mod engine;
 mod interrupt;
+#[cfg_attr(not(unix), path = "live/unsupported.rs")]
+pub mod live;
 mod router;
 mod save;
 mod snapshot;
@@ -73,7 +75,12 @@ impl PyWorld {
         if spawned.is_err() {
             inner.env.names.truncate(before);
         }
-        spawned
+        let ids = spawned?;
+        if inner.adopt_nodes(py)? {
+            drop(inner);
+            self.0.settle_nodes(py, &ids.iter().copied().map(NodeId).collect::<Vec<_>>())?;
+        }
+        Ok(ids)
     }
 
     fn start_nodes(&self, py: Python<'_>) -> PyResult<()> {
@@ -132,6 +139,7 @@ impl PyWorld {
         let parts = parts.map_or(Ok(Selection::Whole), bridge::parts::read);
         let wanted = parts.and_then(|it| bridge::parts::split(it, ["state", "disk"]));
         let [state, disk] = wanted.map_err(|error| error.into_pyerr(py, "parts"))?;
+        self.0.fetch_state(node)?;
         let inner = self.0.open()?;
         inner.show_node(py, inner.env.names.find(node)?, (state.as_ref(), disk.as_ref()))
     }
@@ -156,6 +164,9 @@ impl PyWorld {
     }
 
     fn status<'py>(&self, node: &Object<'py>) -> PyResult<Bound<'py, PyDict>> {
+        if let Some(status) = self.0.fetch_status(node)? {
+            return Ok(status);
+        }
         let py = node.py();
         let inner = self.0.open()?;
         let node = inner.world.node(inner.env.names.find(node)?);
@@ -173,6 +184,7 @@ impl PyWorld {
     }
 
     fn object<'py>(&self, node: &Object<'py>) -> PyResult<Option<Object<'py>>> {
+        self.0.fetch_state(node)?;
         let inner = self.0.open()?;
         match inner.world.node(inner.env.names.find(node)?).state().map(Actor::python) {
             None => Ok(None),
@@ -284,8 +296,9 @@ impl PyWorld {
         self.0.events()
     }
 
-    fn close(&self) -> PyResult<()> {
-        self.0.close()
+    fn close(&self, py: Python<'_>) -> PyResult<()> {
+        let fetched = self.0.fetch_final_states(py);
+        self.0.close().and(fetched)
     }
 
     fn __traverse__(&self, visit: pyo3::PyVisit<'_>) -> Result<(), pyo3::PyTraverseError> {
@@ -391,7 +404,8 @@ impl PyWorld {
 
     fn apply(&self, fault: &Object<'_>) -> PyResult<()> {
         let it: Fault = from_python(fault, Some(&self.0.open()?.env.names), "fault")?;
-        self.0.enter(fault.py(), |world| world.apply(&it))
+        self.0.enter(fault.py(), |world| world.apply(&it))?;
+        if self.0.is_driven() { self.0.settle_nodes(fault.py(), &it.nodes()) } else { Ok(()) }
     }
 
     fn schedule(&self, time_ns: Time, fault: &Object<'_>) -> PyResult<u64> {
@@ -526,18 +540,20 @@ impl PyWorld {
     }
 
     fn metrics<'py>(&self, py: Python<'py>) -> PyResult<Object<'py>> {
+        self.0.fetch_activity(py)?;
         to_python(py, None, self.0.open()?.world.metrics())
     }
 
     fn node_load<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        self.0.fetch_activity(py)?;
         let load = self.0.open()?.world.node_load();
         columns::node_load(py, &load)
     }
 
-    fn set_trace(&self, level: &Object<'_>) -> PyResult<()> {
+    fn set_trace(&self, py: Python<'_>, level: &Object<'_>) -> PyResult<()> {
         let level = from_python(level, None, "level")?;
         self.0.open()?.world.set_trace(level);
-        Ok(())
+        self.0.settle_nodes(py, &[])
     }
 
     fn clear_trace(&self) -> PyResult<()> {
@@ -556,6 +572,7 @@ impl PyWorld {
 
     #[pyo3(signature = (start = 0))]
     fn trace<'py>(&self, py: Python<'py>, start: usize) -> PyResult<Bound<'py, PyDict>> {
+        self.0.fetch_activity(py)?;
         columns::trace(py, &*self.0.open()?, start)
     }
 

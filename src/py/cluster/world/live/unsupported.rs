@@ -1,0 +1,38 @@
+//! Replaces the bindings of live clusters on systems that have none, where no world has live nodes.
+use distlab_sim::NodeId;
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+
+use super::engine::Engine;
+use super::{Inner, Object};
+
+pub fn register(_: &Bound<'_, PyModule>) -> PyResult<()> {
+    Ok(())
+}
+
+impl Inner {
+    pub fn raise_node_failure(&mut self, _: Python<'_>) -> PyResult<()> {
+        Ok(())
+    }
+    pub fn adopt_nodes(&mut self, _: Python<'_>) -> PyResult<bool> {
+        Ok(false)
+    }
+}
+
+impl Engine {
+    pub fn settle_nodes(&self, _: Python<'_>, _: &[NodeId]) -> PyResult<()> {
+        Ok(())
+    }
+    pub fn fetch_activity(&self, _: Python<'_>) -> PyResult<()> {
+        Ok(())
+    }
+    pub fn fetch_final_states(&self, _: Python<'_>) -> PyResult<()> {
+        Ok(())
+    }
+    pub fn fetch_state(&self, _: &Object<'_>) -> PyResult<()> {
+        Ok(())
+    }
+    pub fn fetch_status<'py>(&self, _: &Object<'py>) -> PyResult<Option<Bound<'py, PyDict>>> {
+        Ok(None)
+    }
+}
