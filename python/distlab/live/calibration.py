@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -17,6 +17,10 @@ from numpy.typing import ArrayLike, NDArray
 from ..cluster.network import Disk, Network
 from ..distributions import Empirical
 from ..errors import LiveError
+from .hosts import LOCAL
+
+if TYPE_CHECKING:
+    from .cluster import LiveCluster
 
 RoundTrips = Sequence[tuple[str, str, Sequence[int]]]
 """Pairs of nodes, each with its round-trip times in nanoseconds."""
@@ -24,7 +28,6 @@ RoundTrips = Sequence[tuple[str, str, Sequence[int]]]
 OWNER = ""
 """The name of the owner in a probe's results."""
 
-OWNER_HOST = "127.0.0.1"
 PROBE_NS = 1_800_000_000
 UTILIZATION_SECONDS = 0.2
 
@@ -38,14 +41,14 @@ LATER_CLIENTS = 1024
 """The number of further clients that ``places`` puts on the owner's host. Beyond its end, the list repeats."""
 
 
-def calibrate(cluster: Any) -> dict[str, Any]:
+def calibrate(cluster: LiveCluster) -> dict[str, Any]:
     """Measure a live cluster, and return the options ``network``, ``disk`` and ``service`` of a simulated one."""
     utilization = cpu_utilization()  # before the probe, which keeps the machine busy itself
     probe = cluster._live.probe(PROBE_NS)
-    hosts = {name: cluster._hosts.get(name, OWNER_HOST) for name in cluster._world.names}
+    hosts = {name: cluster._hosts.get(name, LOCAL.ip) for name in cluster._world.names}
     fitted = {
         "network": fit_network(probe["round_trips"], hosts),
-        "disk": fit_disk(probe["syncs"], fsync=cluster._fsync),
+        "disk": fit_disk(probe["syncs"], fsync=cluster._world_settings["disk"]["fsync"]),
         "service": fit_service(probe["cpu"]),
     }
     if utilization > BUSY:
@@ -64,7 +67,7 @@ def fit_network(round_trips: RoundTrips, hosts: Mapping[str, str]) -> Network:
     Each host is a place. ``between`` holds the excess of a pair's median delay over that of the fastest pair of places,
     and ``latency`` the remainder of every sample.
     """
-    addresses = list(dict.fromkeys([OWNER_HOST, *hosts.values()]))
+    addresses = list(dict.fromkeys([LOCAL.ip, *hosts.values()]))
     place = {OWNER: 0} | {name: addresses.index(host) for name, host in hosts.items()}
     delays: dict[tuple[int, int], list[NDArray[np.float64]]] = defaultdict(list)
     for source, target, samples in round_trips:
@@ -110,8 +113,11 @@ def _pooled(groups: Iterable[ArrayLike]) -> NDArray[np.float64]:
 
     A slow disk or link yields fewer samples in the same time, so concatenating the samples would hide it.
     """
-    each = [np.quantile(np.asarray(it, np.float64), QUANTILES, method="inverted_cdf") for it in groups]
-    return np.asarray(np.quantile(each, QUANTILES, method="inverted_cdf"))
+    arrays = [np.asarray(it, np.float64) for it in groups]
+    samples = np.concatenate(arrays)
+    weights = np.concatenate([np.full(len(it), 1 / (len(it) * len(arrays))) for it in arrays])
+    order = samples.argsort()
+    return np.asarray(samples[order][np.searchsorted(weights[order].cumsum(), QUANTILES)])
 
 
 def _empirical(groups: Iterable[ArrayLike]) -> Empirical:

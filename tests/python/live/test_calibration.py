@@ -37,9 +37,7 @@ def test_one_host_gets_the_distribution_of_half_round_trips():
     trips = np.random.default_rng(1).lognormal(12, 0.5, (2, 5_000)).astype(int)
     network = fit_network([("a", "b", trips[0]), (OWNER, "a", trips[1]), (OWNER, "b", [])], LOCAL)
     assert network.fifo and network.places is None
-    quantiles = [0.1, 0.5, 0.9, 0.99]
-    expected = np.quantile(trips, quantiles) / 2e9
-    assert np.quantile(network.latency.samples, quantiles) == pytest.approx(expected, rel=0.06)
+    assert network.latency.samples == pytest.approx(np.quantile(trips, calibration.QUANTILES) / 2e9, rel=0.02)
 
 
 def test_several_hosts_keep_their_round_trips_and_later_clients_are_with_the_owner():
