@@ -477,12 +477,6 @@ class Hosts(Cluster):
     def _release(self) -> None:
         self.close()
 
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *exception: object) -> None:
-        self.close()
-
 
 def _seconds(duration: Duration, parameter: str) -> float:
     return units.seconds(units.positive(duration, parameter))
