@@ -56,7 +56,7 @@ class GoingLive:
         Examples
         --------
         >>> import distlab as dl
-        >>> with dl.Raft(3).live() as raft:  # doctest: +SKIP
+        >>> with dl.Raft(3).live() as raft:
         ...     raft.run_until(raft.client("ann").put("x", 1))
         True
         """

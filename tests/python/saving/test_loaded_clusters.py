@@ -96,6 +96,8 @@ BESIDE = {
     "_world",
     "_lineage",
     "_made",
+    "_world_settings",
+    "_is_watched",
     "_recorded_calls",
     "_planned",
     "_is_between",
