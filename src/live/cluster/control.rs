@@ -166,6 +166,8 @@ pub(super) enum Report {
     Applied(u64),
     /// The node is connected to its peers, and waits for the time.
     Connected,
+    /// The node begins to serialize its state, which may take long.
+    Serializing,
     /// The query with this number is complete, or has failed.
     Answered(u64, Option<Failure>),
     Role(Option<(String, i64)>),

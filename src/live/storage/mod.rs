@@ -28,7 +28,7 @@ mod writer;
 use std::io;
 use std::path::{Path, PathBuf};
 
-pub use recovery::{Recovered, cut_to_synced, trim};
+pub use recovery::{Recovered, cut_to_synced, inspect, trim};
 pub use store::{Store, sync_probe, wipe};
 pub use writer::Writer;
 

@@ -25,6 +25,11 @@ pub(super) struct Contents {
     pub log_len: Option<u64>,
 }
 
+/// Returns the state that the next start would find, without changing the folder.
+pub fn inspect(folder: &Path) -> Result<Recovered, Error> {
+    read_folder(folder).map(|it| it.recovered)
+}
+
 /// Reads a folder without changing it.
 pub(super) fn read_folder(folder: &Path) -> Result<Contents, Error> {
     let mut contents = read_snapshot(&folder.join(SNAPSHOT))?;

@@ -127,6 +127,8 @@ impl<P: Codec> Node<P> {
         if query == Query::Status {
             return status;
         }
+        network.report(&Report::Serializing);
+        network.flush();
         let mut state = Vec::new();
         P::encode_node(&self.state, &mut state)?;
         interpreter.check()?;

@@ -96,7 +96,7 @@ fn serve<P: Codec>(
 }
 
 /// Rebuilds the disk from the snapshot and the log.
-fn replay<P: Codec>(state: &P, recovered: Recovered) -> Result<P::Disk, String> {
+pub fn replay<P: Codec>(state: &P, recovered: Recovered) -> Result<P::Disk, String> {
     let mut disk = recovered.snapshot.map_or_else(|| Ok(state.format()), |it| P::decode_disk(&it))?;
     for record in recovered.records {
         for write in P::decode_writes(&record)? {

@@ -5,7 +5,7 @@ use distlab_sim::{Fault, NodeId, Protocol, TraceLevel, World};
 use nix::sys::signal::Signal;
 
 use super::Owner;
-use super::member::{Incarnation, Pause, Phase, SILENCE};
+use super::member::{Incarnation, Pause, Phase};
 use super::process::Change;
 use crate::cluster::control::{self, Boot, Cleanup, Command, Conditions, Failure, Peer, Query};
 use crate::codec::Codec;
@@ -65,6 +65,7 @@ impl Owner {
     fn kill(&mut self, id: NodeId, cleanup: Option<Cleanup>) {
         let member = self.members.get_mut(&id).expect("it is a process");
         member.supervisor.kill();
+        member.has_unread_disk = true;
         (member.incarnation, member.status) = (Incarnation::default(), None);
         self.links.set_address(id.0, None);
         if let Some(Err(error)) = cleanup.map(|it| member.supervisor.clean(it)) {
@@ -194,9 +195,7 @@ impl Owner {
     /// Stops the processes that have reported their state for a pause, or are silent.
     pub(super) fn signal_pauses(&mut self) {
         for member in self.members.values_mut() {
-            if member.incarnation.pause == Some(Pause::Requested)
-                && !member.incarnation.queries.is_awaited(SILENCE)
-            {
+            if member.incarnation.pause == Some(Pause::Requested) && !member.incarnation.awaits_response() {
                 member.supervisor.signal(Signal::SIGSTOP);
                 member.incarnation.pause = Some(Pause::Signaled(Instant::now()));
             }

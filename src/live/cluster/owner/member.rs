@@ -8,7 +8,9 @@ use super::process::{Placement, Supervisor};
 use crate::cluster::control::{Failure, Measurements};
 
 /// The time after which a node that does not respond is no longer waited for.
-pub(super) const SILENCE: Duration = Duration::from_secs(1);
+const SILENCE: Duration = Duration::from_secs(1);
+/// The longest wait for a large state.
+const SERIALIZATION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The progress of an incarnation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -70,6 +72,15 @@ pub(super) struct Incarnation {
     pub backlog: Vec<Vec<u8>>,
     pub backlog_bytes: usize,
     pub is_probing: bool,
+    /// Whether the node has begun to serialize its state, and so is not silent.
+    pub is_serializing: bool,
+}
+
+impl Incarnation {
+    /// Returns `true` if the response to a query is worth waiting for.
+    pub fn awaits_response(&self) -> bool {
+        self.queries.is_awaited(if self.is_serializing { SERIALIZATION_TIMEOUT } else { SILENCE })
+    }
 }
 
 /// A node that is a process.
@@ -85,6 +96,8 @@ pub struct Member {
     pub status: Option<Vec<u8>>,
     /// The serialized state and disk, if they are newer than the world's copy.
     pub state: Option<(Vec<u8>, Vec<u8>)>,
+    /// Whether the node has crashed since the world's copy of its disk was read from its folder.
+    pub has_unread_disk: bool,
     /// The failure of the last query.
     pub query_failure: Option<Failure>,
     /// The results of the last probe.
@@ -102,6 +115,7 @@ impl Member {
             sync_delay: 0,
             status: None,
             state: None,
+            has_unread_disk: false,
             query_failure: None,
             measurements: None,
         }
@@ -115,6 +129,13 @@ impl Member {
     /// Returns the address at which the node listens, unless it is down.
     pub fn address(&self) -> Option<SocketAddr> {
         self.supervisor.node()?.address
+    }
+
+    /// Returns the folder of a node that is down, if it is on this host and has to be read again.
+    pub fn unread_folder(&self) -> Option<String> {
+        let Placement { folder, host_command, .. } = &self.supervisor.placement;
+        (self.has_unread_disk && self.incarnation.phase == Phase::Down && host_command.is_none())
+            .then(|| folder.clone())
     }
 
     /// Returns `true` if the node has started and is not stopped.

@@ -17,7 +17,7 @@ use mio::{Registry, Token};
 
 use self::boots::Boots;
 pub use self::member::Member;
-use self::member::{Phase, SILENCE};
+use self::member::Phase;
 use self::process::KEEPERS;
 pub use self::process::Placement;
 use super::control::{self, Cleanup, Command, Failure, Query};
@@ -160,7 +160,7 @@ impl Owner {
     /// Returns `true` if one node, or each, has responded to all queries or has been silent for a second.
     pub fn is_answered(&self, node: Option<NodeId>) -> bool {
         let mut members = self.members.iter().filter(|(id, _)| node.is_none_or(|it| it == **id));
-        !members.any(|(_, it)| it.can_respond() && it.incarnation.queries.is_awaited(SILENCE))
+        !members.any(|(_, it)| it.can_respond() && it.incarnation.awaits_response())
     }
 
     /// Starts measurements on all running nodes. Returns the time that they should take, with slow disks.

@@ -146,7 +146,9 @@ impl Supervisor {
                 Some(_) if process.failure.is_some() => {
                     return Ok(Some(Change::Ended(process.failure.take())));
                 }
-                Some(Event::Signaled(_)) if process.is_node => return Ok(Some(Change::Ended(None))),
+                Some(Event::Signaled(signal)) if process.is_node && !is_program_error(signal) => {
+                    return Ok(Some(Change::Ended(None)));
+                }
                 Some(Event::Signaled(signal)) => return Err(io::Error::other(format!("signal {signal}"))),
                 Some(Event::Exited(status)) => {
                     return Err(io::Error::other(format!("exit status {status}; {}", self.describe_log())));
@@ -190,4 +192,10 @@ impl Supervisor {
         let (is_node, began) = (matches!(task, Task::Run(_)), Instant::now());
         Ok(Process { keeper, is_node, began, failure: None, pid: None, address: None, is_stopped: false })
     }
+}
+
+/// Returns `true` for the signals that a defect raises, as opposed to those that a user sends.
+fn is_program_error(signal: i32) -> bool {
+    use Signal::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV};
+    matches!(signal.try_into(), Ok(SIGABRT | SIGBUS | SIGFPE | SIGILL | SIGSEGV))
 }

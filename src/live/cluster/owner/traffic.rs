@@ -119,7 +119,9 @@ impl Owner {
             Report::Applied(version) => incarnation.conditions.acknowledge(version),
             Report::Connected if incarnation.phase == Phase::Running => {}
             Report::Connected => incarnation.phase = Phase::Connected,
+            Report::Serializing => incarnation.is_serializing = true,
             Report::Answered(number, failure) => {
+                incarnation.is_serializing = false;
                 incarnation.queries.acknowledge(number);
                 member.query_failure = failure;
             }

@@ -1,10 +1,12 @@
 //! The steps that the methods of a world add if its nodes are live. They do nothing in any other world.
 use std::any::Any;
 
+use distlab_live::cluster::node::replay;
 use distlab_live::cluster::owner::{Member, Owner};
 use distlab_live::cluster::{Failure, Query};
 use distlab_live::codec::Codec;
 use distlab_live::pacing::Error;
+use distlab_live::storage;
 use distlab_py_convert::errors::class::LiveError;
 use distlab_sim::NodeId;
 use pyo3::prelude::*;
@@ -112,6 +114,24 @@ impl Engine {
         inner.raise(py, failure.map(|it| (node, it)))
     }
 
+    /// Reads the disk of a node that is down from its folder. The clients keep running meanwhile.
+    fn read_disk(&self, py: Python<'_>, node: NodeId) -> PyResult<()> {
+        let folder = self.open()?.member(node).and_then(|it| it.unread_folder());
+        let Some(folder) = folder.filter(|_| self.is_live(py)) else { return Ok(()) };
+        let initial = self.open()?.world.node(node).spawned().clone();
+        let disk =
+            py.detach(|| replay(&initial, storage::inspect(folder.as_ref()).map_err(|it| it.to_string())?));
+        let mut inner = self.open()?;
+        let disk = checked(py, disk.map_err(Error::Outside), &inner);
+        // A plan may have restarted the node.
+        if let Some(member) = inner.member(node).filter(|it| it.unread_folder().is_some()) {
+            let disk = disk?;
+            (member.state, member.has_unread_disk) = (None, false);
+            inner.world.mirror_remote(node, initial, disk);
+        }
+        Ok(())
+    }
+
     /// Brings the metrics, the load and the trace up to date.
     pub fn fetch_activity(&self, py: Python<'_>) -> PyResult<()> {
         self.query(py, None, Query::Activity)
@@ -119,6 +139,10 @@ impl Engine {
 
     /// Fetches the states of all nodes, so that they can be read after the world is closed.
     pub fn fetch_final_states(&self, py: Python<'_>) -> PyResult<()> {
+        let count = if self.is_live(py) { self.open()?.world.nodes().len() as u32 } else { 0 };
+        for node in (0..count).map(NodeId) {
+            let _ = self.read_disk(py, node); // a damaged log does not prevent closing
+        }
         self.query(py, None, Query::State)
     }
 
@@ -129,6 +153,7 @@ impl Engine {
         }
         let id = self.open()?.env.names.find(node)?;
         self.query(node.py(), Some(id), Query::State)?;
+        self.read_disk(node.py(), id)?;
         self.open()?.mirror(node.py(), id)
     }
 
@@ -142,7 +167,10 @@ impl Engine {
         let status = self.open()?.member(id).and_then(|it| it.status.clone());
         match status.map(|it| Actor::decode_msg(&it)).transpose().map_err(LiveError::new_err)? {
             Some(Msg::Theirs(items)) => PyDict::from_sequence(&items.decode(py)?).map(Some),
-            _ => self.open()?.mirror(py, id).map(|()| None),
+            _ => {
+                let _ = self.read_disk(py, id); // with a damaged log, the node is shown as it last was
+                self.open()?.mirror(py, id).map(|()| None)
+            }
         }
     }
 }
