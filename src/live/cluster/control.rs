@@ -193,7 +193,7 @@ pub struct Measurements {
     pub round_trips: Vec<(u32, Vec<Time>)>,
     /// The durations of the syncs of a scratch file.
     pub syncs: Vec<Time>,
-    /// The CPU time of the event loop before the probe.
+    /// The CPU time of the event loop before the probe, plus the present slowdown for each input.
     pub cpu: Time,
     /// The number of inputs handled in that time.
     pub inputs: u64,

@@ -97,6 +97,8 @@ impl Probe {
             }
             self.excluded_cpu = thread_cpu_time().saturating_sub(results.cpu);
             (self.inputs, self.run) = (results.inputs, None);
+            let slowdown = network.conditions.input_delay.saturating_mul(results.inputs);
+            results.cpu = results.cpu.saturating_add(slowdown);
             network.report(&Report::Measured(results));
         }
     }

@@ -18,12 +18,12 @@ use distlab_py_convert::errors::class::{InternalError, LiveError};
 use distlab_py_convert::errors::from_engine;
 use distlab_py_convert::fault;
 use distlab_py_convert::guard::panic_message;
-use distlab_sim::{OpId, Time, World};
+use distlab_sim::{NodeId, OpId, Time, World};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use pyo3::prelude::*;
 
 use super::engine::{Engine, Inner};
-use crate::actor::Actor;
+use crate::actor::{Actor, Call};
 use crate::context::in_env;
 
 /// The interval at which a run checks for Ctrl-C.
@@ -225,6 +225,28 @@ impl Engine {
         }
         inner.ensure_running(py)?;
         result.map_err(|error| from_driver(py, &error, &inner.env.names))
+    }
+
+    /// Submits a client request. In real time, while others are in flight, the background thread sends it, so that
+    /// a burst of requests shares its writes to the sockets.
+    pub(super) fn call(
+        &self,
+        py: Python<'_>,
+        mut inner: MutexGuard<'_, Inner>,
+        node: NodeId,
+        call: Call,
+    ) -> PyResult<OpId> {
+        let metrics = inner.world.metrics();
+        let Some(real) = self.real_time().filter(|_| metrics.calls > metrics.replies) else {
+            drop(inner);
+            return self.enter(py, |world| world.call(node, call));
+        };
+        inner.drive(&mut |world, _| Ok(world.run_until(real.clock.now()).map(drop)?));
+        inner.ensure_running(py)?;
+        let op = inner.world.call(node, call).map_err(|error| from_engine(py, &error, &inner.env.names));
+        drop(inner);
+        real.clock.wake();
+        op
     }
 
     /// Like [`enter_driven`](Self::enter_driven), for a driver of type `D` and with a result.

@@ -207,8 +207,7 @@ impl PyWorld {
         let inner = self.0.open()?;
         let id = inner.env.names.find(node)?;
         let call = inner.read_call(id, call)?;
-        drop(inner);
-        self.0.enter(node.py(), |world| world.call(id, call)).map(|op| op.0)
+        self.0.call(node.py(), inner, id, call).map(|op| op.0)
     }
 
     fn op<'py>(&self, py: Python<'py>, op: u64) -> PyResult<Bound<'py, PyDict>> {
