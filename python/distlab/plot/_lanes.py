@@ -319,8 +319,11 @@ def _role_colours(time: dict[str, float]) -> dict[str, str]:
     colours: dict[str, str] = {}
     by_time = [role for role, _ in Counter(time).most_common()]
     for colour, roles in PREFERRED.items():
-        if (role := next((it for it in roles if it in time), None)) is not None:
-            colours[role] = colour
+        present = [it for it in roles if it in time]
+        if len(present) > 1 and present[0] == NO_ROLE and time[NO_ROLE] < time[present[1]]:
+            del present[0]  # a live node has no role while its process starts, which must not recolour the followers
+        if present:
+            colours[present[0]] = colour
     if style.PALE not in colours.values() and (rest := [it for it in by_time if it not in colours]):
         colours[rest[0]] = style.PALE
     spare = [*SPARE, *(it for it in (style.BLUE, style.ORANGE) if it not in colours.values())]

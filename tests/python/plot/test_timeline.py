@@ -8,6 +8,7 @@ import matplotlib.pyplot as plt
 import pytest
 
 import distlab as dl
+from distlab.plot._lanes import _role_colours
 from distlab.plot._run import Run
 from support.paths import ROOT
 from support.tiers import scaled
@@ -268,3 +269,10 @@ def test_a_file_of_an_earlier_version_has_a_timeline_that_continues():
     assert {"head", "tail", "down"} < set(legend(chain.plot()))
     assert (0.3, "down") in states(chain.crash("n1").run_for("100ms"), "n1")
     assert states(chain, "n1")[-1] == (saved_at, "down")
+
+
+def test_a_short_time_without_a_role_leaves_the_colours_of_roles_unchanged():
+    time = {"leader": 4.0, "follower": 8.0}
+    colours = _role_colours(time | {"up": 0.1})
+    assert colours.pop("up") not in colours.values()
+    assert colours == _role_colours(time)
