@@ -127,7 +127,7 @@ def _empirical(groups: Iterable[ArrayLike]) -> Empirical:
 
 def _unmeasured(what: str) -> LiveError:
     return LiveError(
-        f"cannot calibrate: no {what} completed in {PROBE_NS / 1e9:g} s. "
+        f"cannot calibrate: no {what} completed during the measurement. "
         "Recover or resume the nodes, heal the network, and remove long delays first."
     )
 
