@@ -3,7 +3,9 @@
 import os
 import random
 import re
+import shutil
 import signal
+import subprocess
 import sys
 from functools import partial
 from pathlib import Path
@@ -263,6 +265,19 @@ def test_a_snapshot_and_the_log_after_it_hold_every_write(system):
         assert [int(get(cluster, f"key {index}")) for index in range(count + 1)] == list(range(count + 1))
 
 
+@pytest.mark.slow
+def test_a_kill_during_log_rotation_loses_nothing():
+    with live_register() as register:
+        log = file_of(register, "n0", "log")
+        for index in range(3):
+            write(register.wipe("n0").recover("n0"), f"{index:{8 * MB}}")
+            write(register, f"{index + 1:{8 * MB}}")
+            op = register.call("n0", ("write", "x", f"{index + 2:{8 * MB}}"))
+            assert register.run_until(lambda: any(log.parent.glob("snapshot*")), timeout=TIMEOUT)
+            value = int(read(register.crash("n0").recover("n0")))
+            assert value == index + 2 or (value == index + 1 and op.status != "ok")
+
+
 def fill_disk(cluster, node):
     """Make a node's writes fail once its log has grown a little, and wait until that has ended the node."""
     limit = file_of(cluster, node, "log").stat().st_size + 1000
@@ -285,6 +300,35 @@ def test_a_full_disk_ends_the_node_and_loses_nothing(nodes):
         wait_for_progress(raft, load)
         assert get(raft, "marker") == 1
     raft.history.check("linearizable").raise_if_bad()
+
+
+FULL_FILE_SYSTEM = """
+import sys
+from pathlib import Path
+import pytest
+import distlab as dl
+
+ballast = Path(sys.argv[1], "ballast")
+ballast.write_bytes(bytes(900_000))
+with dl.Raft(1).live(ballast.with_name("raft")) as raft:
+    ann = raft.client("ann")
+    with pytest.raises(dl.LiveError, match="n0/log: No space left on device"):
+        for count in range(100):
+            assert raft.run_until(ann.put(f"key {count}", "x" * 5000), timeout="60s")
+    assert count > 0 and raft.run_until(lambda: not raft.up("n0"), timeout="60s")
+    ballast.unlink()
+    bob = raft.recover("n0").client("bob")
+    for index in range(count):
+        assert raft.run_until(op := bob.get(f"key {index}"), timeout="60s") and op.result == "x" * 5000
+"""
+
+
+@pytest.mark.slow
+def test_a_node_recovers_once_its_full_file_system_has_room_again(tmp_path):
+    mounted = ["unshare", "-rm", "sh", "-c", 'mount -t tmpfs -o size=1m tmpfs "$0" && exec "$@"', tmp_path]
+    if not shutil.which("unshare") or subprocess.run([*mounted, "true"], check=False).returncode:
+        pytest.skip("needs a mount namespace")
+    subprocess.run([*mounted, sys.executable, "-c", FULL_FILE_SYSTEM, tmp_path], check=True, timeout=200)
 
 
 @pytest.mark.slow
