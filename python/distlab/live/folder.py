@@ -108,7 +108,7 @@ class Folder:
     def _reporting_errors(self) -> Iterator[None]:
         try:
             yield
-        except OSError as error:
+        except (OSError, ValueError) as error:  # a path with a null byte raises ValueError
             raise LiveError(f"the folder {self.path} cannot be used: {error}") from error
 
 

@@ -132,5 +132,5 @@ def test_a_nemesis_injects_every_supported_hazard():
         raft.workload(clients=3, rate=50, until=raft.now + 3)
         raft.nemesis(*(dl.Hazard(it, every=("0.3s", "2s"), lasts="0.1s") for it in kinds), until=raft.now + 3)
         result(raft.run_for("3s"), raft.client("ann").put("x", 1))
-    assert raft.metrics["faults"] >= 2 * len(kinds)
+    assert len(list(raft.trace.rows("fault"))) >= 2 * len(kinds)
     raft.history.check("linearizable").raise_if_bad()

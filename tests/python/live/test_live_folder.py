@@ -64,7 +64,7 @@ def test_the_folder_of_another_cluster_is_refused(tmp_path, monkeypatch):
 def test_unrelated_files_are_left_alone(tmp_path):
     (tmp_path / "n0").mkdir()
     (log := tmp_path / "n0" / "log").write_bytes(b"mine")
-    for path, text in ((tmp_path, "not from this cluster"), (log, "cannot be used")):
+    for path, text in ((tmp_path, "not from this cluster"), (log, "cannot be used"), (tmp_path / "\0", "null")):
         with pytest.raises(dl.LiveError, match=text):
             dl.Raft(1).live(path)
     assert log.read_bytes() == b"mine"

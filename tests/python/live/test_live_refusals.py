@@ -7,6 +7,7 @@ import pytest
 
 import distlab as dl
 from distlab.live import hosts
+from support.tiers import slow
 
 
 @pytest.fixture(scope="module")
@@ -84,7 +85,7 @@ def test_a_change_of_the_original_is_never_silently_lost(code, text):
         (lambda: dl.Dynamo().join("new").live(), "membership change"),
         (lambda: dl.Raft(101).live(), "at most 100"),
         (lambda: dl.Swim().live(), "Swim has not been tested"),
-        (lambda: dl.Hosts({"a": None}).live(), "Hosts has not been tested"),
+        slow(lambda: dl.Hosts({"a": None}).live(), "Hosts has not been tested"),
         (lambda: dl.Raft().calibrate(), "live"),
         (lambda: dl.Raft().process("n0"), "live"),
     ],

@@ -9,7 +9,6 @@ import pytest
 import distlab as dl
 from support.live_probes import result
 from support.processes import is_running
-from support.tiers import slow
 
 
 def test_raft_survives_the_loss_of_its_leader_and_then_of_all_processes():
@@ -35,17 +34,18 @@ def test_raft_survives_the_loss_of_its_leader_and_then_of_all_processes():
     pickle.loads(pickle.dumps(raft.history)).check("linearizable").raise_if_bad()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("system", "options", "victim"),
     [
-        slow(dl.Raft, {"compaction": 5, "prevote": True, "session_limit": 9, "learners": ["l"]}, "leader"),
-        slow(dl.Raft, {"nodes": ["a/b", "..", "ü"], "machine": "counter", "trace": "off"}, "leader"),
+        (dl.Raft, {"compaction": 5, "prevote": True, "session_limit": 9, "learners": ["l"]}, "leader"),
+        (dl.Raft, {"nodes": ["a/b", "..", "ü"], "machine": "counter", "trace": "off"}, "leader"),
         (dl.Chain, {"reads": "any", "trace": "full"}, "head"),
-        slow(dl.Chain, {"cfg": 3, "replicate": "state"}, "tail"),
-        slow(dl.PrimaryBackup, {"reads": "confirm", "detector": dl.Timeout("500ms")}, "primary"),
-        slow(dl.PrimaryBackup, {"nodes": 2, "machine": "list"}, "primary"),
-        slow(dl.Pbft, {"checkpoint": 4, "read_only_optimization": True}, "primary"),
-        slow(dl.Dynamo, {"nodes": 4, "timeout": "500ms", "anti_entropy": "200ms", "partitions": 8}, "n1"),
+        (dl.Chain, {"cfg": 3, "replicate": "state"}, "tail"),
+        (dl.PrimaryBackup, {"reads": "confirm", "detector": dl.Timeout("500ms")}, "primary"),
+        (dl.PrimaryBackup, {"nodes": 2, "machine": "list"}, "primary"),
+        (dl.Pbft, {"checkpoint": 4, "read_only_optimization": True}, "primary"),
+        (dl.Dynamo, {"nodes": 4, "timeout": "500ms", "anti_entropy": "200ms", "partitions": 8}, "n1"),
     ],
 )
 def test_a_system_serves_before_during_and_after_a_crash(system, options, victim):
