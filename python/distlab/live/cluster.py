@@ -137,7 +137,7 @@ def start(original: Cluster, path: str | os.PathLike[str] | None, hosts: Any) ->
     # A fork shares lists with its original. One deep copy of all keeps the references between them.
     attributes = {*source._saved_attributes(), *source._membership_attributes}
     vars(source).update(deepcopy({name: getattr(source, name) for name in attributes}))
-    cluster = object.__new__(_live_class(type(original)))
+    cluster = object.__new__(_live_class(cast("type", type(original))))
     vars(cluster).update(vars(source), _lineage=object(), _folder=(folder := Folder(path)))
     finalize(cluster, folder.close)  # runs after the nodes have ended, since it is registered first
     cluster._world = cluster._new_world(_world_settings(original))
