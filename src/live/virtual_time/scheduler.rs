@@ -23,6 +23,10 @@ use crate::program::Failure;
 /// A program is suspended when its time is ahead of the world's by more than this.
 const MAX_LEAD: Time = 500 * MICROSECOND;
 
+/// The time before a program's first instruction. It keeps the start-up, which can take long, out of the operation
+/// that launches the program, whose caller may hold a lock such as Python's GIL.
+pub const START_DELAY: Time = 2 * MAX_LEAD;
+
 /// A wait that ends within this time of the world's is completed at once, which saves a return to the router.
 const LOOKAHEAD: Time = 150 * MICROSECOND;
 

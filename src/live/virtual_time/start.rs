@@ -20,7 +20,7 @@ use nix::unistd::Pid;
 
 use super::clock::Clock;
 use super::descriptors::Streams;
-use super::scheduler::{Thread, Tracer};
+use super::scheduler::{START_DELAY, Thread, Tracer};
 use super::syscalls::UNTRACED;
 use super::tracee::{Call, Error, Result, SYSCALL_INSTRUCTION};
 use super::watchdog::{BusyPeriod, Watchdog};
@@ -44,7 +44,7 @@ impl Tracer {
             descriptors: BTreeMap::new(),
             timers: Vec::new(),
             streams,
-            clock: Clock::new(launch.now, launch.clock_offset),
+            clock: Clock::new(launch.now.saturating_add(START_DELAY), launch.clock_offset),
             rng: Rng::stream(launch.seed, Purpose::Node, launch.node as u32, 0),
             grant: None,
             busy: BusyPeriod::default(),

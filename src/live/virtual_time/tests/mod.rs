@@ -109,7 +109,7 @@ fn input_larger_than_a_pipe_arrives_whole() {
 fn endless_output_and_endless_calls_return_to_the_caller() {
     let folder = Folder::new();
     for script in ["yes", "while [ -d . ]; do :; done"] {
-        assert!(matches!(folder.start(script, 1).advance(0, &mut Vec::new()), Ok(Some(_))), "{script}");
+        assert!(matches!(folder.start(script, 1).advance(SECOND, &mut Vec::new()), Ok(Some(_))), "{script}");
     }
 }
 
