@@ -145,3 +145,16 @@ def test_a_probe_counts_a_slowdown_as_service_time():
     with start() as cluster:
         cpu_ns, inputs = cluster.slow("a", extra="10s")._live.probe(10**7)["cpu"]["a"]
     assert cpu_ns / inputs >= 10e9
+
+
+@pytest.mark.slow
+def test_messages_beyond_the_limit_for_a_paused_peer_are_counted_and_dropped():
+    class Flood(dl.Node):
+        def on_call(self, cx, op, call):
+            for _ in range(70):
+                cx.send("b", bytes(2**20))
+            cx.reply(op)
+
+    with dl.Cluster.of({"a": Flood(), "b": Flood()}).live() as cluster:
+        request(cluster.pause("b"), "a", "flood")
+        assert 6 <= cluster.metrics["lost"] == cluster.metrics["notes"]["overflow"] <= 9
