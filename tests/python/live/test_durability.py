@@ -192,6 +192,7 @@ def test_without_fsync_a_write_survives_a_kill_but_a_power_failure_only_after_th
     assert not register.history.check("linearizable").ok
 
 
+@pytest.mark.slow
 def test_a_torn_record_is_cut_off_and_the_log_goes_on():
     with live_register() as register:
         log = file_of(register, "n0", "log")
@@ -287,8 +288,9 @@ def fill_disk(cluster, node):
     assert cluster.run_until(lambda: not cluster.up(node), timeout=TIMEOUT)
 
 
+@pytest.mark.slow
 @needs_prlimit
-@pytest.mark.parametrize("nodes", [1, slow(3)])
+@pytest.mark.parametrize("nodes", [1, 3])
 def test_a_full_disk_ends_the_node_and_loses_nothing(nodes):
     with dl.Raft(nodes).live() as raft:
         put(raft, "marker", 1)
