@@ -8,17 +8,15 @@ import signal
 import subprocess
 import sys
 import textwrap
-import time
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 
 import distlab as dl
 from support.node_programs import both_clocks, call, program, source
+from support.process_table import eventually, linux_only, status
 from support.tiers import slow
 
-linux_only = pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
 PER_NODE = 3 if sys.platform == "linux" else 2
 
 # A node with a child and, on Linux, an orphan in a new session. They ignore signals and the end of their input. Each
@@ -66,19 +64,6 @@ def alive(folder):
             except OSError:
                 pids.add(int(path.stem))
     return pids
-
-
-def status(pid):
-    """Return the state of a process and the id of its parent."""
-    state, parent = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[:2]
-    return state, int(parent)
-
-
-def eventually(condition):
-    deadline = time.monotonic() + 30
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 @pytest.fixture
