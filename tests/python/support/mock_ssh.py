@@ -1,7 +1,7 @@
 """A stand-in for ``ssh`` that runs its command on this machine: ``mock_ssh.py HOME WORD...``.
 
 Like ``ssh``, it joins the words for a shell, prints a banner, starts in the home folder, and forwards standard input
-but no signals. It appends the input to the file ``HOME/input``.
+and output, but no signals. It appends the input to the file ``HOME/input``.
 """
 
 import contextlib
@@ -29,8 +29,12 @@ def forward(stream, record):
 
 def main(home, *words):
     os.write(2, b"Welcome!\n")
-    shell = subprocess.Popen(["sh", "-c", " ".join(words)], cwd=home, stdin=subprocess.PIPE, start_new_session=True)
+    streams = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    shell = subprocess.Popen(["sh", "-c", " ".join(words)], cwd=home, start_new_session=True, **streams)
     threading.Thread(target=forward, args=(shell.stdin, Path(home, "input")), daemon=True).start()
+    with contextlib.suppress(ConnectionError), shell.stdout:
+        while data := shell.stdout.read1():
+            os.write(1, data)
     os._exit(shell.wait())
 
 
