@@ -26,6 +26,11 @@ const SCRIPT: &str = include_str!("../../../python/distlab/_keeper.py");
 /// The time that a keeper has to clean up before it is killed.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Waits until its parent, whose id is the argument, has ended, and shuts down the socket on its standard input.
+const WATCHER: &str = "import _socket, contextlib, os, sys, time
+while os.getppid() == int(sys.argv[1]): time.sleep(0.2)
+with contextlib.suppress(OSError): _socket.socket(fileno=0).shutdown(_socket.SHUT_WR)";
+
 /// The child that a keeper starts. Paths refer to the keeper's host.
 #[derive(Clone, Copy, Debug)]
 pub struct Job<'a> {
@@ -81,6 +86,8 @@ pub struct Keeper {
     /// The id of the process that started the keeper.
     owner: u32,
     is_local: bool,
+    /// The process that [`Self::watch_owner`] has started.
+    watcher: Option<Child>,
     /// The id of the child, from its start to its end.
     child: Option<u32>,
     /// The final event, until the output before it has been returned.
@@ -113,6 +120,16 @@ impl Keeper {
         Self::spawn(command, job, "relay")
     }
 
+    /// Starts a local process that ends a remote keeper's input when the owner ends. Without it, a fork of the
+    /// owner, such as a worker of `multiprocessing`, keeps the input open and the child alive.
+    pub fn watch_owner(mut self, python: &Path) -> io::Result<Self> {
+        let mut command = Command::new(python);
+        command.args(["-I", "-S", "-c", WATCHER]).arg(self.owner.to_string());
+        command.stdin(OwnedFd::from(self.control.try_clone()?)).process_group(0);
+        self.watcher = Some(command.spawn()?);
+        Ok(self)
+    }
+
     fn spawn(mut command: Command, job: Job<'_>, streams: &str) -> io::Result<Self> {
         if job.command.is_empty() {
             return Err(io::Error::new(ErrorKind::InvalidInput, "the command is empty"));
@@ -135,6 +152,7 @@ impl Keeper {
             output: Lines::default(),
             owner: process::id(),
             is_local: false,
+            watcher: None,
             child: None,
             end: None,
             has_ended: false,
@@ -245,8 +263,10 @@ impl Drop for Keeper {
         if !self.has_ended {
             let _ = io::copy(&mut self.control, &mut io::sink());
         }
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        for process in self.watcher.iter_mut().chain([&mut self.process]) {
+            let _ = process.kill();
+            let _ = process.wait();
+        }
     }
 }
 
