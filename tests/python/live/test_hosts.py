@@ -60,6 +60,8 @@ def test_a_node_ends_with_its_host_command_and_can_recover(tmp_path):
         while status(command)[1] != os.getpid():
             command = status(command)[1]
         os.kill(command, signal.SIGKILL)
+        with pytest.raises(dl.LiveError, match=r"'a'.*mock_ssh.*ended unexpectedly"):
+            cluster.run_for("30s")
         eventually(lambda: has_ended(node) and cluster.process("a")["pid"] is None)
         cluster.recover("a")
         assert request(cluster, "a", "read") == (7, 1)

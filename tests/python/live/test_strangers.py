@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -40,14 +41,13 @@ def response(stranger):
         return b""
 
 
-def recorded_key(home, folder):
-    """Return the key from the input of a keeper. In a node's settings it precedes the folder; both have a length."""
+def recorded_key(home):
+    """Return the key from the input of a keeper, as bytes and in the serialized form in which it was sent."""
     commands = map(str.split, (home / "input").read_text().splitlines())
     lines = b"".join(bytes.fromhex(words[1]) for words in commands if words[0] == "input").decode().splitlines()
-    settings, folder = bytes.fromhex(lines[1]), os.fsencode(folder)
-    end = settings.index(folder) - (1 if len(folder) < 128 else 2)
-    assert settings[end - 33] == 32
-    return settings[end - 32 : end]
+    # The only list of 32 integers in a node's settings. In the format of src/data, those from 128 on have a tag.
+    (serialized,) = re.findall(rb"\xf8\x20((?:[\x00-\x7f]|\xf3[\x80-\xff]\x01){32})", bytes.fromhex(lines[1]))
+    return re.sub(rb"\xf3(.)\x01", rb"\1", serialized), serialized
 
 
 def test_strangers_get_no_response_and_do_not_disturb_the_nodes():
@@ -77,7 +77,7 @@ def test_the_key_is_new_in_each_run_and_in_no_argument_environment_or_file(tmp_p
     for home in (tmp_path / "first", tmp_path / "second"):
         with dl.Raft(2).live(tmp_path / "data", hosts={"n0": mock_ssh.host(home)}) as raft:
             result(raft, raft.client(home.name).put("x", "a stored value"))
-            key = recorded_key(home, raft.process("n0")["folder"])
+            key, serialized = recorded_key(home)
             paths = [path for path in (tmp_path / "data").rglob("*") if path.is_file()]
             for name in raft.nodes:
                 pid = raft.process(name)["pid"]
@@ -91,8 +91,8 @@ def test_the_key_is_new_in_each_run_and_in_no_argument_environment_or_file(tmp_p
 
         assert "log" in containing(b"a stored value")
         assert "cmdline" in containing(b"distlab.live.node")
-        texts = [key.hex(), key.hex().upper(), key.hex().encode().hex(), str(list(key)), ",".join(map(str, key))]
-        assert containing(key, base64.b64encode(key[:30]), *map(str.encode, texts)) == []
+        texts = [key.hex(), key.hex().upper(), serialized.hex(), str(list(key)), ",".join(map(str, key))]
+        assert containing(key, serialized, base64.b64encode(key[:30]), *map(str.encode, texts)) == []
         keys.add(key)
     assert len(keys) == 2
 

@@ -173,6 +173,7 @@ impl Supervisor {
             let mut command = Command::new(program);
             command.args(arguments).args(["-m", "distlab._keeper"]);
             Keeper::remote(command, Job { command: &words, folder: here, log: "/dev/null".as_ref() })?
+                .watch_owner(python)?
         } else {
             let folder = Path::new(&self.placement.folder);
             control::create_folder(folder)?;
