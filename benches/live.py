@@ -1,10 +1,9 @@
 """Measure a live three-node Raft beside a three-node etcd on loopback, and beside its calibrated simulation.
 
-    python benches/live.py                         # about 90 s
+    python benches/live.py                         # about a minute
     python benches/live.py --runs 1 --seconds 0.5  # a quick look
 
-All clients are closed loops of synced puts on 100 keys. A workload writes only integers, so Raft is measured twice:
-with etcd's 64-byte values, which a loop in Python sends, and with a workload, whose clients are cheaper.
+All clients are closed loops of synced 64-byte puts on 100 keys.
 
 Each row gives the median and the range of its runs, and the median ratio to etcd in the same run. It needs Linux, an
 idle machine, and ``etcd`` on the PATH. ``TMPDIR`` selects the disk.
@@ -18,7 +17,6 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections import deque
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -67,23 +65,10 @@ def many_clients(puts, seconds, pids):
     }
 
 
-def python_puts(raft, handles, clients, seconds):
-    """Send 64-byte puts from Python, and return their latencies."""
-    keys, end, latencies = itertools.cycle(KEYS), time.perf_counter() + seconds, []
-    in_flight = deque((client, client.put(next(keys), VALUE)) for client in handles[:clients])
-    while in_flight:
-        client, op = in_flight.popleft()
-        if op.status != "ok" and not (raft.run_until(op, timeout="30s") and op.status == "ok"):
-            sys.exit(f"a put did not succeed: {op}")
-        latencies.append(op.latency)
-        if time.perf_counter() < end:
-            in_flight.append((client, client.put(next(keys), VALUE)))
-    return latencies
-
-
 def workload_puts(raft, clients, seconds):
     """Run a workload of puts, and return the latencies of those that have succeeded at its end."""
-    load = raft.workload([f"w{i}" for i in range(clients)], reads=0, keys=len(KEYS), until=raft.now + seconds)
+    names = [raft.client(f"w{i}").name for i in range(clients)]
+    load = raft.load(dl.Workload(names, reads=0, keys=len(KEYS), value_size=len(VALUE), until=raft.now + seconds))
     raft.run_for(seconds)
     return load.latency.only("ok").values
 
@@ -101,14 +86,7 @@ def ready(raft):
     return [raft.process(node)["pid"] for node in raft.nodes]
 
 
-def measure_python(folder, seconds):
-    with dl.Raft(3).live(folder / "python") as raft:
-        pids = ready(raft)
-        puts = partial(python_puts, raft, [raft.client(f"p{i}") for i in range(CLIENTS)])
-        return one_client(puts, seconds) | many_clients(puts, seconds, pids)
-
-
-def measure_workload(folder, seconds):
+def measure_raft(folder, seconds):
     with dl.Raft(3).live(folder / "workload") as raft:
         pids, puts = ready(raft), partial(workload_puts, raft)
         rows = one_client(puts, seconds)
@@ -140,7 +118,7 @@ def main():
     if sys.platform != "linux":
         print("not measured: the CPU times of servers need Linux")
         return
-    systems = {"Raft, 64 bytes from Python": measure_python, "Raft, workload of integers": measure_workload}
+    systems = {"Raft": measure_raft}
     if etcd := shutil.which("etcd"):
         print(subprocess.check_output([etcd, "--version"], text=True).splitlines()[0], flush=True)
         systems = {"etcd": partial(measure_etcd, etcd)} | systems

@@ -385,7 +385,9 @@ class World:
     def set_service(self, service: Mapping[str, Any]) -> None:
         """Add a service-time rule with the keys ``node, kind, takes``. An omitted node or kind matches all."""
 
-    def add_load(self, workload: Mapping[str, Any], schedule: Mapping[str, Any] | None = None) -> int:
+    def add_load(
+        self, workload: Mapping[str, Any], schedule: Mapping[str, Any] | None = None, value_size: int | None = None
+    ) -> int:
         """Start a workload of clients. Return its number, which its operations have in the history.
 
         ``schedule`` is a changing rate or a trace, which replaces the constant rate of an open loop.

@@ -355,7 +355,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         if data.get("until", begin + 1) <= begin:
             raise ParameterError("until", workload.until, f"a time after the start, {units.seconds(begin):g} s")
         with units.called("", "workload"):
-            number = self._world.add_load(data, workload._schedule(line))
+            number = self._world.add_load(data, workload._schedule(line), workload._value_bytes())
         self._loaded += 1
         return Load(self, number)
 

@@ -267,6 +267,8 @@ class Workload(Setting):
         Instead of ``rate``: recorded requests to replay in an open loop. This is a :class:`distlab.RequestTrace`, the
         path of a CSV file, a data frame or dict of columns, a list of times, or a list of rows (time, key, kind,
         client). Its times count from the start of the workload.
+    value_size : int or str, optional
+        If given, values are written as text that is padded with zeros to this many bytes, at most 65,535.
     """
 
     clients: Sequence[str]
@@ -283,10 +285,12 @@ class Workload(Setting):
     width: int | tuple[int, int] = 1
     commands: Sequence[tuple[str, Any]] = ()
     trace: TraceSource | None = None
+    value_size: int | str | None = None
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "rate", frozen_rate(self.rate))
         object.__setattr__(self, "trace", trace_of(self.trace))
+        self._value_bytes()
         if callable(self.rate) and self.until is not None:
             # The times at which the function must be valid are known only when the workload starts.
             replace(self, rate=1.0)
@@ -326,6 +330,9 @@ class Workload(Setting):
         if self.trace is not None:
             return {"trace": self.trace._to_data(self._clients())}
         return None if line is None else {"rate": line._asdict()}
+
+    def _value_bytes(self) -> int | None:
+        return None if self.value_size is None else units.size(self.value_size, "value_size", most=65_535)
 
     def _clients(self) -> list[str]:
         allowed = "a list of names of nodes: at least one, and none twice"

@@ -193,6 +193,8 @@ pub struct Generator {
     expected: f64,
     /// The number of requests generated so far under a schedule.
     row: u64,
+    /// If set, values are written as text that is padded with zeros to this many bytes.
+    pub(crate) value_size: Option<u16>,
 }
 
 impl Generator {
@@ -222,6 +224,7 @@ impl Generator {
             schedule: schedule.map(Arc::new),
             expected: 0.0,
             row: 0,
+            value_size: None,
         })
     }
 
@@ -286,7 +289,11 @@ impl Generator {
             | Access::ReadModifyWrite
             | Access::Only(Verb::Append | Verb::Enqueue) => {
                 self.next_value = self.next_value.wrapping_add(1);
-                Value::Int(self.next_value.wrapping_sub(1))
+                let number = self.next_value.wrapping_sub(1);
+                match self.value_size.map(usize::from) {
+                    None => Value::Int(number),
+                    Some(size) => Value::Text(format!("{number:0size$}").into()),
+                }
             }
             Access::Only(Verb::Command) => self.next_command(),
             Access::Read | Access::Scan | Access::Transfer | Access::Only(_) => Value::Null,
@@ -409,6 +416,8 @@ struct Saved {
     expected: f64,
     #[serde(default)]
     row: u64,
+    #[serde(default)]
+    value_size: Option<u16>,
 }
 
 impl TryFrom<Saved> for Generator {
@@ -425,6 +434,7 @@ impl TryFrom<Saved> for Generator {
             schedule,
             expected,
             row,
+            value_size,
         } = saved;
         workload.check()?;
         if schedule.is_some() && matches!(workload.arrivals, Arrivals::Closed { .. }) {
@@ -450,6 +460,7 @@ impl TryFrom<Saved> for Generator {
             timetable,
             expected,
             row,
+            value_size,
         })
     }
 }
@@ -457,10 +468,32 @@ impl TryFrom<Saved> for Generator {
 impl From<Generator> for Saved {
     fn from(it: Generator) -> Self {
         let Generator {
-            workload, times, requests, keys, arrivals, next_value, commanded, expected, row, ..
+            workload,
+            times,
+            requests,
+            keys,
+            arrivals,
+            next_value,
+            commanded,
+            expected,
+            row,
+            value_size,
+            ..
         } = it;
         let (keys, schedule) = (keys.position(), it.timetable.map(|it| it.schedule));
-        Self { workload, times, requests, keys, arrivals, next_value, commanded, schedule, expected, row }
+        Self {
+            workload,
+            times,
+            requests,
+            keys,
+            arrivals,
+            next_value,
+            commanded,
+            schedule,
+            expected,
+            row,
+            value_size,
+        }
     }
 }
 

@@ -46,6 +46,14 @@ impl<P: Protocol> World<P> {
         Ok(number)
     }
 
+    /// Makes workload number `load` write text of at least `size` bytes, or integers if that is `None`.
+    ///
+    /// # Panics
+    /// Panics if there is no such workload.
+    pub fn set_value_size(&mut self, load: u32, size: Option<u16>) {
+        self.core.loads[load as usize].value_size = size;
+    }
+
     /// Returns the workloads that were started, in the order of their numbers.
     pub fn workloads(&self) -> impl Iterator<Item = &Workload> {
         self.core.loads.iter().map(Generator::workload)

@@ -251,11 +251,18 @@ impl PyWorld {
         self.0.enter(service.py(), |world| world.set_service(it))
     }
 
-    #[pyo3(signature = (workload, schedule=None))]
-    fn add_load(&self, workload: &Object<'_>, schedule: Option<&Object<'_>>) -> PyResult<u32> {
+    #[pyo3(signature = (workload, schedule=None, value_size=None))]
+    fn add_load(
+        &self,
+        workload: &Object<'_>,
+        schedule: Option<&Object<'_>>,
+        value_size: Option<u16>,
+    ) -> PyResult<u32> {
         let schedule: Option<Schedule> = schedule.map(|it| from_python(it, None, "workload")).transpose()?;
         let load: Workload = from_python(workload, Some(&self.0.open()?.env.names), "workload")?;
-        self.0.enter(workload.py(), |world| world.load_scheduled(load, schedule))
+        self.0.enter(workload.py(), |world| {
+            world.load_scheduled(load, schedule).inspect(|&it| world.set_value_size(it, value_size))
+        })
     }
 
     fn workload_schedule<'py>(&self, py: Python<'py>, load: u32) -> PyResult<Option<Object<'py>>> {
