@@ -199,6 +199,6 @@ def test_values_of_a_given_size_stay_distinct_across_a_save():
     raft = dl.Raft(3, seed=1)
     raft.load(dl.Workload([raft.client("ann").name], reads=0, limit=3, first_value=9, value_size="4B"))
     loaded = dl.load(raft.save()).run_for("3s")
-    assert list(loaded.history.argument) == ["0009", "0010", "0011"]
+    assert [op.argument for op in loaded.history] == ["0009", "0010", "0011"]
     with pytest.raises(dl.ParameterError, match="value_size"):
         dl.Workload(["ann"], value_size="1MB")

@@ -144,6 +144,9 @@ WRITING = re.compile(
 )
 
 DIRECT = {
+    ("_keeper.py", "os.open"): "appends to the log of a process",
+    ("cli/terminal.py", "open"): "the null device",
+    ("live/folder.py", "os.open"): "locks the folder",
     ("_saved.py", "draft.open"): "syncs the draft",
     ("experiments/_checkpoint.py", "self._path.open"): "appends the rows of a sweep",
     ("experiments/_checkpoint.py", "file.truncate"): "removes an incomplete last row",
@@ -182,8 +185,10 @@ def test_every_python_writer_replaces_its_file_atomically():
     assert found == set(DIRECT), "write files with write_whole, written or replacing of distlab._saved"
 
 
-def test_rust_writes_only_to_drafts_of_memory_traces():
+def test_rust_writes_only_to_drafts_and_to_the_files_of_processes():
     writing = re.compile(r"File::(create|options)|OpenOptions|\bfs::(write|copy)\b|Sink::(create|in_place)")
     code = {path: path.read_text(encoding="utf-8").split("#[cfg(test)]")[0] for path in SOURCES.rglob("*.rs")}
     found = {path.relative_to(SOURCES).as_posix() for path, text in code.items() if writing.search(text)}
-    assert found == {"memory/reference/stream.rs", "py/tools/memory/reference.rs"}
+    drafts = {"memory/reference/stream.rs", "py/tools/memory/reference.rs", "live/cluster/owner/boots.rs"}
+    logs = {"live/cluster/node/mod.rs", "live/router/network.rs", "live/storage/log.rs", "live/virtual_time/start.rs"}
+    assert {it for it in found if "/tests" not in it} == drafts | logs
