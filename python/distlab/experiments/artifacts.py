@@ -19,10 +19,12 @@ import pytest
 from .._saved import write_whole, written
 from ..cluster.real_time import RealTime
 from ..cluster.source import refusal
+from ..errors import PropertyViolation
 
 if TYPE_CHECKING:
     from ..cluster import Cluster
     from ..cluster.watching import Watcher
+    from ..exploring.counterexample import Counterexample
 
 MAX_EVENTS = 2_500
 """Number of events, counted from the end of the run, that the saved player shows."""
@@ -50,6 +52,9 @@ def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -
         files[prefix + "replay.py"] = partial(_replay, cluster, error=watcher.error, command=lines[0])
         if not isinstance(cluster, RealTime):  # a player needs forks
             files[prefix + "player.html"] = partial(_page, cluster)
+    steps = watcher.error.counterexample if isinstance(watcher.error, PropertyViolation) else None
+    if steps is not None and steps._is_cluster:
+        files["counterexample.html"] = partial(_diagram, steps)
     saved = []
     # The player repeats the run, and with it the output and the warnings of the user's handlers.
     with redirect_stdout(StringIO()), redirect_stderr(StringIO()), warnings.catch_warnings(action="ignore"):
@@ -112,6 +117,14 @@ def _replay(cluster: Cluster, path: Path, error: BaseException | None, command: 
         lacks = f"it has repeated the run, but not the code of the test that raised {type(error).__name__}; {command}"
         code = cluster._run_record().replay + refusal(lacks) + "\n"
     write_whole(path, code.encode())
+
+
+def _diagram(counterexample: Counterexample, path: Path) -> None:
+    """Write a space-time diagram of a counterexample, whose steps are not part of the explored cluster's own run."""
+    from ..widgets import spacetime
+
+    title = f"Counterexample to {counterexample.property}; each second stands for one step"
+    spacetime(counterexample._trace_by_steps(), title=title).to_html(path)
 
 
 def _page(cluster: Cluster, path: Path) -> None:

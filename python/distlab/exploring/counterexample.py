@@ -239,6 +239,10 @@ class Counterexample:
     def _replay(self, steps: int, **options: Any) -> Any:
         return self.system.replay([*self.before, *self.actions[:steps]], calls=self.calls, **options)
 
+    def _trace_by_steps(self) -> dict[str, Any]:
+        cluster = self.replay()
+        return _by_steps(cluster.trace.columns, cluster._steps[len(self.before) :])
+
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the steps: as a space-time diagram of a cluster, or as the changes between states of a specification.
 
@@ -249,11 +253,8 @@ class Counterexample:
 
         if not self._is_cluster:
             return plot.behavior(self, ax, **options)
-        cluster = self.replay()
-        begun = len(self.before)
-        rows = _by_steps(cluster.trace.columns, cluster._steps[begun:])
-        usual = {"seed": cluster.seed, "window": (0.0, len(self.actions) + 0.9)}
-        drawn = plot.spacetime(rows, ax=ax, **{**usual, **options})
+        usual = {"seed": self.system.seed, "window": (0.0, len(self.actions) + 0.9)}
+        drawn = plot.spacetime(self._trace_by_steps(), ax=ax, **{**usual, **options})
         drawn.set_xlabel("step")
         return drawn
 

@@ -1,0 +1,145 @@
+"""Records all mutable state that is reachable from some modules, and finds the part that has changed since."""
+
+from __future__ import annotations
+
+import builtins
+import gc
+import io
+import itertools
+import os
+import random
+import sys
+from array import array
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from enum import Enum
+from functools import _lru_cache_wrapper, partial
+from mmap import mmap
+from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
+from typing import Any
+
+import numpy as np
+
+_ATOMS = (type(None), int, float, complex, str, bytes, range, CodeType)
+_CODE = (ModuleType, type, FunctionType, BuiltinFunctionType)
+_OPAQUE = {"_abc", "_pytest", "dataclasses", "distlab", "logging", "pathlib", "re", "typing"}
+"""Packages whose objects change their internal caches in ordinary use."""
+
+Parts = Mapping[Any, object]
+
+
+class ModuleState:
+    """A shallow copy of each object that the given modules can reach: globals, classes, closures, defaults and so on.
+
+    In other modules and their classes, only the public attributes are compared, and not their contents.
+    """
+
+    def __init__(self) -> None:
+        self._own: set[str] = set()
+        self._seen: dict[int, object] = {}  # holds the objects, so that their ids are not reused
+        self._copies: list[tuple[str, Callable[[], Parts], Parts]] = []
+
+    def add(self, modules: Mapping[str, ModuleType]) -> None:
+        """Record the present state of these modules."""
+        self._own |= modules.keys()
+        queue = deque[tuple[str, object]]([*modules.items(), ("builtins", builtins), ("os.environ", os.environ)])
+        while queue:
+            path, value = queue.popleft()
+            if type(value) in _ATOMS or id(value) in self._seen:
+                continue
+            self._seen[id(value)] = value
+            is_foreign = self._is_foreign(value)
+            read = partial(_public_data if is_foreign else _reader(value), value)
+            parts = read()
+            self._copies.append((path, read, parts))
+            if not is_foreign:
+                queue += ((_extended(path, key), it) for key, it in parts.items())
+
+    def changed(self) -> str | None:
+        """Return the name of a variable that has changed, or None."""
+        for path, read, before in self._copies:
+            now = read()
+            for key, value in now.items():
+                if key not in before or (value is not before[key] and not _is_equal_atom(value, before[key])):
+                    return _extended(path, key)
+            if len(now) != len(before):
+                return path
+        return None
+
+    def _is_foreign(self, value: object) -> bool:
+        if isinstance(value, ModuleType):
+            return value.__name__ not in self._own
+        return isinstance(value, type | FunctionType) and value.__module__ not in self._own
+
+
+def _extended(path: str, key: object) -> str:
+    return f"{path}.{key}" if isinstance(key, str) else path
+
+
+def _is_equal_atom(one: object, other: object) -> bool:
+    return type(one) is type(other) and isinstance(one, _ATOMS) and one == other
+
+
+def _numbered(values: Iterable[object]) -> dict[Any, object]:
+    return dict(enumerate(values))
+
+
+def _reader(value: object) -> Callable[[Any], Parts]:
+    """Return the function that lists the direct parts of a value."""
+    if type(value).__module__.partition(".")[0] in _OPAQUE and not isinstance(value, type):
+        return lambda _: {}
+    return next((read for kinds, read in _READERS if isinstance(value, kinds)), _object_parts)
+
+
+def _public_data(owner: object) -> Parts:
+    """Return attributes other than code, which lazy imports add."""
+    return {name: it for name, it in vars(owner).items() if not isinstance(it, _CODE) and name[:1] != "_"}
+
+
+def _namespace(owner: object) -> Parts:
+    """Return the bases and attributes of a class or module, without Python's caches, such as ``__slotnames__``."""
+    return _numbered(getattr(owner, "__bases__", ())) | {
+        name: it for name, it in vars(owner).items() if isinstance(it, FunctionType) or not name[:1] == name[-1:] == "_"
+    }
+
+
+def _function_parts(function: FunctionType) -> Parts:
+    cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
+    return {"__defaults__": function.__defaults__, "__kwdefaults__": function.__kwdefaults__, **cells, **vars(function)}
+
+
+def _object_parts(value: object) -> Parts:
+    attributes = getattr(value, "__dict__", {})  # first, because creating this dict changes the referents
+    return {**attributes, **_numbered(it for it in gc.get_referents(value) if it is not attributes)}
+
+
+def _cache_parts(cached: Any) -> Parts:
+    """Return a memoized function and its unhashable results. Caching an immutable result shares nothing."""
+    held = [it for it in gc.get_referents(cached) if it is not vars(cached)]
+    table = max((at for at, it in enumerate(held) if type(it) is dict), default=None)
+    results = [] if table is None else [*held.pop(table).values(), *held]
+    return _numbered([cached.__wrapped__, *(it for it in results if type(it).__hash__ is None)])
+
+
+def _file_parts(file: io.IOBase) -> Parts:
+    if file not in (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__):
+        with suppress(OSError, ValueError):  # it is closed, or has no position
+            return {0: file.tell(), 1: os.fstat(file.fileno()).st_size}
+    return {}
+
+
+_READERS: list[tuple[Any, Callable[[Any], Parts]]] = [
+    (ModuleType | type | Enum, _namespace),
+    (FunctionType, _function_parts),
+    (dict, lambda it: _numbered([*it, *it.values()])),
+    (_lru_cache_wrapper, _cache_parts),
+    (bytearray | array | memoryview | mmap, lambda it: {0: bytes(it)}),
+    (np.ndarray, lambda it: {0: it.tobytes()}),
+    (itertools.count, lambda it: {0: repr(it)}),
+    (type(iter(range(0))), lambda it: {0: it.__length_hint__()}),
+    (random.SystemRandom, lambda _: {}),
+    (random.Random, lambda it: {0: hash(it.getstate())}),
+    (io.StringIO | io.BytesIO, lambda it: {0: it.getvalue()}),
+    (io.IOBase, _file_parts),
+]

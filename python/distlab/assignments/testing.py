@@ -1,0 +1,90 @@
+"""The tools that the tests of an assignment use: points, and checks whose failures can be replayed."""
+
+from __future__ import annotations
+
+import inspect
+import warnings
+from collections.abc import Callable
+from functools import wraps
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from .. import units
+from ..errors import PropertyViolation, VacuousWarning
+from .isolation import isolated
+
+if TYPE_CHECKING:
+    from ..cluster import Cluster
+    from ..exploring.exploration import Exploration
+
+__all__ = ["model_check", "points", "require"]
+
+Test = Callable[..., None]
+
+
+def points(value: int, *, runs: int = 1) -> Callable[[Test], Test]:
+    """Decorate a test of an assignment. It then also fails if a check is vacuous, or if the nodes share state.
+
+    Parameters
+    ----------
+    value : int
+        The points for passing with every seed. It must be a literal, because the grader reads it from the source.
+    runs : int
+        The number of seeds, which the test receives as ``dl_seed``.
+    """
+    units.count(value, "value")
+
+    def decorate(test: Test) -> Test:
+        @wraps(test)
+        def guarded(*arguments: Any, **fixtures: Any) -> None:
+            with warnings.catch_warnings(action="error", category=VacuousWarning):
+                isolated(lambda: test(*arguments, **fixtures), Path(inspect.getfile(test)))
+
+        return pytest.mark.distlab(runs=runs)(guarded)
+
+    return decorate
+
+
+def require(cluster: Cluster, predicate: Callable[..., object], *arguments: Any) -> None:
+    """Assert ``predicate(cluster, *arguments)``, so that the replay of a failure fails in the same way.
+
+    Parameters
+    ----------
+    cluster : Cluster
+        The cluster to check.
+    predicate : callable
+        A function that returns True if the property holds, and otherwise returns False or fails an assertion.
+    *arguments
+        Further arguments of the predicate, as plain data.
+    """
+    record = cluster._run_record()
+    try:
+        if not predicate(cluster, *arguments):
+            raise AssertionError(f"{predicate.__name__} does not hold at {cluster.now:g} s")
+    except AssertionError as error:
+        statement = "assert {}(cluster" + ", {}" * len(arguments) + ")"
+        vars(error).update(seed=cluster.seed, replay=record.replay_then(statement, predicate, *arguments))
+        raise
+
+
+def model_check(cluster: Cluster, **options: Any) -> Exploration:
+    """Model-check a cluster, and fail with a counterexample. A search that ends at a limit without one passes.
+
+    Parameters
+    ----------
+    cluster : Cluster
+        The initial state.
+    **options
+        As for :meth:`Cluster.explore`. Give ``max_states`` or ``walks``, since a solution's states may be unbounded.
+        Every property in ``sometimes`` must be seen within that limit.
+    """
+    found = cluster.explore(**options)
+    if found.violation is not None:
+        error = PropertyViolation(found.violation.property, found.violation)
+        vars(error).update(seed=cluster.seed, replay=found.violation.to_pytest("replay") + "\n\n\nreplay()\n")
+        raise error
+    if unseen := [it.name for it in found.properties if it.claim == "sometimes" and it.outcome != "seen"]:
+        raise AssertionError(f"the model checker found no state in which this holds: {', '.join(unseen)}")
+    return found

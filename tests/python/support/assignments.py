@@ -1,0 +1,53 @@
+"""Builds solutions of assignments, and runs single tests on them in this process."""
+
+import importlib
+import inspect
+import sys
+import tempfile
+import warnings
+from pathlib import Path
+
+import pytest
+
+from distlab.assignments import catalog
+from distlab.experiments.plugin import seed_of
+from support.paths import PYTHON_TESTS
+
+SOLUTIONS = PYTHON_TESTS / "assignments" / "solutions"
+
+
+def source(name, solution="reference", *edits):
+    """Return the text of a solution, after each edit ``(old, new)``."""
+    text = (SOLUTIONS / name / f"{solution}.py").read_text(encoding="utf-8")
+    for old, new in edits:
+        assert old in text, f"{name}/{solution}.py does not contain {old!r}"
+        text = text.replace(old, new)
+    return text
+
+
+def submit(name, text, folder):
+    """Write a handout with this solution, and return its folder."""
+    catalog.hand_out(name, folder)
+    (folder / catalog.SOLUTION).write_text(text, encoding="utf-8")
+    return folder
+
+
+def failure(name, text, test, tmp_path, base=0):
+    """Run one test with the grader's seeds, and return its first exception or None."""
+    folder = str(submit(name, text, Path(tempfile.mkdtemp(dir=tmp_path))))
+    sys.path.insert(0, folder)
+    try:
+        function = getattr(importlib.import_module("test_solution"), test)
+        (runs,) = (it.kwargs["runs"] for it in function.pytestmark if it.name == "distlab")
+        takes_seed = bool(inspect.signature(function).parameters)
+        for run in range(runs):
+            try:
+                with warnings.catch_warnings(action="ignore"):  # a warning costs a student no points
+                    function(*[seed_of(f"{catalog.TESTS}::{test}", run, base)] * takes_seed)
+            except (Exception, pytest.fail.Exception) as error:
+                return error
+        return None
+    finally:
+        sys.path.remove(folder)
+        for module in ("solution", "test_solution"):
+            sys.modules.pop(module, None)
