@@ -3,11 +3,13 @@
 //!
 //! - [`consistency`] checks a history against a consistency model.
 //! - [`causality`] computes the happened-before relation of a trace.
+//! - [`deliveries`] checks the reliability and order of a broadcast.
 //! - [`races`] finds data races in shared memory, and [`stale_chunks`] stale reads in a file system.
 //! - [`explore`] is the model checker, and [`interleavings`] applies it to Go programs.
 //! - [`plans`] runs fault plans, and shrinks those that fail.
 pub mod causality;
 pub mod consistency;
+pub mod deliveries;
 pub mod explore;
 pub mod interleavings;
 pub mod plans;

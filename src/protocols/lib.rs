@@ -86,6 +86,8 @@ protocols! {
     map_reduce => MapReduce,
     /// Load balancing over a pool of servers with queues (lecture notes, sections 1.1.3 and 2.9).
     load_balancer => LoadBalancer,
+    /// Broadcast in a group, from best effort to Byzantine, in FIFO, causal or total order.
+    broadcast => Broadcast,
 }
 
 #[cfg(test)]

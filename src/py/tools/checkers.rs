@@ -1,8 +1,9 @@
-//! Bindings of the checkers whose input is not a history: data races, stale chunks and misordered commits.
+//! Bindings of the checkers whose input is not a history: races, stale chunks, misordered commits and deliveries.
 use std::sync::atomic::Ordering;
 
 use distlab_check::consistency::Budget;
 use distlab_check::consistency::transactions::timestamps::{self, Commit};
+use distlab_check::deliveries;
 use distlab_check::races::{self, Access, Event, Log};
 use distlab_check::stale_chunks::{Check, File, Move, Read, Replacement, Run, Version};
 use distlab_py_convert::errors::class::{OutOfMemory, ParameterError};
@@ -13,6 +14,7 @@ use pyo3::prelude::*;
 /// Adds the functions of this file to the native module.
 pub(crate) fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(find_races, m)?)?;
+    m.add_function(wrap_pyfunction!(check_deliveries, m)?)?;
     m.add_function(wrap_pyfunction!(stale_chunk_reads, m)?)?;
     m.add_function(wrap_pyfunction!(misordered_commits, m)?)
 }
@@ -119,4 +121,38 @@ fn misordered_commits(py: Python<'_>, commits: Vec<(i64, i64, i64)>) -> PyResult
         commits.into_iter().map(|(begin, end, timestamp)| Commit { begin, end, timestamp }).collect();
     interruptible(py, |budget| timestamps::misordered(&commits, budget))?
         .map_err(|_| out_of_memory("the list of misordered commits"))
+}
+
+/// A property of broadcast: its name, the number of cases checked, and the nodes and messages of each violation.
+type FindingRow = (&'static str, u64, Vec<(Vec<usize>, Vec<usize>)>);
+
+/// Checks the properties of broadcast. A log is (correct, events), and an event is (is a delivery, message).
+#[pyfunction]
+fn check_deliveries(
+    py: Python<'_>,
+    logs: Vec<(bool, Vec<(bool, usize)>)>,
+    byzantine: Vec<usize>,
+) -> PyResult<Vec<FindingRow>> {
+    use deliveries::Event::{Broadcast, Deliver};
+    let event =
+        |(delivers, message): (bool, usize)| if delivers { Deliver(message) } else { Broadcast(message) };
+    let logs: Vec<_> = logs
+        .into_iter()
+        .map(|(correct, events)| deliveries::Log { correct, events: events.into_iter().map(event).collect() })
+        .collect();
+    let byzantine: std::collections::BTreeSet<usize> = byzantine.into_iter().collect();
+    // Only Ctrl-C stops the checker, and `interruptible` then returns its error.
+    let report = interruptible(py, |budget| deliveries::check(&logs, &byzantine, &|| (budget.stop)()))?
+        .unwrap_or_default();
+    let findings = [
+        ("validity", report.validity),
+        ("no_duplication", report.no_duplication),
+        ("no_creation", report.no_creation),
+        ("agreement", report.agreement),
+        ("uniform_agreement", report.uniform_agreement),
+        ("fifo", report.fifo),
+        ("causal", report.causal),
+        ("total_order", report.total_order),
+    ];
+    Ok(findings.into_iter().map(|(name, it)| (name, it.checked, it.violations)).collect())
 }
