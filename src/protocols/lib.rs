@@ -88,6 +88,8 @@ protocols! {
     load_balancer => LoadBalancer,
     /// Broadcast in a group, from best effort to Byzantine, in FIFO, causal or total order.
     broadcast => Broadcast,
+    /// Conflict-free replicated data types: counters, registers, sets and text.
+    crdt => Crdt,
 }
 
 #[cfg(test)]
