@@ -88,12 +88,12 @@ impl Client {
         Self { config, leader: None, seen: 0, lanes: Vec::new(), idle: Vec::new(), queue: VecDeque::new() }
     }
 
-    pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
+    pub(crate) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         // Sequence numbers must not repeat even if the disk was wiped, so the boot count is a lower bound.
         cx.write(Write::Incarnation(cx.boots().max(cx.disk().incarnation + 1)));
     }
 
-    pub(super) fn on_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: Call) {
+    pub(crate) fn on_call(&mut self, cx: &mut Cx<'_, Node>, op: OpId, call: Call) {
         let refuse = |reason: &'static str| Reply::Refused { reason: reason.into() };
         match call {
             Call::Execute { .. } | Call::Propose { .. } if self.config.servers.is_empty() => {
@@ -106,7 +106,7 @@ impl Client {
         }
     }
 
-    pub(super) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
+    pub(crate) fn on_message(&mut self, cx: &mut Cx<'_, Node>, from: NodeId, msg: Msg) {
         match msg {
             Msg::Response { lane, seq, result } => self.on_response(cx, from, lane, seq, result),
             _ => cx.note("request to a client", 0),
@@ -114,7 +114,7 @@ impl Client {
     }
 
     /// Retries a lane's operation at a random server after a timeout.
-    pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
+    pub(crate) fn on_timer(&mut self, cx: &mut Cx<'_, Node>, timer: Timer) {
         let Timer::Retry(lane) = timer else { return };
         let Some(asking) = self.in_flight(lane) else { return };
         let unresponsive = asking.server;
@@ -125,7 +125,7 @@ impl Client {
         self.send_request(cx, lane, server, false);
     }
 
-    pub(super) fn status(&self) -> Status {
+    pub(crate) fn status(&self) -> Status {
         let outstanding = (self.lanes.len() - self.idle.len() + self.queue.len()) as i64;
         vec![("outstanding", outstanding.into()), ("leader", self.leader.map(|id| i64::from(id.0)).into())]
     }
