@@ -214,6 +214,7 @@ SYSTEMS: Mapping[str, Entry] = {
     "MapReduce": Entry(map_reduce, TIMERS, {"operations": {"operations": 200}, "nodes": {"nodes": 20}}),
     "MutualExclusion": Entry(lambda size, options: loaded(dl.MutualExclusion(size.nodes, **options), size), TIMERS),
     "Ntp": Entry(ntp, TIMERS, MANY_NODES),
+    "Paxos": Entry(store(dl.Paxos)),
     "Pbft": Entry(store(dl.Pbft), sizes={"nodes": {"nodes": 4, "operations": 40}}),
     "PrimaryBackup": Entry(store(dl.PrimaryBackup)),
     "Raft": Entry(store(dl.Raft)),

@@ -172,6 +172,7 @@ from .systems.mapreduce import JobOp as JobOp
 from .systems.mapreduce import MapReduce as MapReduce
 from .systems.mutual_exclusion import EntryOp as EntryOp
 from .systems.mutual_exclusion import MutualExclusion as MutualExclusion
+from .systems.paxos import Paxos as Paxos
 from .systems.pbft import Pbft as Pbft
 from .systems.raft import Client as Client
 from .systems.raft import Entry as Entry

@@ -29,7 +29,7 @@ class GoingLive:
     ) -> Self:
         """Start the same nodes as real processes, on TCP and synced files, and return them as a new cluster.
 
-        This works for ``Raft``, ``Chain``, ``PrimaryBackup``, ``Dynamo``, ``Pbft`` and ``Cluster.of``, with up to 100
+        This works for ``Raft``, ``Paxos``, ``Chain``, ``PrimaryBackup``, ``Dynamo``, ``Pbft`` and ``Cluster.of``, with up to 100
         nodes, on Linux and macOS. It returns at time 0, when all nodes are connected. From then on time is real, and
         passes between calls too. The options ``network``, ``service`` and ``Disk.sync`` are not applied.
 

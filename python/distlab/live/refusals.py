@@ -32,7 +32,7 @@ def require_startable(cluster: Cluster) -> None:
         raise LiveError("live clusters need Linux or macOS")
     system = next(it for it in type(cluster).__mro__ if it.__module__.partition(".")[0] == "distlab")
     if not vars(system).get("_runs_live"):
-        supported = "Raft, Chain, PrimaryBackup, Dynamo, Pbft and Cluster.of"
+        supported = "Raft, Paxos, Chain, PrimaryBackup, Dynamo, Pbft and Cluster.of"
         raise LiveError(f"{system.__name__} has not been tested as real processes: live() is for {supported}")
     refuse_options({"manual": world.manual, "check_invariants": cluster._is_watched})
     if world.now or world.events > world.node_count + calls.count("strike"):

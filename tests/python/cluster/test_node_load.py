@@ -32,7 +32,7 @@ REQUESTS = {
     "Cluster": {"int"},
     **dict.fromkeys(["PrimaryBackup", "Chain", "ActiveReplication"], ("request", "query")),
     **dict.fromkeys(["TwoPhaseCommit", "ThreePhaseCommit"], ("start", "work")),
-    **dict.fromkeys(["Rpc", "Ntp"], ("request",)),
+    **dict.fromkeys(["Rpc", "Ntp", "Paxos"], ("request",)),
     **dict.fromkeys(["Cristian", "TrueTime"], ("ask",)),
 }
 #: The calls that prepare the files of a workload, which take no service time.

@@ -26,7 +26,18 @@ def counted(cluster):
     return cluster
 
 
-SYSTEMS = [dl.Raft, dl.Dynamo, dl.Chain, dl.Pbft, dl.Gfs, dl.Spanner, dl.Transactions, dl.TwoPhaseCommit, dl.Rpc]
+SYSTEMS = [
+    dl.Raft,
+    dl.Paxos,
+    dl.Dynamo,
+    dl.Chain,
+    dl.Pbft,
+    dl.Gfs,
+    dl.Spanner,
+    dl.Transactions,
+    dl.TwoPhaseCommit,
+    dl.Rpc,
+]
 
 
 @pytest.mark.parametrize("system", SYSTEMS)

@@ -58,7 +58,7 @@ def test_protocols_without_a_class_survive_serialization(protocol, call):
 
 
 def test_the_systems_are_discovered():
-    assert {dl.Raft, dl.Chain, dl.PrimaryBackup, dl.Dynamo, dl.Pbft} <= set(SYSTEMS)
+    assert {dl.Raft, dl.Paxos, dl.Chain, dl.PrimaryBackup, dl.Dynamo, dl.Pbft} <= set(SYSTEMS)
 
 
 @pytest.mark.parametrize("versions", ["dotted", "vector"])
@@ -86,7 +86,12 @@ class Total:
 
 @pytest.mark.parametrize(
     ("system", "options", "write"),
-    [(dl.Raft, {"compaction": 2}, "snapshot"), (dl.Pbft, {"checkpoint": 2}, "stable"), (dl.Chain, {}, "log")],
+    [
+        (dl.Raft, {"compaction": 2}, "snapshot"),
+        (dl.Paxos, {"compaction": 2}, "snapshot"),
+        (dl.Pbft, {"checkpoint": 2}, "stable"),
+        (dl.Chain, {}, "log"),
+    ],
 )
 def test_a_python_state_machine_is_part_of_logged_snapshots(system, options, write):
     cluster = system(machine=Total, **options).run(until="1s")

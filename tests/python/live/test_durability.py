@@ -22,6 +22,7 @@ needs_prlimit = pytest.mark.skipif(sys.platform != "linux", reason="limits the f
 SYSTEMS = {
     "raft": partial(dl.Raft, 3),
     "compacting raft": partial(dl.Raft, 3, compaction=20),
+    "paxos": partial(dl.Paxos, 3, compaction=20),
     "chain": partial(dl.Chain, 3),
     "primary-backup": partial(dl.PrimaryBackup, 3),
     "dynamo": partial(dl.Dynamo, 3, r=2, w=2, sloppy=False, timeout="1s"),
@@ -253,7 +254,7 @@ def test_a_long_log_is_replaced_by_a_snapshot_whose_damage_is_refused():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("system", ["raft", "chain", "primary-backup", "dynamo", "pbft"])
+@pytest.mark.parametrize("system", ["raft", "paxos", "chain", "primary-backup", "dynamo", "pbft"])
 def test_a_snapshot_and_the_log_after_it_hold_every_write(system):
     with SYSTEMS[system]().live() as cluster:
         count = 0

@@ -40,6 +40,7 @@ def test_raft_survives_the_loss_of_its_leader_and_then_of_all_processes():
     [
         (dl.Raft, {"compaction": 5, "prevote": True, "session_limit": 9, "learners": ["l"]}, "leader"),
         (dl.Raft, {"nodes": ["a/b", "..", "ü"], "machine": "counter", "trace": "off"}, "leader"),
+        (dl.Paxos, {"nodes": 3, "compaction": 5}, "leader"),
         (dl.Chain, {"reads": "any", "trace": "full"}, "head"),
         (dl.Chain, {"cfg": 3, "replicate": "state"}, "tail"),
         (dl.PrimaryBackup, {"reads": "confirm", "detector": dl.Timeout("500ms")}, "primary"),
@@ -69,7 +70,7 @@ def test_a_system_serves_before_during_and_after_a_crash(system, options, victim
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("system", [dl.Raft, dl.Chain, dl.PrimaryBackup, dl.Pbft, dl.Dynamo])
+@pytest.mark.parametrize("system", [dl.Raft, dl.Paxos, dl.Chain, dl.PrimaryBackup, dl.Pbft, dl.Dynamo])
 def test_results_can_be_read_while_running_and_after_closing(system):
     plt = pytest.importorskip("matplotlib.pyplot")
     with system(4, trace="full").live() as cluster:

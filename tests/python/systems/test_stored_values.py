@@ -67,7 +67,7 @@ def get(cluster, key):
     return read.values[0] if isinstance(cluster, dl.Dynamo) else read.result
 
 
-SYSTEMS = [dl.Dynamo, dl.Spanner, dl.Raft, dl.Transactions, dl.TwoPhaseCommit, dl.Pbft]
+SYSTEMS = [dl.Dynamo, dl.Spanner, dl.Raft, dl.Paxos, dl.Transactions, dl.TwoPhaseCommit, dl.Pbft]
 SYSTEMS += [dl.PrimaryBackup, dl.Chain]
 
 
