@@ -16,10 +16,11 @@ from ...cluster.network import Disk
 from ...cluster.options import ClusterOptions
 from ...cluster.portrait import LogPortrait, Portrait
 from ...cluster.scenarios import Limit
-from ...errors import ParameterError, UnknownNode
+from ...errors import ParameterError
 from ...units import Duration
 from .._limits import allow_recovery, narrow
-from ..store import StoreCluster, contents, machine_kind, machine_spec, operation
+from ..leader import LeaderCluster
+from ..store import contents, machine_kind, operation
 from .client import Client
 from .compaction import Compaction, LogSnapshot
 from .membership import Membership
@@ -54,7 +55,7 @@ SIMULATED_ONLY = {
 ADMINISTRATION = ("transfer", "forget_leader", "change_membership", "compact")
 
 
-class Raft(StoreCluster):
+class Raft(LeaderCluster):
     """A Raft cluster: servers that elect a leader and replicate a state machine through its log.
 
     Parameters
@@ -148,7 +149,6 @@ class Raft(StoreCluster):
     _runs_live = True
     _simulated_only = SIMULATED_ONLY
     tolerance = TOLERANCE
-    _roles = ("leader",)
     _mutant_scenarios = PROVOKED
     _breaking_point = Limit(("disk_lies",), within=("crash",))
     _verbs = VERBS
@@ -216,12 +216,6 @@ class Raft(StoreCluster):
 
     # -- servers --------------------------------------------------------------------------------------
 
-    @property
-    def leader(self) -> str | None:
-        """The leader, or None if no leader is up. If several servers are leaders, the one with the latest term."""
-        leading = [(status["term"], name) for name, status in self._running() if status["role"] == "leader"]
-        return max(leading)[1] if leading else None
-
     def has_leader(self) -> bool:
         """Return whether there is a leader whose term is the latest among the servers that are up.
 
@@ -234,17 +228,6 @@ class Raft(StoreCluster):
         term, leader = max(leading)
         later = {name for name, status in live.items() if status["term"] > term}
         return not later or later.isdisjoint(_voters(self.membership(leader)))
-
-    def _running(self) -> list[tuple[str, dict[str, Any]]]:
-        return [(name, self._world.status(name)) for name in self._servers if self._world.is_up(name)]
-
-    def _server_data(self) -> dict[str, Any]:
-        return {"raft": {"server": {"config": self._server_config}}}
-
-    def _server(self, node: Any) -> str:
-        if node not in self._servers:
-            raise UnknownNode(node, tuple(self._servers))
-        return str(node)
 
     @staticmethod
     def _is_server(cluster: Cluster, name: str) -> bool:
@@ -282,13 +265,6 @@ class Raft(StoreCluster):
         )
         copy._client_config = {**self._client_config, "servers": copy._servers}
         return copy
-
-    def status(self, node: str) -> dict[str, Any]:
-        """Return a summary of a server or client: ``role, term, voted_for, leader, commit, ...``."""
-        facts, names = super().status(node), self._world.names
-        return {
-            key: names[it] if key in ("voted_for", "leader") and it is not None else it for key, it in facts.items()
-        }
 
     def state(self, node: str) -> dict[str, Any]:
         """Return the whole state of a server.
@@ -435,16 +411,6 @@ class Raft(StoreCluster):
         self._join({name: {"raft": {"client": {"config": {**self._client_config, "max_lanes": 1}}}}})
         return name
 
-    def propose(self, node: str, command: Any) -> Op:
-        """Propose a command to a server directly, without a client: a dict, or a tuple such as ``("put", "x", 5)``.
-
-        A server that is not the leader responds with status ``"fail"`` and a leader hint in
-        ``reply["raft"]["not_leader"]["hint"]``. The leader responds once the entry is applied, with its index and term
-        in ``reply["raft"]["done"]``.
-        """
-        with units.called("command", "call.raft.propose.op"):
-            return self.call(self._server(node), {"raft": {"propose": {"op": operation(command)}}})
-
     def read(self, node: str, mode: str = "log", key: str | None = None, *, query: Any = None) -> Op:
         """Read from a server directly, without a client: a key, the counter, or a query of another state machine.
 
@@ -483,10 +449,6 @@ class Raft(StoreCluster):
         for row in np.flatnonzero(np.isin(raw["node"], sessions)).tolist():
             chosen[row] = not retried(self._world.op(row)["call"])
         return self._with_replay(History._of(raw, chosen, self._spec))
-
-    @property
-    def _spec(self) -> str | type | None:
-        return machine_spec(self._server_config.get("machine"))
 
     def _consistency_model(self) -> str | None:
         return CONSISTENCY.get(self._client_config["read_mode"]) if self._server_config.get("sessions") else None
@@ -723,13 +685,7 @@ class Raft(StoreCluster):
             self.arm(node, {"raft": "election"}, timeout)
         return self
 
-    def send_heartbeats(self, node: str) -> Self:
-        """Make a leader send its heartbeats now. ``beat`` is the old name of this method."""
-        if not self.up(self._server(node)) or self.status(node)["role"] != "leader":
-            raise ParameterError("node", node, "a server that is the leader")
-        return self.fire(self._server(node), {"raft": "heartbeat"})
-
-    beat = send_heartbeats
+    beat = LeaderCluster.send_heartbeats  # the old name
 
     @journaled
     def set_state(
@@ -789,23 +745,6 @@ class Raft(StoreCluster):
             self.disarm(node, {"raft": "heartbeat"})
             self.arm(node, {"raft": "election"}, (timeout["min"] / 1e9, timeout["max"] / 1e9))
         return self
-
-    # -- experiments ----------------------------------------------------------------------------------
-
-    def timeline(self) -> dict[str, Any]:
-        """Return all changes of roles as columns ``time`` (seconds), ``node``, ``role`` and ``term``, and ``names``."""
-        from ... import plot
-
-        changes: dict[str, Any] = plot.role_changes(self.trace.columns)
-        return changes
-
-    def plot_timeline(self, ax: Any = None, **options: Any) -> Any:
-        """Plot the role of every server over time: :func:`distlab.plot.timeline`."""
-        from ... import plot
-
-        faults = plot.fault_intervals(self.trace.columns, self.now)
-        usual = {"faults": faults, "until": self.now, "seed": self.seed}
-        return plot.timeline(self.timeline(), ax, **{**usual, **options})
 
 
 def _command(command: Any) -> tuple[Any, dict[str, Any] | None]:

@@ -72,7 +72,7 @@ def cut_off_leaders(raft: Any) -> None:
     raft.workload(clients=6, rate=300.0, reads=0.9, keys=4, until="3s")
     for turn in range(2):
         raft.at(0.8 + turn).do(_slow_down)
-        raft.at(1.0 + turn).do(_cut_off).at(1.5 + turn).heal()
+        raft.at(1.0 + turn).do(cut_off_leader).at(1.5 + turn).heal()
 
 
 def _slow_down(raft: Any) -> None:
@@ -80,7 +80,8 @@ def _slow_down(raft: Any) -> None:
         raft.skew(name, drift_ppm=-500_000 if name == raft.leader else 0)
 
 
-def _cut_off(raft: Any) -> None:
+def cut_off_leader(raft: Any) -> None:
+    """Partition the leader from the other servers, but not from the clients."""
     if raft.leader is not None:
         raft.partition([raft.leader], [it for it in raft.nodes if it != raft.leader])
 

@@ -1,0 +1,252 @@
+"""Multi-Paxos: a replicated log with a stable leader (Lamport 2001)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
+from typing import Any, ClassVar, Self, Unpack
+
+from .. import units
+from ..cluster.network import Network
+from ..cluster.options import ClusterOptions
+from ..cluster.portrait import LogPortrait, Portrait
+from ..cluster.scenarios import Limit, MutantScenario
+from ..errors import ParameterError
+from ..units import Duration
+from ._limits import allow_recovery, identical, limited_names
+from .leader import LeaderCluster
+from .raft.options import client_config, timing
+from .raft.portrait import TONES, VERBS, words
+from .raft.promises import TOLERANCE, cut_off_leader
+from .store import contents, machine_kind
+
+__all__ = ["Paxos"]
+
+MAX_SERVERS = 2_000
+"""The maximum number of servers. A contested election takes up to 2n^2 messages, which must fit into memory."""
+
+
+def depose_leaders(paxos: Any) -> None:
+    """Repeatedly partition the leader from the other servers, but not from its clients, which read and write."""
+    paxos.workload(clients=6, rate=200, reads=0.8, keys=2, until="3s")
+    for start in (0.5, 1.3, 2.1):
+        paxos.at(start).do(cut_off_leader).at(start + 0.6).heal()
+
+
+_CONTESTED = {
+    "nodes": 3,
+    "election_timeout": ("25ms", "60ms"),
+    "heartbeat": "20ms",
+    "network": Network(latency=("0.5ms", "10ms"), loss=0.1),
+}
+"""Options with which leaders change often, and logs have gaps."""
+
+
+class Paxos(LeaderCluster):
+    """A Multi-Paxos cluster: servers that decide each slot of a log with Paxos, and apply it to a state machine.
+
+    It has the same clients, workloads, roles and plots as :class:`distlab.Raft`. Reads go through the log. The ``term``
+    of a server is the round of the ballot that it has promised.
+
+    Parameters
+    ----------
+    nodes : int or list of str
+        The number of servers (at most 2,000), or their names.
+    quorums : (int, int), optional
+        The number of acceptors that phase 1 and phase 2 need; by default majorities. They are safe exactly if their sum
+        exceeds the number of servers. Unsafe sizes are allowed, for demonstrations.
+    election_timeout : duration or (duration, duration)
+        How long a server waits for a leader before it starts phase 1. Each timeout is drawn from this range.
+    heartbeat : duration
+        The time between a leader's heartbeats; below the shortest election timeout.
+    machine : {"kv", "counter", "lock", "queue", "list"} or class
+        The replicated state machine, as for :class:`distlab.Raft`.
+    compaction : int or None
+        The number of applied slots after which a server replaces them by a snapshot. None keeps the whole log.
+    max_entries : int
+        The maximum number of slots in one catch-up message, or in one round of retransmissions.
+    timeout : duration or (duration, duration)
+        How long a client waits for a response before it retries.
+    check_invariants : bool or list of str
+        Whether to check the invariants after every step: SlotAgreement, ChosenOnQuorum, AppliedInOrder,
+        AcceptedAsPromised.
+    mutant : str, optional
+        A deliberate bug in every server, for mutation testing: one of ``Paxos.mutants``.
+    **options
+        As for :class:`distlab.Cluster`.
+
+    Raises
+    ------
+    ParameterError
+        If a quorum is larger than the cluster, the heartbeat is not below the election timeout, ...
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> paxos = dl.Paxos(nodes=5, seed=1, machine="counter")
+    >>> paxos.run_until(paxos.client("ann").add(5))
+    True
+    >>> op = paxos.crash("leader").client("ann").add(5)
+    >>> paxos.run_until(op), op.result
+    (True, 10)
+    """
+
+    _protocol = "paxos"
+    _runs_live = True
+    _simulated_only = MappingProxyType(
+        dict.fromkeys(("campaign", "send_heartbeats"), "their timers fire by themselves")
+    )
+    _verbs = MappingProxyType({name: verb for name, verb in VERBS.items() if name != "tick"})
+    _kept = ("_client_config", "_server_config", "_servers")
+    _breaking_point = Limit(("disk_lies",), within=("crash",))
+    tolerance = TOLERANCE
+    mutants: ClassVar[tuple[str, ...]] = (
+        "fill_gap_without_prepare",
+        "apply_out_of_order",
+        "deposed_leader_reads",
+        "accept_below_promise",
+        "choose_without_quorum",
+        "learn_any_ballot",
+        "promise_without_snapshot",
+        "no_dedup",
+    )
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        **dict.fromkeys(mutants, MutantScenario(_CONTESTED)),
+        "deposed_leader_reads": MutantScenario({"nodes": 3}, begin=depose_leaders, within=()),
+        "promise_without_snapshot": MutantScenario({**_CONTESTED, "compaction": 3}),
+        "no_dedup": MutantScenario({**_CONTESTED, "machine": "list"}),
+    }
+
+    def __init__(
+        self,
+        nodes: int | Sequence[str] = 5,
+        *,
+        quorums: tuple[int, int] | None = None,
+        election_timeout: Duration | tuple[Duration, Duration] = ("150ms", "300ms"),
+        heartbeat: Duration = "50ms",
+        machine: str | type = "kv",
+        compaction: int | None = 1_000,
+        max_entries: int = 256,
+        timeout: Duration | tuple[Duration, Duration] = ("100ms", "200ms"),
+        mutant: str | None = None,
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        self._servers = names = limited_names(nodes, "nodes", MAX_SERVERS)
+        phase1, phase2 = quorum_sizes(quorums, len(names))
+        election, beat = timing(election_timeout, heartbeat)
+        self._server_config = {
+            "servers": names,
+            "phase1_quorum": phase1,
+            "phase2_quorum": phase2,
+            "election_timeout": election,
+            "heartbeat": beat,
+            "machine": machine_kind(machine),
+            "compaction": None if compaction is None else units.count(compaction, "compaction"),
+            "max_entries": units.count(max_entries, "max_entries"),
+            "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
+        }
+        self._client_config = client_config(names, timeout, read_mode="log", register=False)
+        super().__init__(identical(names, self._server_data()), **options)
+        allow_recovery(self, 30 * (election["max"] + self._client_config["retry"]["max"]))
+
+    @property
+    def quorums(self) -> tuple[int, int]:
+        """The number of acceptors that phase 1 and phase 2 need."""
+        return self._server_config["phase1_quorum"], self._server_config["phase2_quorum"]
+
+    def has_leader(self) -> bool:
+        """Return whether there is a leader whose ballot is the highest among the servers that are up."""
+        if (leader := self.leader) is None:
+            return False
+        ballot = self._ballot_rank(leader)
+        return all(self._ballot_rank(name) <= ballot for name in self._servers if self.up(name))
+
+    def _ballot_rank(self, node: str) -> tuple[int, int]:
+        """Return the round of a server's promised ballot, and the position of its proposer."""
+        ballot = self._world.state(node, {"disk": {"paxos": {"promised": True}}})[1]["paxos"]["promised"]
+        return ballot["round"], self._world.names.index(ballot["proposer"])
+
+    def campaign(self, node: str) -> Self:
+        """Fire a server's election timer now, so that it starts phase 1 with a new ballot."""
+        if not self.up(self._server(node)) or self.status(node)["role"] == "leader":
+            raise ParameterError("node", node, "a server that is up and is not the leader")
+        return self.fire(node, {"paxos": "election"})
+
+    def state(self, node: str) -> dict[str, Any]:
+        """Return the state of a node.
+
+        Returns
+        -------
+        dict
+            For a server: its :meth:`status` (with the role ``"down"`` after a crash), ``promised`` (a ballot, which is
+            a pair of a round and a proposer, or None), ``accepted`` (the ballot and the command of each slot after the
+            snapshot), ``chosen`` (the command of each recent slot that it knows to be chosen) and ``machine`` (the
+            contents of the state machine). A no-op is None. For a client: ``state`` and ``disk`` as plain data.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> paxos = dl.Paxos(["a"], machine="counter")
+        >>> _ = paxos.run_until(paxos.client("ann").add(5))
+        >>> paxos.state("a")["accepted"]
+        {1: ((1, 'a'), {'add': {'by': 5}})}
+        """
+        if node not in self._servers:
+            return super().state(node)
+        live, disk = self._world.state(node)
+        promised, accepted = disk["paxos"]["promised"], disk["paxos"]["accepted"]
+        state = self.status(node) | {
+            "promised": _ballot(promised),
+            "accepted": {slot: (_ballot(it["ballot"]), _operation(it["command"])) for slot, it in accepted.items()},
+        }
+        if live is None:
+            return state | {"role": "down", "chosen": {}, "machine": None}
+        server = live["paxos"]["server"]
+        chosen = {slot: _operation(it) for slot, it in server["chosen"].items()}
+        return state | {"chosen": chosen, "machine": contents(server["replica"]["machine"])}
+
+    def portrait(self, node: str) -> Portrait:
+        """Return the data that plots and widgets show for a server (role, ballot, promises and log) or a client."""
+        if node not in self._servers:
+            return super().portrait(node)
+        live, disk = self._world.state(node, _SHOWN)
+        status, ballot = self.status(node), disk["paxos"]["promised"]
+        server: Any = {"chosen": {}} if live is None else live["paxos"]["server"]
+        role = "" if live is None else status["role"]
+        promises = server["role"]["candidate"]["promises"] if "candidate" in server.get("role", ()) else None
+        return Portrait(
+            role=role,
+            tone=TONES.get(role, ""),
+            badge=f"B{ballot['round']}",
+            below=f"→ {ballot['proposer']}" if ballot["round"] else "",
+            facts={"promised": _ballot(ballot), "leader": status["leader"], "applied": status["applied"]},
+            timer="heartbeat" if role == "leader" else "election",
+            votes={} if promises is None else {name: name in promises or None for name in self._servers},
+            log=_log_portrait(status, disk["paxos"]["accepted"], server["chosen"]),
+        )
+
+
+_SHOWN = {
+    "state": {"paxos": {"server": {"role": True, "chosen": True}}},
+    "disk": {"paxos": {"promised": True, "accepted": True}},
+}
+"""The parts of a server that its portrait needs."""
+
+
+def _log_portrait(status: Mapping[str, Any], accepted: Mapping[int, Any], chosen: Mapping[int, Any]) -> LogPortrait:
+    """Return a server's slots, grouped by round. Gaps, and commands learned without accepting them, are in round 0."""
+    first, entries = status["snapshot_index"] + 1, []
+    for slot in range(first, status["last_index"] + 1):
+        proposal = accepted.get(slot, {"ballot": {"round": 0}, "command": "gap"})
+        command = chosen.get(slot, proposal["command"])
+        entries.append((proposal["ballot"]["round"] if command == proposal["command"] else 0, command))
+    applied = max(status["applied"], first - 1)
+    return LogPortrait(entries, first, committed=applied, applied=applied, unit="round", words=words)
+
+
+def _ballot(ballot: Mapping[str, Any]) -> tuple[int, str] | None:
+    return (ballot["round"], ballot["proposer"]) if ballot["round"] else None
+
+
+def _operation(command: Any) -> Any:
+    return None if command == "noop" else command["apply"]["op"]
