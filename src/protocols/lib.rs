@@ -86,6 +86,10 @@ protocols! {
     map_reduce => MapReduce,
     /// Load balancing over a pool of servers with queues (lecture notes, sections 1.1.3 and 2.9).
     load_balancer => LoadBalancer,
+    /// Single-decree Paxos: consensus on one value.
+    synod => Synod,
+    /// Multi-Paxos: consensus on a replicated log.
+    paxos => Paxos,
     /// Broadcast in a group, from best effort to Byzantine, in FIFO, causal or total order.
     broadcast => Broadcast,
     /// Conflict-free replicated data types: counters, registers, sets and text.

@@ -15,6 +15,7 @@ from ..errors import ParameterError
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names
 from .leader import LeaderCluster
+from .quorums import quorum_sizes
 from .raft.options import client_config, timing
 from .raft.portrait import TONES, VERBS, words
 from .raft.promises import TOLERANCE, cut_off_leader
