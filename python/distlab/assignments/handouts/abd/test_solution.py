@@ -19,7 +19,8 @@ def replicas(count, seed, **options):
 
 def succeeded(cluster, index):
     op = cluster.history[index]
-    assert op.status == "ok", f"a request did not succeed in time, although a majority was reachable: {op}"
+    request = f"the {op.kind} of {op.key!r} that {op.process} began at {op.invoked:.4f} s"
+    assert op.status == "ok", f"{request} did not succeed, although a majority was reachable for {TIMEOUT}"
     return True
 
 
@@ -37,7 +38,7 @@ def wait(cluster, *ops):
     """Run until these requests have succeeded."""
     for op in ops:
         cluster.run_until(op, timeout=TIMEOUT)
-        require(cluster, succeeded, op.id)
+        require(cluster, succeeded, op.number)
     cluster.run_for("1us")  # so that the next request is not concurrent with these
 
 
@@ -55,10 +56,10 @@ def split(cluster, side):
     cluster.partition(list(side), [node for node in cluster.nodes if node not in side])
 
 
-@points(10, runs=5)
+@points(10, runs=20)
 def test_reads_return_the_written_value(dl_seed):
     """Every node reads None before a key's first write, and its value afterwards, in clusters of 1 to 5 nodes."""
-    cluster = replicas(1 + (dl_seed + 2) % 5, dl_seed)
+    cluster = replicas(1 + dl_seed % 5, dl_seed)
     values = {"drink": "tea", "count": 0, 7: {"sugar": True}}
     for key, value in values.items():
         read(cluster, "n0", key)
@@ -138,11 +139,14 @@ def test_reads_do_not_go_back_in_time(dl_seed):
         key = f"x{attempt}"
         write(cluster, "n0", key, "old")
         cluster.call("n0", ("write", key, "new"))
-        cluster.run_for(f"{1500 + 200 * attempt}us")  # each attempt interrupts the write a little later
+        cluster.run_for(f"{1000 + 300 * attempt}us")  # each attempt interrupts the write a little later
+        split(cluster, ["n0", "n1"])
+        cluster.run_for("5ms")
         cluster.crash("n0")
-        for reader, *others in (["n1", "n2", "n3"], ["n2", "n3", "n4"], ["n3", "n4", "n1"], ["n4", "n1", "n2"]):
-            split(cluster, [reader, *others])
-            read(cluster, reader, key)
+        split(cluster, ["n1", "n2", "n3"])
+        read(cluster, "n1", key)
+        split(cluster, ["n2", "n3", "n4"])
+        read(cluster, "n4", key)
         require(cluster, linearizable)
         cluster.heal()
         cluster.recover("n0")

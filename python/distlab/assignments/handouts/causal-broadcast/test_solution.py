@@ -78,10 +78,10 @@ def finish(cluster, properties=SAFETY + RELIABILITY):
     require(cluster, satisfies, properties, [node for node in cluster.nodes if not cluster.up(node)])
 
 
-@points(10, runs=5)
+@points(10, runs=20)
 def test_every_member_delivers(dl_seed):
     """Every member delivers every message once, its own included, in groups of 1 to 5."""
-    cluster = group(1 + (dl_seed + 2) % 5, dl_seed)
+    cluster = group(1 + dl_seed % 5, dl_seed)
     chat(cluster, 4, gap="50ms")
     finish(cluster, RELIABILITY)
 
@@ -174,7 +174,7 @@ def test_cost_is_bounded(dl_seed):
 
 @points(15, runs=18)
 def test_random_faults(dl_seed):
-    """Broadcast is reliable and causal under random faults. In every second run, a member also crashes."""
+    """Broadcast is reliable and causal under random faults. In half of the runs, a member also crashes."""
     cluster, rng = group(3 + dl_seed % 3, dl_seed, REORDERING), random.Random(dl_seed)
     kinds = rng.sample(["partition", "oneway_cut", "isolate", "lossy", "duplicates", "pause"], 3)
     cluster.nemesis(*(dl.Hazard(kind, every=("50ms", "300ms"), lasts=("50ms", "300ms")) for kind in kinds), until="1s")
