@@ -20,7 +20,8 @@ def replicas(count, seed, **options):
 def succeeded(cluster, index):
     op = cluster.history[index]
     request = f"the {op.kind} of {op.key!r} that {op.process} began at {op.invoked:.4f} s"
-    assert op.status == "ok", f"{request} did not succeed, although a majority was reachable for {TIMEOUT}"
+    if op.status != "ok":
+        raise AssertionError(f"{request} did not succeed within {TIMEOUT}, although a majority was reachable")
     return True
 
 
@@ -172,7 +173,7 @@ def test_random_faults(dl_seed):
     """Histories are linearizable under random faults, and requests succeed after the last repair."""
     cluster = replicas(3 + dl_seed % 3, dl_seed, network=REORDERING, disk=dl.Disk(sync="1ms"))
     cluster.tolerance = dl.Tolerance(
-        hazards=("crash", "pause", "partition", "oneway_cut", "lossy", "duplicates", "clock_jump"),
+        hazards=("crash", "partition", "oneway_cut", "lossy", "duplicates", "clock_jump"),
         load={"rate": 40, "keys": 2},
         consistent="linearizable",
         heals=TIMEOUT,

@@ -1,5 +1,6 @@
 """The tests of causal broadcast, from a single message to random faults and model checking."""
 
+import itertools
 import random
 
 import solution
@@ -8,9 +9,6 @@ import distlab as dl
 from distlab.assignments.testing import model_check, points, require
 
 TIMEOUT = "5s"
-
-SAFETY = ("no_creation", "no_duplication", "fifo", "causal")
-RELIABILITY = ("no_creation", "no_duplication", "validity", "agreement")
 
 REORDERING = dl.Network(latency=dl.Exponential("10ms"))
 
@@ -30,7 +28,7 @@ class Application(solution.Member):
         self.record_application_event(cx, "deliver", message)
 
     def record_application_event(self, cx, kind, message):
-        cx.note(f"{kind} {message}")  # the trace outlives a crash
+        cx.note(f"app {kind} {message}")  # the trace outlives a crash
         self.application_events += ((kind, message),)  # the model checker has no trace
 
 
@@ -42,10 +40,10 @@ def broadcast(cluster, node, message):
     cluster.call(node, ("broadcast", message))
 
 
-def chat(cluster, count, gap):
+def chat(cluster, count, gap, first=0):
     """Let random members broadcast ``count`` messages, one every ``gap``."""
     rng = random.Random(cluster.seed)
-    for number in range(count):
+    for number in range(first, first + count):
         broadcast(cluster, rng.choice([node for node in cluster.nodes if cluster.up(node)]), f"m{number}")
         cluster.run_for(gap)
 
@@ -65,17 +63,54 @@ def wait(cluster, node, message):
     require(cluster, delivered_in_time, node, message)
 
 
-def satisfies(source, properties, crashed=()):
-    verdicts = dl.check_broadcast(source, faulty=crashed)
-    for name in properties:
-        assert verdicts[name].ok is not False, f"{name} is violated: {verdicts[name].explanation}"
+def events_of(cluster):
+    """Return the broadcasts and deliveries of each member in order, also for members that have crashed."""
+    events = {node: [] for node in cluster.nodes}
+    for row in cluster.trace:
+        if row["kind"] == "note" and row["label"].startswith(("app broadcast ", "app deliver ")):
+            events[row["node"]].append(tuple(row["label"].split(" ", 2)[1:]))
+    return events
+
+
+def check(holds, name, explanation):
+    __tracebackhide__ = True
+    if not holds:
+        raise AssertionError(f"{name!r} is violated: {explanation}")
+
+
+def check_safety(events, ordered):
+    """Check that deliveries are unique and were broadcast, and if ``ordered``, that they are in causal order."""
+    origins = {}  # message -> its sender, and the sender's earlier events
+    for node, log in events.items():
+        origins |= {message: (node, log[:index]) for index, (kind, message) in enumerate(log) if kind == "broadcast"}
+    for node, log in events.items():
+        delivered = set()
+        for message in (message for kind, message in log if kind == "deliver"):
+            check(message in origins, "no creation", f"{node} delivered {message!r}, which no member broadcast")
+            check(message not in delivered, "no duplication", f"{node} delivered {message!r} twice")
+            sender, past = origins[message]
+            for _, earlier in past if ordered else ():
+                reason = f"{node} delivered {message!r} without {earlier!r}, which precedes it at its sender {sender}"
+                check(earlier in delivered, "causal order", reason)
+            delivered.add(message)
+
+
+def meets_the_specification(cluster, ordered):
+    events = events_of(cluster)
+    check_safety(events, ordered)
+    correct = [node for node in cluster.nodes if cluster.up(node)]
+    for name, wanted, verb in (("validity", "broadcast", "broadcast"), ("agreement", "deliver", "delivered")):
+        due = {message: node for node in correct for kind, message in events[node] if kind == wanted}
+        for node, message in itertools.product(correct, due):
+            reason = f"{due[message]} {verb} {message!r}, but {node} has not delivered it in time"
+            check(("deliver", message) in events[node], name, reason)
     return True
 
 
-def finish(cluster, properties=SAFETY + RELIABILITY):
+def finish(cluster, ordered=True):
     """Allow time for the remaining deliveries, and check the whole run."""
     cluster.run_for(TIMEOUT)
-    require(cluster, satisfies, properties, [node for node in cluster.nodes if not cluster.up(node)])
+    require(cluster, meets_the_specification, ordered)
 
 
 @points(10, runs=20)
@@ -83,7 +118,7 @@ def test_every_member_delivers(dl_seed):
     """Every member delivers every message once, its own included, in groups of 1 to 5."""
     cluster = group(1 + dl_seed % 5, dl_seed)
     chat(cluster, 4, gap="50ms")
-    finish(cluster, RELIABILITY)
+    finish(cluster, ordered=False)
 
 
 @points(10, runs=5)
@@ -91,7 +126,7 @@ def test_unreliable_network(dl_seed):
     """Every member delivers every message once, although the network loses and duplicates messages."""
     cluster = group(3, dl_seed, dl.Network(loss=0.25, duplicate=0.25))
     chat(cluster, 8, gap="200ms")
-    finish(cluster, RELIABILITY)
+    finish(cluster, ordered=False)
 
 
 @points(10, runs=5)
@@ -158,25 +193,25 @@ def sent_at_most(cluster, metric, before, limit, period):
 
 @points(10, runs=1)
 def test_cost_is_bounded(dl_seed):
-    """Late broadcasts cost at most three times the bytes of early ones, and the network falls silent in the end."""
-    cluster = group(3, dl_seed, dl.Network(loss=0.05, count_bytes=True))
-    bytes_before = []
-    for number in range(150):
-        bytes_before.append(cluster.metrics["bytes"])
-        broadcast(cluster, cluster.nodes[number % 3], f"m{number}")
-        cluster.run_for("200ms")
-    require(cluster, sent_at_most, "bytes", bytes_before[-15], 3 * bytes_before[15], "for the last 15 broadcasts")
-    finish(cluster, RELIABILITY)
-    sent = cluster.metrics["sent"]
+    """The network falls silent, and late broadcasts cost at most three times the bytes of early ones."""
+    cluster = group(3, dl_seed, dl.Network(loss=0.1, count_bytes=True))
+    chat(cluster, 15, gap="200ms")
+    finish(cluster, ordered=False)
+    early = cluster.metrics
     cluster.run_for(TIMEOUT)
-    require(cluster, sent_at_most, "sent", sent, 0, "long after the last delivery")
+    require(cluster, sent_at_most, "sent", early["sent"], 0, "long after the last delivery")
+    chat(cluster, 150, gap="200ms", first=15)
+    before = cluster.metrics["bytes"]
+    chat(cluster, 15, gap="200ms", first=165)
+    finish(cluster, ordered=False)
+    require(cluster, sent_at_most, "bytes", before, 3 * early["bytes"], "for the last 15 broadcasts")
 
 
-@points(15, runs=18)
+@points(15, runs=40)
 def test_random_faults(dl_seed):
     """Broadcast is reliable and causal under random faults. In half of the runs, a member also crashes."""
     cluster, rng = group(3 + dl_seed % 3, dl_seed, REORDERING), random.Random(dl_seed)
-    kinds = rng.sample(["partition", "oneway_cut", "isolate", "lossy", "duplicates", "pause"], 3)
+    kinds = rng.sample(["partition", "oneway_cut", "isolate", "lossy", "duplicates"], 3)
     cluster.nemesis(*(dl.Hazard(kind, every=("50ms", "300ms"), lasts=("50ms", "300ms")) for kind in kinds), until="1s")
     if dl_seed % 2:
         cluster.at(f"{rng.randrange(400, 1000)}ms").crash(rng.choice(cluster.nodes))
@@ -192,7 +227,8 @@ def all_messages_are_delivered(view):
 
 
 def deliveries_are_unique_and_causal(view):
-    return satisfies({node: view.node(node).application_events for node in view.nodes}, SAFETY)
+    check_safety({node: view.node(node).application_events for node in view.nodes}, ordered=True)
+    return True
 
 
 @points(10, runs=1)

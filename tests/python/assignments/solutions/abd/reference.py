@@ -52,7 +52,8 @@ class Register(dl.Node):
     def on_quorum(self, cx, op, request):
         is_read = request.call[0] == "read"
         if request.phase == "store":
-            return self.finish(cx, op, request.entry[1] if is_read else None)
+            self.finish(cx, op, request.entry[1] if is_read else None)
+            return
         timestamp, value = max(request.responses.values(), key=lambda entry: entry[0])
         if not is_read:
             timestamp, value = (timestamp[0] + 1, op), request.call[2]
