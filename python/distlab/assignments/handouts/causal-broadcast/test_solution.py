@@ -227,7 +227,11 @@ def all_messages_are_delivered(view):
 
 
 def deliveries_are_unique_and_causal(view):
-    check_safety({node: view.node(node).application_events for node in view.nodes}, ordered=True)
+    try:
+        check_safety({node: view.node(node).application_events for node in view.nodes}, ordered=True)
+    except AssertionError as error:
+        print(error)  # the counterexample shows only the steps
+        return False
     return True
 
 
