@@ -191,6 +191,7 @@ SYSTEMS: Mapping[str, Entry] = {
     "Bank": Entry(periodic(dl.Bank, 0.01, every="10ms"), TIMERS, {"nodes": {"nodes": 100, "operations": 20}}),
     "Berkeley": Entry(periodic(dl.Berkeley, 2.0, poll="2s"), TIMERS, MANY_NODES),
     "Chain": Entry(store(dl.Chain)),
+    "Crdt": Entry(lambda size, options: loaded(dl.Crdt(nodes=size.nodes, **options), size), TIMERS),
     "Cristian": Entry(periodic(dl.Cristian, 1.0, poll="1s"), TIMERS, MANY_NODES),
     "Dsm": Entry(dsm, ("operations", "keys", "nodes", "faults")),
     "Dynamo": Entry(

@@ -15,6 +15,8 @@ from .checkers.causality import Cut as Cut
 from .checkers.causality import causality as causality
 from .checkers.history import History as History
 from .checkers.history import Operation as Operation
+from .checkers.merge_laws import MergeLaws as MergeLaws
+from .checkers.merge_laws import check_merge as check_merge
 from .checkers.records import Latency as Latency
 from .checkers.records import Trace as Trace
 from .checkers.staleness import StaleRead as StaleRead
@@ -148,6 +150,7 @@ from .systems.commitment import CommitClient as CommitClient
 from .systems.commitment import CommitOp as CommitOp
 from .systems.commitment.three_phase_commit import ThreePhaseCommit as ThreePhaseCommit
 from .systems.commitment.two_phase_commit import TwoPhaseCommit as TwoPhaseCommit
+from .systems.crdt import Crdt as Crdt
 from .systems.detection import Quality as Quality
 from .systems.detectors import PerfectDetector as PerfectDetector
 from .systems.detectors import Phi as Phi

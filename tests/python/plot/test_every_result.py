@@ -42,7 +42,7 @@ WITHOUT_PLOT = {
     "a few values or a short text, which the repr shows in full": """
         ClockOffset ClockReading LogSnapshot Membership Promises Validation Version VersionContext clocks.Hybrid
         clocks.Interval clocks.Lamport clocks.RoundTrips clocks.Vector dsm.Race hashing.MerkleProof memory.Exercise
-        spanner.HeldLock spanner.InDoubt spanner.KeyVersion spanner.SafeTime spanner.WoundWait
+        spanner.HeldLock spanner.InDoubt spanner.KeyVersion spanner.SafeTime spanner.WoundWait MergeLaws
     """,
 }
 

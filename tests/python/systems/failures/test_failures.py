@@ -34,6 +34,7 @@ BROKEN_BEYOND = {
     "Bank": "money is kept",
     "Berkeley": None,  # it guarantees no bound, and keeps no state between rounds
     "Chain": "OnePrimary",
+    "Crdt": "DurableUpdates",
     "Cristian": "ErrorBound",
     "Dsm": "the memory is complete",
     "Dynamo": "NamesOnce",

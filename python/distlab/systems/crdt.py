@@ -1,0 +1,236 @@
+"""Conflict-free replicated data types (Shapiro et al. 2011): counters, registers, sets and text."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, ClassVar, Literal, Unpack, cast
+
+from .. import units
+from ..cluster import Cluster, Op
+from ..cluster.arrivals.trace import RequestTrace
+from ..cluster.network import Disk, Network
+from ..cluster.options import ClusterOptions
+from ..cluster.portrait import Portrait
+from ..cluster.scenarios import Limit, MutantScenario
+from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
+from ..cluster.workload import Load
+from ..cluster.workload_options import Clients, WorkloadOptions, calling_nodes, workload_method, workload_of
+from ..errors import ParameterError, ParameterTypeError
+from ..units import Duration
+from ._limits import allow_recovery, identical, limited_names
+
+__all__ = ["Crdt"]
+
+MAX_REPLICAS = 200
+"""Each replica sends every other one a version vector, so the bytes of a round are cubic in their number."""
+
+MAX_POSITION = 2**32 - 1
+
+OPERATIONS = {
+    "g-counter": ("add",),
+    "pn-counter": ("add",),
+    "lww-register": ("set",),
+    "mv-register": ("set",),
+    "2p-set": ("add", "remove"),
+    "or-set": ("add", "remove"),
+    "rga": ("insert", "delete"),
+}
+
+
+def _write_simultaneously(register: Crdt) -> None:
+    for node in register.nodes:
+        register.update(node, "set", node)
+
+
+class Crdt(Cluster):
+    """Replicas of a conflict-free replicated data type (CRDT): each accepts updates on its own, and all converge.
+
+    Parameters
+    ----------
+    kind : {"g-counter", "pn-counter", "lww-register", "mv-register", "2p-set", "or-set", "rga"}
+        The data type. :meth:`update` lists the operations of each.
+    nodes : int or list of str
+        The number of replicas (``n0, n1, ...``; at most 200), or their names.
+    ship : {"state", "delta", "operations"}
+        Whether replicas send their whole state, the part that changed, or each operation by causal broadcast.
+        ``metrics["bytes"]`` shows the cost.
+    sync_interval : duration
+        The time between rounds, in which a replica sends its state or delta and repairs losses.
+    causal : bool
+        With ``ship="operations"``, False applies operations as they arrive. An ``"or-set"`` or ``"mv-register"`` can
+        then diverge.
+    check_invariants : bool or list of str
+        Whether to check the invariants after every step: StrongConvergence, DurableUpdates.
+    mutant : str, optional
+        A deliberate bug in every node, for mutation tests: one of ``Crdt.mutants``.
+    **options
+        As for :class:`distlab.Cluster`.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> cart = dl.Crdt("or-set", nodes=3, seed=1)
+    >>> _ = cart.update("n0", "add", "milk"), cart.run_for("1s")
+    >>> cart.value("n2")
+    {'milk'}
+    """
+
+    _protocol = "crdt"
+    _kept = ("_kind",)
+    _breaking_point = Limit(("wipe",))
+    tolerance = Tolerance(
+        hazards=(*CRASHES, *DELAYS, *LOSSES, *CLOCKS, "duplicates"),
+        most_down=ALL,
+        alike=("updates", "value"),
+        idle=("held_back", "peers_behind"),
+        load={"rate": 40.0},
+        amid={"with unacknowledged updates": Amid("peers_behind")},
+    )
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        "merge_by_sum": MutantScenario({"kind": "g-counter"}),
+        "merge_by_union": MutantScenario(),
+        "ignore_ties": MutantScenario({"kind": "lww-register", "ship": "operations"}, begin=_write_simultaneously),
+        "drop_tombstones": MutantScenario({"kind": "2p-set"}),
+        "apply_twice": MutantScenario({"kind": "pn-counter", "ship": "operations"}),
+        "skip_causal_order": MutantScenario({"kind": "mv-register", "ship": "operations"}),
+        "send_before_sync": MutantScenario({"ship": "operations", "disk": Disk(sync="20ms")}, within=("crash",)),
+    }
+    mutants: ClassVar[tuple[str, ...]] = tuple(_mutant_scenarios)
+    kinds: ClassVar[tuple[str, ...]] = tuple(OPERATIONS)
+
+    def __init__(
+        self,
+        kind: str = "or-set",
+        nodes: int | Sequence[str] = 3,
+        *,
+        ship: Literal["state", "delta", "operations"] = "state",
+        sync_interval: Duration = "50ms",
+        causal: bool = True,
+        mutant: str | None = None,
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        self._kind = units.choice(kind, "kind", self.kinds)
+        names, interval = limited_names(nodes, "nodes", MAX_REPLICAS), units.positive(sync_interval, "sync_interval")
+        config = {
+            "peers": names,
+            "kind": kind.replace("2p", "two-phase").replace("-", "_"),
+            "ship": units.choice(ship, "ship", ("state", "delta", "operations")),
+            "causal": units.flag(causal, "causal"),
+            "interval": interval,
+            "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
+        }
+        if not causal and ship != "operations":
+            raise ParameterError("causal", causal, "True, unless ship='operations'")
+        if isinstance(network := options.get("network"), Network | None):
+            options["network"] = replace(network or Network(), count_bytes=True)
+        super().__init__(identical(names, {"crdt": {"config": config}}), **options)
+        allow_recovery(self, 50 * interval)
+
+    @property
+    def kind(self) -> str:
+        """The data type, such as ``"or-set"``."""
+        return self._kind
+
+    def update(self, node: str, operation: str, *arguments: Any) -> Op:
+        """Submit an update to a replica, which executes it when the cluster runs, without waiting for others.
+
+        Parameters
+        ----------
+        node : str
+            The replica.
+        operation, *arguments
+            - counters: ``"add", amount=1``, an integer that only a ``"pn-counter"`` allows to be negative;
+            - registers: ``"set", value``;
+            - sets: ``"add", element`` or ``"remove", element``;
+            - ``"rga"``: ``"insert", position, text`` or ``"delete", position, count=1``.
+
+        Returns
+        -------
+        Op
+            It fails if a position is beyond the replica's text, a ``"2p-set"`` has not seen the element to remove, or a
+            counter could overflow 64 bits.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> text = dl.Crdt("rga")
+        >>> _ = text.update("n0", "insert", 0, "heat"), text.update("n0", "delete", 1)
+        >>> text.run().value("n1")
+        'hat'
+        """
+        units.choice(operation, "operation", OPERATIONS[self.kind])
+        return self.call(self._known(node), {"crdt": {operation: _argument(self.kind, operation, arguments)}})
+
+    def read(self, node: str) -> Op:
+        """Read a replica's value as an operation, which appears in the history."""
+        return self.call(self._known(node), {"crdt": "read"})
+
+    def value(self, node: str) -> Any:
+        """Return a replica's current value, or the value on its disk while it is down.
+
+        It is an integer for counters, the latest value or None for an ``"lww-register"``, the set of concurrent values
+        for an ``"mv-register"``, a set for sets, and a string for ``"rga"``.
+        """
+        return self.status(self._known(node))["value"]
+
+    def values(self) -> dict[str, Any]:
+        """Return the :meth:`value` of each replica."""
+        return {node: self.value(node) for node in self.nodes}
+
+    def portrait(self, node: str) -> Portrait:
+        """Return the summary of a replica: the number of updates that it has seen, and the start of its value."""
+        plain = super().portrait(node)
+        value = plain.facts["value"]
+        text = "{" + ", ".join(sorted(map(repr, value))) + "}" if isinstance(value, set) else repr(value)
+        return replace(plain, facts={**plain.facts, "value": text if len(text) <= 60 else text[:57] + "..."})
+
+    @workload_method(unused=("width",), reads=0.0, think="1ms")
+    def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
+        """Start a workload of updates. About a third of them decrement, remove or delete, if the type can.
+
+        Only sets use ``keys``, as their elements. A request takes no time, so ``think`` is 1 ms by default.
+
+        Parameters
+        ----------
+        clients : int or list of str, optional
+            The names of the replicas that get requests, or a number n for the first n. All by default.
+        **options
+            As for :class:`distlab.Workload`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> counter = dl.Crdt("g-counter", ship="delta")
+        >>> load = counter.workload(rate=100, limit=50)
+        >>> counter.run().values()
+        {'n0': 50, 'n1': 50, 'n2': 50}
+        """
+        if not self.kind.endswith("set"):
+            if options["keys"] is not None:
+                raise ParameterError("keys", options["keys"], "None: only sets use keys")
+            if (trace := options["trace"]) is not None:
+                cast(RequestTrace, trace)._refuse(["keys"], "only sets use them")
+        return self.load(workload_of(self, calling_nodes(self, clients, self.nodes, options), options))
+
+
+def _argument(kind: str, operation: str, arguments: tuple[Any, ...]) -> Any:
+    """Check the arguments of an update, and return them as the protocol takes them."""
+    match operation, arguments:
+        case "insert", (position, text):
+            return units.count(position, "position", least=0, most=MAX_POSITION), units.text(text, "text")
+        case "delete", (position, *rest) if len(rest) <= 1:
+            count = units.count(rest[0] if rest else 1, "count", most=MAX_POSITION)
+            return units.count(position, "position", least=0, most=MAX_POSITION), count
+        case "add", () | (_,) if kind.endswith("counter"):
+            return units.count(arguments[0] if arguments else 1, "amount", least=0 if kind == "g-counter" else -(2**63))
+        case "set", (value,) if kind == "lww-register":
+            return value
+        case "add" | "remove" | "set", (value,):
+            try:
+                hash(value)
+            except TypeError:
+                raise ParameterTypeError("value", value, "a hashable value, such as a string or a tuple") from None
+            return value
+    allowed = {"insert": "a position and a text", "delete": "a position, and optionally a count"}
+    raise ParameterTypeError("arguments", arguments, f"{allowed.get(operation, 'one value')} for {operation!r}")
