@@ -80,7 +80,9 @@ def workload_method(
             system = type(self).__name__
             if unknown := sorted(options.keys() - known):
                 raise TypeError(f"{system}.workload() got an unexpected keyword argument {unknown[0]!r}")
-            options, trace = default_values | options, options.get("trace")
+            if (trace := options.get("trace")) is not None and trace._distinct("kinds"):
+                options.setdefault("reads", Workload.reads)  # a system's own default must not conflict with the trace
+            options = default_values | options
             # Invalid values are refused before the method adds any client.
             checked = {name: options[name] for name in ("rate", "arrivals", "reads", "until", "limit")}
             Workload(["client"], **checked, start=_start(self, options)).to_data()

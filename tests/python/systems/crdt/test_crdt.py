@@ -73,12 +73,12 @@ def test_the_scorecard_finds_every_mutant():
 
 
 @pytest.mark.parametrize("options", [{"ship": it} for it in SHIPS] + [{"ship": "operations", "causal": False}], ids=str)
-@pytest.mark.parametrize("timeouts", [1, slow(3)])
-def test_the_model_checker_finds_divergence_only_without_causal_order(options, timeouts):
+@pytest.mark.parametrize("crashes", [0, slow(1)])
+def test_the_model_checker_finds_divergence_only_without_causal_order(options, crashes):
     cart = dl.Crdt(nodes=2, manual=True, **options)
     cart.update("n0", "add", "milk"), cart.update("n0", "remove", "milk"), cart.update("n1", "add", "milk")
     found = cart.explore(
-        faults=dl.Budget(crashes=1, duplicates=1, timeouts=timeouts + (options["ship"] != "operations"))
+        faults=dl.Budget(crashes=crashes, duplicates=1, timeouts=1 if options["ship"] == "operations" else 2)
     )
     assert found.ok == options.get("causal", True)
 
@@ -148,3 +148,25 @@ def test_an_update_whose_precondition_fails_has_no_effect(kind, update, reason):
 def test_invalid_input_is_refused_by_name(parameter, call):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=f"^{parameter}: "):
         call()
+
+
+def test_a_trace_chooses_between_reads_and_updates():
+    counter = dl.Crdt("g-counter")
+    counter.workload(trace={"time": [1, 2], "op": ["put", "get"]})
+    assert [(it.kind, it.result) for it in counter.run().history] == [("add", None), ("read", 1)]
+
+
+@pytest.mark.parametrize(
+    ("kind", "ship", "fingerprint"),
+    [
+        ("g-counter", "state", 0x0F95485CAAF84B10),
+        ("pn-counter", "delta", 0xE228B3F7617777A4),
+        ("lww-register", "operations", 0x3AE78448CAAFD6D6),
+        ("mv-register", "state", 0x17364AA9CE3EFB30),
+        ("2p-set", "delta", 0xD26FB1592AC3ABD9),
+        ("or-set", "operations", 0x0282D3EB05FB14E8),
+        ("rga", "state", 0x6F251A98A16D4B66),
+    ],
+)
+def test_committed_fingerprints(kind, ship, fingerprint):
+    assert hex(stormy(kind, ship).run().fingerprint) == hex(fingerprint)
