@@ -190,6 +190,11 @@ SYSTEMS: Mapping[str, Entry] = {
     "ActiveReplication": Entry(store(dl.ActiveReplication)),
     "Bank": Entry(periodic(dl.Bank, 0.01, every="10ms"), TIMERS, {"nodes": {"nodes": 100, "operations": 20}}),
     "Berkeley": Entry(periodic(dl.Berkeley, 2.0, poll="2s"), TIMERS, MANY_NODES),
+    "Broadcast": Entry(
+        lambda size, options: loaded(dl.Broadcast(size.nodes, order="causal", **options), size),
+        TIMERS,
+        {"nodes": {"nodes": 4, "operations": 40}},
+    ),
     "Chain": Entry(store(dl.Chain)),
     "Crdt": Entry(lambda size, options: loaded(dl.Crdt(nodes=size.nodes, **options), size), TIMERS),
     "Cristian": Entry(periodic(dl.Cristian, 1.0, poll="1s"), TIMERS, MANY_NODES),

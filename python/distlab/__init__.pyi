@@ -10,6 +10,9 @@ from . import widgets as widgets
 from ._core import Context as Context
 from ._core import View as View
 from ._core import __version__ as __version__
+from .checkers.broadcast import BroadcastReport as BroadcastReport
+from .checkers.broadcast import BroadcastVerdict as BroadcastVerdict
+from .checkers.broadcast import check_broadcast as check_broadcast
 from .checkers.causality import Causality as Causality
 from .checkers.causality import Cut as Cut
 from .checkers.causality import causality as causality
@@ -145,6 +148,7 @@ from .systems import dsm as dsm
 from .systems import raft as raft
 from .systems import spanner as spanner
 from .systems.bank import Bank as Bank
+from .systems.broadcast import Broadcast as Broadcast
 from .systems.commitment import AtomicCommit as AtomicCommit
 from .systems.commitment import CommitClient as CommitClient
 from .systems.commitment import CommitOp as CommitOp

@@ -947,9 +947,7 @@ def volumes_unavailable(
 ) -> NDArray[np.float64]:
     """Return for each seed the nanoseconds until a volume had no replica left, or nan after the deadline."""
 
-def volumes_throughput(
-    setup: Mapping[str, Any], load: Mapping[str, Any], seed: int
-) -> list[NDArray[np.uint64]]:
+def volumes_throughput(setup: Mapping[str, Any], load: Mapping[str, Any], seed: int) -> list[NDArray[np.uint64]]:
     """Return, for each interval, the numbers of completed queries and updates, and of under-replicated volumes."""
 
 _Parts: TypeAlias = tuple[list[int], list[int], list[int], list[int], bool]
@@ -967,6 +965,9 @@ def find_races(
     the first address of each variable, in ascending order.
     """
 
+def check_deliveries(
+    logs: Sequence[tuple[bool, Sequence[tuple[bool, int]]]], byzantine: Sequence[int]
+) -> list[tuple[str, int, list[tuple[list[int], list[int]]]]]: ...
 def stale_chunk_reads(
     versions: Sequence[tuple[int, int, float]],
     replacements: Sequence[tuple[int, int, float]],

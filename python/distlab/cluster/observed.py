@@ -222,8 +222,8 @@ class Observed(Journal):
         all_kinds : bool
             Whether to also count background messages, such as heartbeats and view changes. ``PrimaryBackup``,
             ``Chain``, ``ActiveReplication``, ``Pbft``, ``Dynamo``, ``Gfs`` and ``MapReduce`` otherwise count only the
-            messages of client requests. All other clusters always count every kind. The first three also accept the old
-            name ``configuring``.
+            messages of client requests, and ``Broadcast`` only those that spread a broadcast. All other clusters always
+            count every kind. The first three also accept the old name ``configuring``.
 
         Raises
         ------

@@ -14,6 +14,7 @@ import numpy as np
 from .. import units
 from .._saved import Savable
 from .._usercode.watchdog import was_stopped
+from ..checkers.broadcast import BroadcastReport, BroadcastVerdict
 from ..checkers.verdict import Verdict
 from ..cluster import Cluster
 from ..cluster.invariants import Invariants
@@ -240,15 +241,18 @@ def _not_pickled(seed: int) -> Cluster:
 
 def raise_if_failed(result: object) -> None:
     """Raise an error if the result of the caller's check indicates a failure."""
-    if isinstance(result, list | tuple) and any(isinstance(it, Verdict | bool) and not it for it in result):
+    verdicts = (Verdict, BroadcastReport, BroadcastVerdict, bool)
+    if isinstance(result, list | tuple) and any(isinstance(it, verdicts) and not it for it in result):
         raise ParameterTypeError("check()", result, "a single result: combine several with all(...)")
     if inspect.iscoroutine(result) or inspect.isgenerator(result):
         result.close()
         raise ParameterTypeError(
             "check()", result, "a plain function's result: a coroutine or generator would never run"
         )
-    if isinstance(result, Verdict) or (isinstance(result, Exploration) and result.ok is False):
+    if isinstance(result, Verdict | BroadcastReport) or (isinstance(result, Exploration) and result.ok is False):
         result.raise_if_bad()
+    if isinstance(result, BroadcastVerdict) and not result:
+        raise AssertionError(result.explanation)
     if isinstance(result, bool | np.bool_) and not result:
         raise AssertionError("the check returned False")
 

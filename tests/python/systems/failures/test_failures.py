@@ -33,6 +33,7 @@ BROKEN_BEYOND = {
     "ActiveReplication": "OnePrimary",
     "Bank": "money is kept",
     "Berkeley": None,  # it guarantees no bound, and keeps no state between rounds
+    "Broadcast": "NoCreation",
     "Chain": "OnePrimary",
     "Crdt": "DurableUpdates",
     "Cristian": "ErrorBound",

@@ -1,0 +1,290 @@
+"""Broadcast in a group, with a choice of reliability and order (Cachin, Guerraoui and Rodrigues 2011)."""
+
+from __future__ import annotations
+
+import math
+import pickle
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, ClassVar, Literal, Unpack
+
+from .. import units
+from ..checkers.broadcast import BroadcastReport, check_logs, known_nodes
+from ..cluster import Cluster, Op
+from ..cluster.network import Network
+from ..cluster.options import ClusterOptions
+from ..cluster.portrait import FAULT_VERBS, Portrait, Verb
+from ..cluster.scenarios import Limit, MutantScenario
+from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
+from ..cluster.workload import Load
+from ..cluster.workload_options import (
+    KEY_OPTIONS,
+    Clients,
+    WorkloadOptions,
+    calling_nodes,
+    workload_method,
+    workload_of,
+)
+from ..distributions import distribution
+from ..errors import ParameterError
+from ..units import Duration
+from ._limits import allow_recovery, identical, limited_names, narrow
+
+__all__ = ["Broadcast"]
+
+RELIABILITIES = {
+    "best-effort": ("validity",),
+    "reliable": ("validity", "agreement"),
+    "uniform": ("validity", "agreement", "uniform_agreement"),
+    "byzantine": ("validity", "agreement", "uniform_agreement"),
+    "gossip": (),
+}
+"""The properties that each level of reliability guarantees."""
+
+ORDERS = {
+    "none": (),
+    "fifo": ("fifo",),
+    "causal": ("fifo", "causal"),
+    "total": (*RELIABILITIES["uniform"], "fifo", "causal", "total_order"),
+}
+"""The properties that each order guarantees."""
+
+MAX_NODES = {"best-effort": 2_000, "reliable": 300, "uniform": 300, "byzantine": 300, "gossip": 2_000}
+"""The largest group. It is smaller where a broadcast takes n^2 messages."""
+
+MIN_DEFAULT_RETRY = 200_000_000
+"""The default retransmission timeout on a fast network, in nanoseconds."""
+
+
+def equivocate(group: Broadcast) -> None:
+    """Make the first node send one peer a different payload than the others."""
+    group.lie("n0", set={"payload": "forged"}, peer="n1")
+
+
+def broadcast_next(group: Broadcast, node: str) -> None:
+    """Broadcast a numbered message, for the player's button."""
+    group.broadcast(node, f"{node}.{group.status(node)['broadcast'] + 1}")
+
+
+class Broadcast(Cluster):
+    """A group in which each node can broadcast messages to all nodes, including itself.
+
+    Parameters
+    ----------
+    nodes : int or list of str
+        The number of nodes (``n0, n1, ...``), or their names. At most 300, or 2,000 for best effort and gossip.
+    reliability : {"reliable", "best-effort", "uniform", "byzantine", "gossip"}
+        All correct nodes deliver a message if its sender is correct (best effort), if one correct node delivers it
+        (reliable), or if any node does (uniform, which needs a correct majority). Bracha's algorithm (Byzantine)
+        keeps agreement while fewer than a third of the nodes lie. Gossip reaches each node with high probability.
+    order : {"none", "fifo", "causal", "total"}
+        The order of deliveries. Each includes the earlier ones. Total order uses Raft, so it needs a correct majority,
+        and tolerates no Byzantine node at any ``reliability``.
+    fanout : int, optional
+        For gossip, the number of random peers to which a node relays a new message, or all if there are fewer. By
+        default ln(n) + 3, rounded up.
+    retry : duration, optional
+        The retransmission timeout, which is also Raft's shortest election timeout. By default 200 ms, or five times
+        the longest duration that the network's ``latency`` names, if that is more.
+    check_invariants : bool or list of str
+        Whether to check the invariants that apply after every step: NoDuplication, NoCreation, RelayedToAll,
+        StoredByMajority, SamePayload, FifoDelivery, CausalDelivery, TotalDelivery.
+    mutant : str, optional
+        A deliberate bug in every node, for mutation testing: one of ``Broadcast.mutants``.
+    **options
+        As for :class:`distlab.Cluster`.
+
+    Raises
+    ------
+    ParameterError
+        If an argument is invalid, or ``fanout`` is given without gossip.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> group = dl.Broadcast(nodes=4, reliability="uniform", order="causal", seed=1)
+    >>> _ = group.broadcast("n0", "question"), group.run_for("1s")
+    >>> group.delivered("n2"), group.message_counts(), group.check().ok
+    (['question'], {'data': 12}, True)
+    """
+
+    _protocol = "broadcast"
+    _request_kinds = ("data", "echo", "ready")
+    _kept = ("_members", "_order", "_reliability")
+    _verbs: ClassVar[Mapping[str, Verb]] = {**FAULT_VERBS, "broadcast": Verb("up", broadcast_next)}
+    _breaking_point = Limit(("lie",))
+    tolerance = Tolerance(
+        hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
+        most_down=ALL,
+        alike=("delivered",),
+        idle=("unacknowledged", "held_back"),
+        load={"rate": 20.0},
+    )
+    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
+        "no_retransmission": MutantScenario(within=("lossy", "partition")),
+        "no_dedup": MutantScenario(within=()),
+        "no_relay": MutantScenario(within=()),
+        "no_majority": MutantScenario({"reliability": "uniform"}, within=()),
+        "trust_sender": MutantScenario({"reliability": "byzantine"}, begin=equivocate, within=()),
+        "no_holdback": MutantScenario({"order": "fifo"}, within=("partition",)),
+        "no_dependencies": MutantScenario({"order": "causal"}, within=("partition",)),
+        "deliver_uncommitted": MutantScenario({"order": "total"}, within=("isolate",)),
+    }
+    mutants: ClassVar[tuple[str, ...]] = tuple(_mutant_scenarios)
+
+    def __init__(
+        self,
+        nodes: int | Sequence[str] = 4,
+        *,
+        reliability: Literal["best-effort", "reliable", "uniform", "byzantine", "gossip"] = "reliable",
+        order: Literal["none", "fifo", "causal", "total"] = "none",
+        fanout: int | None = None,
+        retry: Duration | None = None,
+        mutant: str | None = None,
+        **options: Unpack[ClusterOptions],
+    ) -> None:
+        self._reliability = units.choice(reliability, "reliability", tuple(RELIABILITIES))
+        self._order = units.choice(order, "order", tuple(ORDERS))
+        self._members = names = limited_names(nodes, "nodes", MAX_NODES[reliability])
+        if fanout is not None and reliability != "gossip":
+            raise ParameterError("fanout", fanout, "None, unless reliability is 'gossip'")
+        fanout = math.ceil(math.log(len(names))) + 3 if fanout is None else units.count(fanout, "fanout")
+        retry_ns = _default_retry(options.get("network")) if retry is None else units.positive(retry, "retry")
+        config = {
+            "members": names,
+            "reliability": reliability.replace("-", "_"),
+            "order": order,
+            "fanout": min(fanout, len(names) - 1),
+            "retry": retry_ns,
+            "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
+        }
+        super().__init__(identical(names, {"broadcast": {"config": config}}), **options)
+        allow_recovery(self, 100 * retry_ns)
+        if reliability == "byzantine" and order != "total" and len(names) > 3:
+            # A Byzantine node's own broadcasts may never be delivered, so the workload does not wait for them.
+            narrow(self, liars=True, idle=("unacknowledged",), load={"rate": 20.0, "wait": False})
+        elif reliability == "gossip" and order != "total" and fanout < len(names) - 1:
+            narrow(self, alike=(), idle=("unacknowledged",))
+
+    @property
+    def guarantees(self) -> tuple[str, ...]:
+        """The properties of :meth:`check` that this group's reliability and order guarantee."""
+        # A correct node's message may depend on one that a crashed sender sent only to that node.
+        may_block = (self._reliability, self._order) == ("best-effort", "causal")
+        reliability = () if may_block else RELIABILITIES[self._reliability]
+        return tuple(dict.fromkeys(("no_duplication", "no_creation", *reliability, *ORDERS[self._order])))
+
+    @property
+    def _roles(self) -> tuple[str, ...]:
+        return ("leader",) if self._order == "total" else ()
+
+    def _member(self, node: str) -> str:
+        if self._known(node) not in self._members:
+            raise ParameterError("node", node, "a member of the group")
+        return node
+
+    def broadcast(self, node: str, message: Any) -> Op:
+        """Broadcast a value from a node. The operation completes when that node has delivered it."""
+        return self.call(self._member(node), {"broadcast": {"broadcast": {"payload": message, "wait": True}}})
+
+    def delivered(self, node: str) -> list[Any]:
+        """Return the messages that a node has delivered, in order. They are on its disk, so it may be down."""
+        return [it["payload"] for it in self._stored(node, "delivered", {"payload": True})]
+
+    def _stored(self, node: str, field: str, parts: Any = True) -> Any:
+        return self.excerpt(self._member(node), {"disk": {"broadcast": {field: parts}}})["disk"]["broadcast"][field]
+
+    def check(
+        self,
+        *,
+        require: Iterable[str] | None = None,
+        faulty: Iterable[str] | None = None,
+        byzantine: Iterable[str] | None = None,
+    ) -> BroadcastReport:
+        """Return a verdict on each property of broadcast, with the messages to blame.
+
+        A message that is still in flight counts as never delivered, so let the group finish first.
+        :func:`distlab.check_broadcast` applies the same checker to your own nodes.
+
+        Parameters
+        ----------
+        require : list of str, optional
+            The properties on which the report's ``ok`` depends; by default :attr:`guarantees`.
+        faulty : list of str, optional
+            The nodes that need not deliver messages; by default those that are down.
+        byzantine : list of str, optional
+            The nodes whose records are not trusted; by default those that were made to :meth:`lie`.
+        """
+        liars = self._liars() if byzantine is None else known_nodes(byzantine, "byzantine", self._members)
+        down = [it for it in self._members if not self.up(it)] if faulty is None else faulty
+        payloads: dict[tuple[str, int, bytes], Any] = {}
+
+        def identify(message: Mapping[str, Any]) -> tuple[str, int, bytes]:
+            key = (message["id"]["origin"], message["id"]["seq"], pickle.dumps(message["payload"]))
+            payloads[key] = message["payload"]
+            return key
+
+        def log(node: str) -> list[tuple[str, Any]]:
+            delivered = self._stored(node, "delivered", {"id": True, "payload": True})
+            events = [(before, "broadcast", it) for it, before in self._stored(node, "sent")]
+            events += [(before, "deliver", it) for before, it in enumerate(delivered)]
+            return [(kind, identify(it)) for _, kind, it in sorted(events, key=lambda it: it[0])]
+
+        logs = {node: log(node) for node in self._members if node not in liars}
+        required = self.guarantees if require is None else require
+        excused = known_nodes(down, "faulty", self._members) - liars
+        return check_logs(logs, required, excused, {it for it in payloads if it[0] in liars}, payloads.get)
+
+    def _liars(self) -> set[str]:
+        """Return the nodes that have had a Byzantine fault, according to the trace or the recorded calls."""
+        faults = [*self._world.timeline()["faults"], *(it for at, it in self._run_record().plan if at <= self.now)]
+        lies = [it["lie"] for it in faults if isinstance(it, Mapping) and "lie" in it]
+        return {it["node"] for it in lies if it["how"] != "truth"}
+
+    def _check_results(self) -> None:
+        report = self.check()
+        for name in report.violated:
+            if name in report.required:
+                raise self._violation(name, report[name].explanation)
+
+    def portrait(self, node: str) -> Portrait:
+        """Return the summary of a node for plots and the player. Its badge is the number of deliveries."""
+        plain = super().portrait(node)
+        return replace(plain, badge=str(plain.facts.get("delivered", plain.badge)))
+
+    @workload_method(unused=KEY_OPTIONS, think="1ms")
+    def workload(self, clients: Clients = None, *, wait: bool = True, **options: Unpack[WorkloadOptions]) -> Load:
+        """Start a workload in which nodes broadcast distinct integers.
+
+        Parameters
+        ----------
+        clients : int or list of str, optional
+            The names of the nodes that broadcast, or a number n for the first n nodes. All by default.
+        wait : bool
+            Whether an operation completes when its node delivers the message, or as soon as the message is stored.
+        **options
+            As for :class:`distlab.Workload`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> group = dl.Broadcast(3, order="total", seed=1)
+        >>> _ = group.workload(limit=20), group.run_for("2s")
+        >>> len(group.delivered("n0")), group.delivered("n0") == group.delivered("n2")
+        (20, True)
+        """
+        mix = {"append" if units.flag(wait, "wait") else "enqueue": 1.0}
+        return self.load(workload_of(self, calling_nodes(self, clients, self._members, options), options, mix=mix))
+
+
+def _default_retry(network: Any) -> int:
+    """Return a timeout in nanoseconds that exceeds the usual round trip, so that only lost packets are sent again."""
+    latency = distribution(network.latency, "latency") if isinstance(network, Network) else 0
+    return max(MIN_DEFAULT_RETRY, 5 * _longest(latency))
+
+
+def _longest(data: Any) -> int:
+    """Return the longest duration among the parameters of a distribution. Only durations are integers there."""
+    if isinstance(data, Mapping | list | tuple):
+        return max(map(_longest, data.values() if isinstance(data, Mapping) else data), default=0)
+    return data if isinstance(data, int) else 0
