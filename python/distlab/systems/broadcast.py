@@ -16,7 +16,7 @@ from ..cluster.options import ClusterOptions
 from ..cluster.portrait import FAULT_VERBS, Portrait, Verb
 from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
-from ..cluster.workload import Load
+from ..cluster.workload import Load, think_time
 from ..cluster.workload_options import (
     KEY_OPTIONS,
     Clients,
@@ -252,7 +252,7 @@ class Broadcast(Cluster):
         plain = super().portrait(node)
         return replace(plain, badge=str(plain.facts.get("delivered", plain.badge)))
 
-    @workload_method(unused=KEY_OPTIONS, think="1ms")
+    @workload_method(unused=KEY_OPTIONS, think=None)
     def workload(self, clients: Clients = None, *, wait: bool = True, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload in which nodes broadcast distinct integers.
 
@@ -274,7 +274,8 @@ class Broadcast(Cluster):
         (20, True)
         """
         mix = {"append" if units.flag(wait, "wait") else "enqueue": 1.0}
-        return self.load(workload_of(self, calling_nodes(self, clients, self._members, options), options, mix=mix))
+        senders = calling_nodes(self, clients, self._members, options)
+        return self.load(workload_of(self, senders, options, mix=mix, think=think_time(options)))
 
 
 def _default_retry(network: Any) -> int:

@@ -5,7 +5,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, SortedMap, Storage};
 
 use super::holdback::Id;
-use super::links::{Key, Outbox};
+use super::links::Key;
 use super::message::{Message, Msg};
 use crate::raft;
 
@@ -36,7 +36,7 @@ pub struct Disk {
     /// The delivered messages, in order.
     pub delivered: Vec<Arc<Message>>,
     /// The unacknowledged packets.
-    pub outbox: Outbox<Msg>,
+    pub outbox: SortedMap<Key, Msg>,
     /// The disk of the Raft server.
     pub raft: raft::Disk,
 }

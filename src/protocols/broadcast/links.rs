@@ -1,9 +1,11 @@
-//! Reliable links, as a component: each packet is retransmitted until it is acknowledged, also after a restart.
+//! Reliable links: each packet is retransmitted until it is acknowledged, also after a restart.
 //!
 //! The receiver answers every packet with its [`digest`], after the writes that the packet causes. Packets may
 //! arrive more than once and in any order, so their handlers must be idempotent.
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, Data, Fingerprint, NodeId, Protocol, SortedMap, SortedSet, Span, Storage, Time};
+use distlab_sim::{Cx, Fingerprint, NodeId, SortedSet, Span, Time};
+
+use super::{Disk, Msg, Node, Timer, Write};
 
 /// Number of packets retransmitted at a time to a silent peer, so that a crashed one costs little.
 const PROBES: usize = 8;
@@ -11,22 +13,9 @@ const PROBES: usize = 8;
 /// Identifies a packet by its receiver and its digest.
 pub type Key = (NodeId, u64);
 
-/// The unacknowledged packets, which are part of the node's disk.
-pub type Outbox<M> = SortedMap<Key, M>;
-
 /// Returns the number by which an acknowledgement identifies `packet`.
-pub fn digest(packet: &impl Data) -> u64 {
+pub fn digest(packet: &Msg) -> u64 {
     Fingerprint::of(packet)
-}
-
-/// A protocol that sends packets over [`Links`].
-pub trait Linked: Protocol {
-    /// Selects the outbox on the disk.
-    fn outbox(disk: &Self::Disk) -> &Outbox<Self::Msg>;
-    /// Returns the write that stores a packet in the outbox, or removes one.
-    fn store(key: Key, packet: Option<Self::Msg>) -> <Self::Disk as Storage>::Write;
-    /// Returns the retransmission timer of the link to `peer`.
-    fn timer(peer: NodeId) -> Self::Timer;
 }
 
 /// The volatile state of a node's outgoing links.
@@ -42,35 +31,35 @@ pub struct Links {
 
 impl Links {
     /// Creates the links of a starting node, and resumes the retransmission of its outbox.
-    pub fn start<P: Linked>(cx: &mut Cx<'_, P>, retry: Time) -> Self {
-        let peers: SortedSet<NodeId> = P::outbox(cx.disk()).keys().map(|key| key.0).collect();
+    pub fn start(cx: &mut Cx<'_, Node>, retry: Time) -> Self {
+        let peers: SortedSet<NodeId> = cx.disk().outbox.keys().map(|key| key.0).collect();
         for peer in peers {
-            cx.arm(P::timer(peer), Span::exactly(retry));
+            cx.arm(Timer::Retransmit(peer), Span::exactly(retry));
         }
         Self { retry, ..Self::default() }
     }
 
     /// Sends `packet`, and keeps it until `peer` acknowledges it.
-    pub fn send<P: Linked>(&mut self, cx: &mut Cx<'_, P>, peer: NodeId, packet: P::Msg) {
+    pub fn send(&mut self, cx: &mut Cx<'_, Node>, peer: NodeId, packet: Msg) {
         let key = (peer, digest(&packet));
-        if backlog::<P>(cx.disk(), peer).next().is_none() {
-            cx.arm(P::timer(peer), Span::exactly(self.retry));
+        if backlog(cx.disk(), peer).next().is_none() {
+            cx.arm(Timer::Retransmit(peer), Span::exactly(self.retry));
         } else {
             self.recent.insert(key);
         }
-        cx.write(P::store(key, Some(packet.clone())));
+        cx.write(Write::Outbox(key, Some(packet.clone())));
         cx.send(peer, packet);
     }
 
     /// Removes an acknowledged packet from the outbox.
-    pub fn on_ack<P: Linked>(&mut self, cx: &mut Cx<'_, P>, peer: NodeId, digest: u64) {
-        if !P::outbox(cx.disk()).contains_key(&(peer, digest)) {
+    pub fn on_ack(&mut self, cx: &mut Cx<'_, Node>, peer: NodeId, digest: u64) {
+        if !cx.disk().outbox.contains_key(&(peer, digest)) {
             return;
         }
-        cx.write(P::store((peer, digest), None));
+        cx.write(Write::Outbox((peer, digest), None));
         self.recent.remove(&(peer, digest));
-        if backlog::<P>(cx.disk(), peer).next().is_none() {
-            cx.disarm(P::timer(peer));
+        if backlog(cx.disk(), peer).next().is_none() {
+            cx.disarm(Timer::Retransmit(peer));
             self.responsive.remove(&peer);
         } else {
             self.responsive.insert(peer);
@@ -78,19 +67,19 @@ impl Links {
     }
 
     /// Retransmits the overdue packets to `peer`.
-    pub fn on_timer<P: Linked>(&mut self, cx: &mut Cx<'_, P>, peer: NodeId) {
+    pub fn on_timer(&mut self, cx: &mut Cx<'_, Node>, peer: NodeId) {
         let limit = if self.responsive.remove(&peer) { usize::MAX } else { PROBES };
-        let overdue = backlog::<P>(cx.disk(), peer).filter(|(key, _)| !self.recent.contains(*key));
+        let overdue = backlog(cx.disk(), peer).filter(|(key, _)| !self.recent.contains(*key));
         let packets: Vec<_> = overdue.take(limit).map(|(_, packet)| packet.clone()).collect();
         for packet in packets {
             cx.send(peer, packet);
         }
         self.recent.retain(|key| key.0 != peer);
-        cx.arm(P::timer(peer), Span::exactly(self.retry));
+        cx.arm(Timer::Retransmit(peer), Span::exactly(self.retry));
     }
 }
 
 /// Iterates over the unacknowledged packets to `peer`.
-fn backlog<P: Linked>(disk: &P::Disk, peer: NodeId) -> impl Iterator<Item = (&Key, &P::Msg)> {
-    P::outbox(disk).range((peer, 0)..=(peer, u64::MAX))
+fn backlog(disk: &Disk, peer: NodeId) -> impl Iterator<Item = (&Key, &Msg)> {
+    disk.outbox.range((peer, 0)..=(peer, u64::MAX))
 }

@@ -31,7 +31,7 @@ mod config;
 mod disk;
 pub mod holdback;
 mod invariants;
-pub mod links;
+mod links;
 mod message;
 mod reliability;
 mod total;
@@ -47,7 +47,7 @@ use distlab_sim::{
 use holdback::Holdback;
 pub use holdback::Id;
 pub use invariants::Monitor;
-use links::{Key, Linked, Links, Outbox};
+use links::Links;
 pub use message::{Call, Message, Msg, Timer};
 use total::Consensus;
 
@@ -195,17 +195,5 @@ impl Node {
         if let Some(op) = self.calls.remove(&id) {
             cx.reply(op, ());
         }
-    }
-}
-
-impl Linked for Node {
-    fn outbox(disk: &Disk) -> &Outbox<Msg> {
-        &disk.outbox
-    }
-    fn store(key: Key, packet: Option<Msg>) -> Write {
-        Write::Outbox(key, packet)
-    }
-    fn timer(peer: NodeId) -> Timer {
-        Timer::Retransmit(peer)
     }
 }
