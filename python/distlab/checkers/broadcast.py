@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Self
 
 from .. import _core, units
-from ..errors import InvariantViolation, ParameterError, ParameterTypeError, UnknownNode
+from ..errors import ParameterError, ParameterTypeError, UnknownNode
 
 __all__ = ["BroadcastReport", "BroadcastVerdict", "check_broadcast"]
 
@@ -80,6 +80,13 @@ class BroadcastReport(Mapping[str, BroadcastVerdict]):
 
     def __init__(self, verdicts: Mapping[str, BroadcastVerdict], required: Iterable[str]) -> None:
         self._verdicts, self.required = dict(verdicts), tuple(required)
+        self._error: Exception | None = None
+
+    def _of(self, cluster: Any) -> Self:
+        """Attach the cluster's seed, faults and replay to the first violation of a required property."""
+        if failed := [it for it in self.required if self[it].ok is False]:
+            self._error = cluster._violation(failed[0], self[failed[0]].explanation)
+        return self
 
     def __getitem__(self, name: str) -> BroadcastVerdict:
         return self._verdicts[name]
@@ -116,14 +123,14 @@ class BroadcastReport(Mapping[str, BroadcastVerdict]):
 
         Raises
         ------
-        InvariantViolation
-            If a required property is violated.
+        AssertionError
+            If a required property is violated. For a cluster it is an :class:`InvariantViolation`, with a replay.
         ParameterError
             If there was nothing to check.
         """
         for name in self.required:
             if self[name].ok is False:
-                raise InvariantViolation(name, self[name].explanation)
+                raise self._error or AssertionError(f"{name}: {self[name].explanation}")
         if self.ok is None:
             raise ParameterError("require", self.required, "a property for which the run has something to check")
         return self
@@ -172,7 +179,8 @@ def check_broadcast(
         kind, _, text = str(row["label"]).partition(" ")
         if kind in EVENTS:
             logs[row["node"]].append((kind, (text, row["id"]) if text and row["id"] else text or row["id"]))
-    return check_logs(logs, require, [it for it in logs if not source.up(it)] if faulty is None else faulty)
+    down = [it for it in logs if not source.up(it)] if faulty is None else faulty
+    return check_logs(logs, require, down)._of(source)
 
 
 def check_logs(

@@ -233,7 +233,7 @@ class Broadcast(Cluster):
         logs = {node: log(node) for node in self._members if node not in liars}
         required = self.guarantees if require is None else require
         excused = known_nodes(down, "faulty", self._members) - liars
-        return check_logs(logs, required, excused, {it for it in payloads if it[0] in liars}, payloads.get)
+        return check_logs(logs, required, excused, {it for it in payloads if it[0] in liars}, payloads.get)._of(self)
 
     def _liars(self) -> set[str]:
         """Return the nodes that have had a Byzantine fault, according to the trace or the recorded calls."""
@@ -242,10 +242,8 @@ class Broadcast(Cluster):
         return {it["node"] for it in lies if it["how"] != "truth"}
 
     def _check_results(self) -> None:
-        report = self.check()
-        for name in report.violated:
-            if name in report.required:
-                raise self._violation(name, report[name].explanation)
+        if (report := self.check()).ok is False:
+            report.raise_if_bad()
 
     def portrait(self, node: str) -> Portrait:
         """Return the summary of a node for plots and the player. Its badge is the number of deliveries."""
