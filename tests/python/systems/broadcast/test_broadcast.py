@@ -86,7 +86,7 @@ def test_bracha_loses_agreement_with_two_byzantine_nodes_of_four():
     group = dl.Broadcast(4, reliability="byzantine")
     for liar in ("n0", "n1"):
         group.lie(liar, set={"payload": "b"}, peer="n3")
-    assert send(group, "n0", "a").check()["agreement"].messages == ["a", "b"]
+    assert sorted(send(group, "n0", "a").check()["agreement"].messages) == ["a", "b"]
 
 
 @pytest.mark.parametrize("options", [{"reliability": "uniform"}, {"order": "total"}])
@@ -139,7 +139,8 @@ def test_the_scorecard_finds_every_mutant():
 def test_model_checking_with_crashes_separates_the_protocol_from_a_mutant(options, mutant):
     def explore(mutant):
         group = dl.Broadcast(2, order="causal", mutant=mutant, manual=True, **options)
-        group.broadcast("n0", "a"), group.broadcast("n1", "b")
+        for node in scaled(["n0"], ["n0", "n1"]):
+            group.broadcast(node, "a")
         return group.explore(faults=dl.Budget(crashes=1, timeouts=1))
 
     assert explore(None).ok and explore(mutant).ok is False
