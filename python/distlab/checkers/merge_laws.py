@@ -14,6 +14,7 @@ import numpy as np
 
 from .. import units
 from .._expect import CALLABLE, NONE, expect
+from .._saved import Savable
 from ..errors import ParameterError, PropertyViolation
 from ..errors.vacuous import warn_vacuous
 
@@ -29,7 +30,7 @@ LAWS = {
 
 
 @dataclass(frozen=True, repr=False)
-class MergeLaws:
+class MergeLaws(Savable):
     """The result of :func:`check_merge`. It is true if ``ok`` is.
 
     Attributes
@@ -40,6 +41,12 @@ class MergeLaws:
         The number of cases on which each law was tested.
     vacuous : str or None
         The reason why the test had nothing to check, if so.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> dl.check_merge(int, lambda state, node, rng: state + 1, merge=max, runs=2).cases
+    24
     """
 
     broken: Mapping[str, str]

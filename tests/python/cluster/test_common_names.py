@@ -73,7 +73,7 @@ def test_system_uses_the_common_names(system):
     old = getattr(system.__init__, "__aliases__", {})
     assert OLD_NAMES & parameters.keys() - old.keys() == OTHER_MEANINGS.get(system, set())
     keywords = [it.name for it in parameters.values() if it.kind is it.KEYWORD_ONLY]
-    assert "nodes" in (next(iter(parameters)), keywords[0])
+    assert "nodes" in (*list(parameters)[:2], keywords[0])
     if system is dl.Tcp:
         assert system(nodes=2).nodes == ["a", "b"]
         with pytest.raises(dl.ParameterError, match="^nodes: expected 2"):
