@@ -227,6 +227,7 @@ SYSTEMS: Mapping[str, Entry] = {
     "Rpc": Entry(rpc, ("operations", "clients", "faults")),
     "Spanner": Entry(store(dl.Spanner), sizes={"operations": {"operations": 400}}),
     "Swim": Entry(periodic(dl.Swim, 1.0), TIMERS, MANY_NODES),
+    "Synod": Entry(lambda size, options: loaded(dl.Synod(size.nodes, size.nodes, **options), size), TIMERS),
     "Tcp": Entry(tcp, ("operations", "faults")),
     "ThreePhaseCommit": Entry(store(dl.ThreePhaseCommit)),
     "Transactions": Entry(store(dl.Transactions)),

@@ -216,6 +216,7 @@ from .systems.spanner import SpannerRead as SpannerRead
 from .systems.spanner import SpannerSteps as SpannerSteps
 from .systems.spanner import SpannerTransaction as SpannerTransaction
 from .systems.swim import Swim as Swim
+from .systems.synod import Synod as Synod
 from .systems.tcp import Segment as Segment
 from .systems.tcp import Tcp as Tcp
 from .systems.tcp_congestion import CongestionWindow as CongestionWindow

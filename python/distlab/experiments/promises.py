@@ -183,7 +183,7 @@ def _make(system: Any, weaker: bool, seed: int) -> Cluster:
 
 
 def _brief(value: Any) -> str:
-    return repr(value) if value is None or isinstance(value, int) else type(value).__name__
+    return repr(value) if value is None or isinstance(value, int | tuple) else type(value).__name__
 
 
 def _describe(tolerance: Tolerance) -> str:

@@ -1,0 +1,5 @@
+"""Single-decree Paxos."""
+
+from .cluster import Synod
+
+__all__ = ["Synod"]
