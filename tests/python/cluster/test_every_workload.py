@@ -57,7 +57,7 @@ def test_requests_come_on_time_also_after_a_fork_or_a_save(system, options):
 @each_system
 def test_recorded_keys_are_used_or_refused(system):
     cluster, trace = make(system), [(1, "x"), (2, "x")]
-    if system.__name__ in ("Bank", "Broadcast", "Gfs", "MapReduce", "MutualExclusion", "Rpc", "TrueTime"):
+    if system.__name__ in ("Bank", "Broadcast", "Gfs", "MapReduce", "MutualExclusion", "Rpc", "Synod", "TrueTime"):
         with pytest.raises(dl.ParameterError, match="^trace: it has keys"):
             cluster.workload(trace=trace)
         return

@@ -29,6 +29,7 @@ REQUESTS = {
     "Spanner": {"lock", "commit", "query", "ask"},
     "Transactions": {"access", "commit"},
     "Pbft": {"request", "read_only"},
+    "Synod": {"prepare", "accept"},
     "Cluster": {"int"},
     **dict.fromkeys(["PrimaryBackup", "Chain", "ActiveReplication"], ("request", "query")),
     **dict.fromkeys(["TwoPhaseCommit", "ThreePhaseCommit"], ("start", "work")),

@@ -43,7 +43,9 @@ class Synod(Cluster):
     Parameters
     ----------
     acceptors, proposers : int or list of str
-        Their numbers (``a0, a1, ...`` and ``p0, p1, ...``; at most 1,000 each), or their names.
+        Their numbers (``a0, a1, ...`` and ``p0, p1, ...``; at most 1,000 each), or their names. By default 3 and 2.
+    nodes : int or list of str, optional
+        Another name for ``acceptors``, which all systems share.
     quorums : (int, int), optional
         The number of acceptors that phase 1 and phase 2 need; by default majorities. They are safe exactly if their sum
         exceeds the number of acceptors. Unsafe sizes are allowed, for demonstrations.
@@ -86,9 +88,10 @@ class Synod(Cluster):
 
     def __init__(
         self,
-        acceptors: int | Sequence[str] = 3,
+        acceptors: int | Sequence[str] | None = None,
         proposers: int | Sequence[str] = 2,
         *,
+        nodes: int | Sequence[str] | None = None,
         quorums: tuple[int, int] | None = None,
         timeout: Duration = "100ms",
         backoff: Duration | tuple[Duration, Duration] | None = ("5ms", "25ms"),
@@ -96,7 +99,10 @@ class Synod(Cluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        self._acceptors = limited_names(acceptors, "acceptors", "a", _MAX_NODES)
+        if nodes is not None and acceptors is not None:
+            raise ParameterError("nodes", nodes, "None, since acceptors is given")
+        given, parameter = (acceptors, "acceptors") if nodes is None else (nodes, "nodes")
+        self._acceptors = limited_names(3 if given is None else given, parameter, "a", _MAX_NODES)
         self._proposers = limited_names(proposers, "proposers", "p", _MAX_NODES)
         if shared := sorted({*self._acceptors} & {*self._proposers}):
             raise ParameterError("proposers", shared, "names that no acceptor has")
