@@ -184,12 +184,13 @@ def _needs_argument(make: Callable[..., Any]) -> bool:
 
 def _comparable(state: Any) -> Any:
     """Replace arrays by lists, and objects that compare by identity by their attributes."""
+    equality: object = type(state).__eq__
     if isinstance(state, np.ndarray):
         return state.tolist()
-    if isinstance(state, dict) and type(state).__eq__ is dict.__eq__:
+    if isinstance(state, dict) and equality is dict.__eq__:
         return {name: _comparable(it) for name, it in state.items()}
     if type(state) in (list, tuple):
         return type(state)(map(_comparable, state))
-    if type(state).__eq__ is object.__eq__ and not isinstance(state, Enum | None) and not callable(state):
+    if equality is object.__eq__ and not isinstance(state, Enum | None) and not callable(state):
         return _comparable(state.__getstate__())
     return state

@@ -23,7 +23,7 @@ impl distlab_sim::Monitor<Node> for Monitor {
             let Some(Node { replica: other, .. }) = running(peer) else { continue };
             if own.seen == other.seen && own.state != other.state {
                 let detail = format!(
-                    "{id:?} and {peer:?} have seen the same updates, but their states differ: they read {} and {}",
+                    "{id:?} and {peer:?} have seen the same updates, but differ: they read {} and {}",
                     own.state.value(),
                     other.state.value()
                 );

@@ -17,7 +17,7 @@
 //! | ship | first transmission | repair, until an `Ack` covers the update |
 //! |---|---|---|
 //! | state | the whole state, in the next round | the same, in every round |
-//! | delta | the join of the replica's new deltas, in the next round | `Probe`, `Ack`, then the missing deltas |
+//! | delta | the join of the replica's deltas, in the next round | `Probe`, `Ack`, then the missing deltas |
 //! | operations | each operation, immediately | `Probe`, `Ack`, then the missing operations |
 //!
 //! Every replica repairs, so an update spreads even if its origin is down. Rounds stop when all peers have

@@ -7,7 +7,7 @@ use super::{Call, Kind, Reply};
 /// A workload edits only this many characters at the start of a text, so that edits often conflict.
 const WINDOW: usize = 16;
 
-/// Returns the call for a request. A third of the updates decrement, remove or delete, where that is possible.
+/// Returns the call for a request. A third of the updates decrement, remove or delete, if possible.
 pub(super) fn compose(request: &Request, kind: Kind, state: &State) -> Option<Call> {
     match request.kind {
         Access::Read => return Some(Call::Read),
