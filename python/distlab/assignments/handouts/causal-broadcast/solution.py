@@ -27,5 +27,5 @@ class Member(dl.Node):
         cx.reply(op)
 
     def deliver(self, cx, message):
-        """Record a delivery for traces and plots."""
+        """Record a delivery, for ``dl.check_broadcast(cluster)`` and for plots."""
         cx.note(f"deliver {message}")

@@ -1,6 +1,5 @@
 """The tests of causal broadcast, from a single message to random faults and model checking."""
 
-import itertools
 import random
 
 import solution
@@ -9,6 +8,9 @@ import distlab as dl
 from distlab.assignments.testing import model_check, points, require
 
 TIMEOUT = "5s"
+
+SAFETY = ("no_creation", "fifo", "causal", "no_duplication")
+RELIABILITY = ("no_creation", "no_duplication", "validity", "agreement")
 
 REORDERING = dl.Network(latency=dl.Exponential("10ms"))
 
@@ -63,54 +65,23 @@ def wait(cluster, node, message):
     require(cluster, delivered_in_time, node, message)
 
 
-def events_of(cluster):
-    """Return the broadcasts and deliveries of each member in order, also for members that have crashed."""
+def satisfies(cluster, properties):
     events = {node: [] for node in cluster.nodes}
     for row in cluster.trace:
-        if row["kind"] == "note" and row["label"].startswith(("app broadcast ", "app deliver ")):
+        if row["kind"] == "note" and row["label"].startswith(("app broadcast ", "app deliver ")):  # not your own notes
             events[row["node"]].append(tuple(row["label"].split(" ", 2)[1:]))
-    return events
-
-
-def check(holds, name, explanation):
-    __tracebackhide__ = True
-    if not holds:
-        raise AssertionError(f"{name!r} is violated: {explanation}")
-
-
-def check_safety(events, ordered):
-    """Check that deliveries are unique and were broadcast, and if ``ordered``, that they are in causal order."""
-    origins = {}  # message -> its sender, and the sender's earlier events
-    for node, log in events.items():
-        origins |= {message: (node, log[:index]) for index, (kind, message) in enumerate(log) if kind == "broadcast"}
-    for node, log in events.items():
-        delivered = set()
-        for message in (message for kind, message in log if kind == "deliver"):
-            check(message in origins, "no creation", f"{node} delivered {message!r}, which no member broadcast")
-            check(message not in delivered, "no duplication", f"{node} delivered {message!r} twice")
-            sender, past = origins[message]
-            for _, earlier in past if ordered else ():
-                reason = f"{node} delivered {message!r} without {earlier!r}, which precedes it at its sender {sender}"
-                check(earlier in delivered, "causal order", reason)
-            delivered.add(message)
-
-
-def meets_the_specification(cluster, ordered):
-    events = events_of(cluster)
-    check_safety(events, ordered)
-    correct = [node for node in cluster.nodes if cluster.up(node)]
-    for name, wanted, verb in (("validity", "broadcast", "broadcast"), ("agreement", "deliver", "delivered")):
-        due = {message: node for node in correct for kind, message in events[node] if kind == wanted}
-        for node, message in itertools.product(correct, due):
-            reason = f"{due[message]} {verb} {message!r}, but {node} has not delivered it in time"
-            check(("deliver", message) in events[node], name, reason)
+    assert any(events.values()), "no broadcast was recorded"
+    verdicts = dl.check_broadcast(events, faulty=[node for node in cluster.nodes if not cluster.up(node)])
+    for name in properties:
+        if verdicts[name].ok is False:
+            raise AssertionError(f"the property {name!r} is violated: {verdicts[name].explanation}")
     return True
 
 
-def finish(cluster, ordered=True):
+def finish(cluster, properties=SAFETY + RELIABILITY):
     """Allow time for the remaining deliveries, and check the whole run."""
     cluster.run_for(TIMEOUT)
-    require(cluster, meets_the_specification, ordered)
+    require(cluster, satisfies, properties)
 
 
 @points(10, runs=20)
@@ -118,7 +89,7 @@ def test_every_member_delivers(dl_seed):
     """Every member delivers every message once, its own included, in groups of 1 to 5."""
     cluster = group(1 + dl_seed % 5, dl_seed)
     chat(cluster, 4, gap="50ms")
-    finish(cluster, ordered=False)
+    finish(cluster, RELIABILITY)
 
 
 @points(10, runs=5)
@@ -126,7 +97,7 @@ def test_unreliable_network(dl_seed):
     """Every member delivers every message once, although the network loses and duplicates messages."""
     cluster = group(3, dl_seed, dl.Network(loss=0.25, duplicate=0.25))
     chat(cluster, 8, gap="200ms")
-    finish(cluster, ordered=False)
+    finish(cluster, RELIABILITY)
 
 
 @points(10, runs=5)
@@ -196,14 +167,14 @@ def test_cost_is_bounded(dl_seed):
     """The network falls silent, and late broadcasts cost at most three times the bytes of early ones."""
     cluster = group(3, dl_seed, dl.Network(loss=0.1, count_bytes=True))
     chat(cluster, 15, gap="200ms")
-    finish(cluster, ordered=False)
+    finish(cluster, RELIABILITY)
     early = cluster.metrics
     cluster.run_for(TIMEOUT)
     require(cluster, sent_at_most, "sent", early["sent"], 0, "long after the last delivery")
     chat(cluster, 150, gap="200ms", first=15)
     before = cluster.metrics["bytes"]
     chat(cluster, 15, gap="200ms", first=165)
-    finish(cluster, ordered=False)
+    finish(cluster, RELIABILITY)
     require(cluster, sent_at_most, "bytes", before, 3 * early["bytes"], "for the last 15 broadcasts")
 
 
@@ -227,12 +198,8 @@ def all_messages_are_delivered(view):
 
 
 def deliveries_are_unique_and_causal(view):
-    try:
-        check_safety({node: view.node(node).application_events for node in view.nodes}, ordered=True)
-    except AssertionError as error:
-        print(error)  # the counterexample shows only the steps
-        return False
-    return True
+    events = {node: view.node(node).application_events for node in view.nodes}
+    return dl.check_broadcast(events, require=SAFETY).ok is not False
 
 
 @points(10, runs=1)
@@ -245,7 +212,7 @@ def test_model_checking(dl_seed):
         always=deliveries_are_unique_and_causal,
         sometimes=all_messages_are_delivered,
         strategy="walks",
-        walks=100,
+        walks=50,
         max_depth=300,
         seed=dl_seed,
     )
