@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Self
 
 from .. import _core, units
+from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 
 __all__ = ["BroadcastReport", "BroadcastVerdict", "check_broadcast"]
@@ -29,7 +30,7 @@ Logs = Mapping[str, Iterable[tuple[str, Any]]]
 
 
 @dataclass(frozen=True)
-class BroadcastVerdict:
+class BroadcastVerdict(Savable):
     """The verdict on one property of a broadcast. It is true if ``ok`` is.
 
     Attributes
@@ -59,7 +60,7 @@ class BroadcastVerdict:
         return self.ok is True
 
 
-class BroadcastReport(Mapping[str, BroadcastVerdict]):
+class BroadcastReport(Savable, Mapping[str, BroadcastVerdict]):
     """A mapping from each property of a broadcast to its :class:`BroadcastVerdict`. It is true if ``ok`` is.
 
     The properties are ``validity, no_duplication, no_creation, agreement, uniform_agreement, fifo, causal,

@@ -52,7 +52,7 @@ ORDERS = {
 MAX_NODES = {"best-effort": 2_000, "reliable": 300, "uniform": 300, "byzantine": 300, "gossip": 2_000}
 """The largest group. It is smaller where a broadcast takes n^2 messages."""
 
-MIN_DEFAULT_RETRY = 200_000_000
+MIN_DEFAULT_TIMEOUT = 200_000_000
 """The default retransmission timeout on a fast network, in nanoseconds."""
 
 
@@ -83,7 +83,7 @@ class Broadcast(Cluster):
     fanout : int, optional
         For gossip, the number of random peers to which a node relays a new message, or all if there are fewer. By
         default ln(n) + 3, rounded up.
-    retry : duration, optional
+    timeout : duration, optional
         The retransmission timeout, which is also Raft's shortest election timeout. By default 200 ms, or five times
         the longest duration that the network's ``latency`` names, if that is more.
     check_invariants : bool or list of str
@@ -139,7 +139,7 @@ class Broadcast(Cluster):
         reliability: Literal["best-effort", "reliable", "uniform", "byzantine", "gossip"] = "reliable",
         order: Literal["none", "fifo", "causal", "total"] = "none",
         fanout: int | None = None,
-        retry: Duration | None = None,
+        timeout: Duration | None = None,
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
@@ -149,17 +149,17 @@ class Broadcast(Cluster):
         if fanout is not None and reliability != "gossip":
             raise ParameterError("fanout", fanout, "None, unless reliability is 'gossip'")
         fanout = math.ceil(math.log(len(names))) + 3 if fanout is None else units.count(fanout, "fanout")
-        retry_ns = _default_retry(options.get("network")) if retry is None else units.positive(retry, "retry")
+        timeout_ns = _default_timeout(options.get("network")) if timeout is None else units.positive(timeout, "timeout")
         config = {
             "members": names,
             "reliability": reliability.replace("-", "_"),
             "order": order,
             "fanout": min(fanout, len(names) - 1),
-            "retry": retry_ns,
+            "retry": timeout_ns,
             "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
         }
         super().__init__(identical(names, {"broadcast": {"config": config}}), **options)
-        allow_recovery(self, 100 * retry_ns)
+        allow_recovery(self, 100 * timeout_ns)
         if reliability == "byzantine" and order != "total" and len(names) > 3:
             # A Byzantine node's own broadcasts may never be delivered, so the workload does not wait for them.
             narrow(self, liars=True, idle=("unacknowledged",), load={"rate": 20.0, "wait": False})
@@ -276,10 +276,10 @@ class Broadcast(Cluster):
         return self.load(workload_of(self, senders, options, mix=mix, think=think_time(options)))
 
 
-def _default_retry(network: Any) -> int:
+def _default_timeout(network: Any) -> int:
     """Return a timeout in nanoseconds that exceeds the usual round trip, so that only lost packets are sent again."""
     latency = distribution(network.latency, "latency") if isinstance(network, Network) else 0
-    return max(MIN_DEFAULT_RETRY, 5 * _longest(latency))
+    return max(MIN_DEFAULT_TIMEOUT, 5 * _longest(latency))
 
 
 def _longest(data: Any) -> int:

@@ -1,5 +1,6 @@
 """Broadcast: message counts, the gap between each level and the next, faults, mutants and model checking."""
 
+import pickle
 from functools import partial
 from itertools import product
 
@@ -130,9 +131,16 @@ def test_a_swarm_fails_on_a_bad_report():
     assert not dl.swarm(partial(varied, "reliable", "none"), 1, until="2s", check=check).ok
 
 
-@pytest.mark.slow
+def test_a_bad_report_keeps_its_seed_and_replay_in_a_pickle():
+    report = send(dl.Broadcast(seed=5).isolate("n0"), "n0", "a").check()
+    with pytest.raises(dl.InvariantViolation, match="has not delivered 'a'") as caught:
+        pickle.loads(pickle.dumps(report)).raise_if_bad()
+    exec(caught.value.replay, names := {})
+    assert caught.value.seed == 5 and names["cluster"].check() == report
+
+
 def test_the_scorecard_finds_every_mutant():
-    assert dl.scorecard(dl.Broadcast).ok
+    assert dl.scorecard(dl.Broadcast).missed == []
 
 
 @pytest.mark.parametrize(("options", "mutant"), [({}, "no_dedup"), ({"reliability": "uniform"}, "no_majority")])
@@ -154,17 +162,25 @@ def test_a_crashed_peer_costs_a_bounded_rate_and_catches_up():
     assert len(group.recover("n1").run_for("500ms").delivered("n1")) == 500
 
 
-def test_copies_continue_the_same_run():
+def test_copies_continue_the_committed_run():
     group = varied("byzantine", "total", 1)
     group.workload(rate=20, until="1s")
     group.run_for("700ms")
     copies = [it.run_for("3s") for it in (dl.load(group.save()), group.fork(), group.again(), group)]
-    assert len({it.fingerprint for it in copies}) == 1 and all(it.check().ok for it in copies)
+    assert {it.fingerprint for it in copies} == {0x1DB8A412798C022E} and all(it.check().ok for it in copies)
 
 
 @pytest.mark.parametrize(
     "options",
-    [{"nodes": 0}, {"nodes": 301}, {"reliability": "x"}, {"order": "x"}, {"fanout": 2}, {"retry": 0}, {"mutant": "x"}],
+    [
+        {"nodes": 0},
+        {"nodes": 301},
+        {"reliability": "x"},
+        {"order": "x"},
+        {"fanout": 2},
+        {"timeout": 0},
+        {"mutant": "x"},
+    ],
 )
 def test_bad_options_are_refused(options):
     with pytest.raises(dl.ParameterError, match=next(iter(options))):
