@@ -147,7 +147,7 @@ def campaign(cluster, name, voters):
 
 def elect(cluster, name, voters):
     campaign(cluster, name, voters)
-    require(cluster, has_status, name, "role", "leader", f"it had time to start elections, and {voters} can vote for it")
+    require(cluster, has_status, name, "role", "leader", f"it had time for elections, and {voters} can vote for it")
 
 
 def commit(cluster, leader, peers, call):
