@@ -19,6 +19,8 @@ COMMANDS = {
     "test": ("distlab.cli.testing.command", "test a program that speaks Maelstrom's protocol"),
     "check": ("distlab.cli.check", "check a recorded history against a consistency model"),
     "serve": ("distlab.cli.serve", "print the path of the latest test's report"),
+    "assignment": ("distlab.cli.assignment", "write the task, skeleton and tests of an assignment"),
+    "grade": ("distlab.cli.grade", "grade submissions of an assignment"),
     "notebooks": ("distlab.notebooks.copying", "copy the notebooks into a folder"),
     "demo": ("distlab.cli.demo", "run a Raft cluster under faults, and write plots (the default)"),
 }
@@ -70,7 +72,7 @@ def _dispatch(name: str, arguments: Sequence[str]) -> int:
     if name in ("-h", "--help", "help"):
         show("usage: distlab [--version] COMMAND [ARGUMENT ...]\n\ncommands:")
         for command, (_, summary) in COMMANDS.items():
-            show(f"  {command:<11}{summary}")
+            show(f"  {command:<12}{summary}")
         show("\nFor the flags of a command, run: distlab COMMAND --help")
     elif name in ("-V", "--version"):
         show(f"distlab {distlab.__version__}")

@@ -145,6 +145,8 @@ WRITING = re.compile(
 
 DIRECT = {
     ("_keeper.py", "os.open"): "appends to the log of a process",
+    ("assignments/worker.py", "os.fdopen"): "the pipe to the grader",
+    ("assignments/worker.py", "os.open"): "the null device",
     ("cli/terminal.py", "open"): "the null device",
     ("live/folder.py", "os.open"): "locks the folder",
     ("_saved.py", "draft.open"): "syncs the draft",

@@ -1,0 +1,151 @@
+"""Grades one submission: copies its Python files beside the pristine tests, and runs these in a worker process."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+from collections.abc import Iterator, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from threading import Event
+
+from .._saved import write_whole
+from . import catalog
+from .catalog import CONFIGURATION, SOLUTION, TESTS, Criterion
+from .process import KeptProcess
+
+MARKER = ".distlab-grade"
+"""The file that marks a folder as the grader's own, which it may replace."""
+
+MAX_FILES, MAX_BYTES = 1_000, 10_000_000
+"""The limits on the number and total size of a submission's Python files."""
+
+MIN_IMPORT_SECONDS = 30.0
+"""The least time for starting pytest and importing the solution, however short the time limit of a test is."""
+
+_LOG, _LOG_BYTES = "stderr.log", 2_000
+_PYTEST = (
+    *("-c", CONFIGURATION, "--noconftest", "--capture=no", "--color=no"),
+    "--import-mode=append",  # a submission's file cannot hide a module of the same name
+    *("-p", "distlab.experiments.plugin", "-p", "no:cacheprovider", "-p", "no:faulthandler", "-p", "no:logging"),
+)
+
+
+@dataclass(frozen=True)
+class Settings:
+    """The assignment, the real time for each test, the address space of a worker, and the base of the seeds."""
+
+    assignment: str
+    seconds: float
+    memory_bytes: int
+    base: int
+
+
+@dataclass(frozen=True)
+class Result:
+    """The outcome of one test: ``passed``, ``failed``, ``timed out``, ``crashed`` or ``not run``."""
+
+    test: Criterion
+    outcome: str
+    detail: str
+
+    @property
+    def points(self) -> int:
+        """The points that were earned."""
+        return self.test.points if self.outcome == "passed" else 0
+
+
+def grade(submission: Path, folder: Path, settings: Settings, cancel: Event) -> list[Result]:
+    """Return the result of each test. ``folder`` receives a copy of the submission, and the artifacts of failures."""
+    tests = catalog.criteria(settings.assignment)
+    if (folder / MARKER).is_file():
+        shutil.rmtree(folder)
+    folder.mkdir(parents=True)
+    write_whole(folder / MARKER, b"distlab grade replaces this folder when it runs again.\n")
+    try:
+        sources = _sources(submission)
+    except (OSError, ValueError) as error:
+        return [Result(it, "not run", str(error)) for it in tests]
+    for name, content in sources.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        write_whole(folder / name, content)
+    catalog.hand_out(settings.assignment, folder)
+    results: list[Result] = []
+    while remaining := tests[len(results) :]:
+        results += _run(remaining, folder.resolve(), settings, cancel)
+    return results
+
+
+def _sources(submission: Path) -> dict[Path, bytes]:
+    """Read a submission's Python files, without those that would replace or configure the tests."""
+    sources, size = dict[Path, bytes](), 0
+    for path in _python_files(submission):
+        name = path.relative_to(submission)
+        if name.parts[0].lower() in (TESTS, Path(TESTS).stem, "conftest.py", "__init__.py", "failures"):
+            continue
+        size += path.stat().st_size
+        if size > MAX_BYTES or len(sources) == MAX_FILES:
+            raise ValueError(f"a submission may have at most {MAX_FILES:,} Python files of {MAX_BYTES:,} bytes in all")
+        sources[name] = path.read_bytes()
+    if Path(SOLUTION) not in sources:
+        raise ValueError(f"the submission has no file {SOLUTION} (symbolic links are not followed)")
+    return sources
+
+
+def _python_files(folder: Path) -> Iterator[Path]:
+    """Yield the files that could be imported, except for links, virtual environments and the grader's output."""
+    for path in sorted(it for it in folder.iterdir() if not it.is_symlink()):
+        if path.is_file() and path.suffix == ".py":
+            yield path
+        is_package = path.is_dir() and path.name.isidentifier()
+        if is_package and not any((path / it).exists() for it in (MARKER, "pyvenv.cfg")):
+            yield from _python_files(path)
+
+
+def _environment() -> dict[str, str]:
+    """Return the worker's environment, in which the teacher's settings for pytest and Python change no score."""
+    ignored = ("PYTEST_", "PYTHONOPTIMIZE", "PYTHONWARNINGS")
+    kept = {name: it for name, it in os.environ.items() if not name.startswith(ignored)}
+    if paths := kept.get("PYTHONPATH"):  # a relative entry would refer to the submission
+        kept["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, paths.split(os.pathsep)))
+    # Each thread of BLAS and each arena of malloc reserves address space, which would depend on the number of cores.
+    ones = ("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "PYTHONUTF8", "OPENBLAS_NUM_THREADS", "MALLOC_ARENA_MAX")
+    return kept | dict.fromkeys(ones, "1") | {"PYTHONHASHSEED": "0"}
+
+
+def _run(tests: Sequence[Criterion], folder: Path, settings: Settings, cancel: Event) -> Iterator[Result]:
+    """Yield the results of one worker, up to and including that of a test in which it hangs or ends."""
+    arguments = ["-P", "-m", "distlab.assignments.worker", str(settings.memory_bytes), *_PYTEST]
+    arguments += [f"--dl-base={settings.base}", *(f"{TESTS}::{it.name}" for it in tests)]
+    log = folder / _LOG
+    log.unlink(missing_ok=True)
+    with closing(KeptProcess(arguments, folder, log, _environment(), cancel)) as worker:
+        outcome, detail = _receive(worker, "", max(settings.seconds, MIN_IMPORT_SECONDS), log)
+        if outcome != "passed":
+            yield from (Result(it, "not run", f"{SOLUTION} cannot be imported\n{detail}") for it in tests)
+            return
+        for test in tests:
+            outcome, detail = _receive(worker, test.name, settings.seconds, log)
+            yield Result(test, outcome, detail)
+            if outcome not in ("passed", "failed"):
+                return
+
+
+def _receive(worker: KeptProcess, test: str, seconds: float, log: Path) -> tuple[str, str]:
+    """Wait for the outcome of a test, and return it with its explanation."""
+    try:
+        with suppress(ValueError):
+            match json.loads(worker.read_line(seconds)):
+                case [name, "passed" | "failed" as reported, str(text)] if name == test:
+                    return reported, text
+        outcome, detail = "crashed", "the process sent an invalid report"
+    except TimeoutError:
+        worker.terminate()
+        outcome, detail = "timed out", f"no result within the time limit of {seconds:g} s"
+    except EOFError as error:
+        outcome, detail = "crashed", f"{error} before it had a result"
+    with suppress(OSError), log.open("rb") as file:
+        detail += "\n" + file.read(_LOG_BYTES).decode(errors="replace")
+    return outcome, detail.strip()

@@ -1,0 +1,77 @@
+"""The process that runs pytest on one submission: ``python -m distlab.assignments.worker MEMORY ARGUMENT...``.
+
+It reports to the grader with one line of JSON, ``[test, outcome, detail]``, after the collection and after each test.
+"""
+
+from __future__ import annotations
+
+import faulthandler
+import json
+import os
+import signal
+import sys
+from typing import TextIO
+
+import pytest
+
+MAX_FILE_BYTES = 256 * 2**20
+MAX_DETAIL = 20_000
+"""The maximum length of a failure's text. Of a longer one, the beginning and the end are kept."""
+
+
+class _Reporter:
+    """A pytest plugin that reports outcomes. A skip or an expected failure counts as a failure."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+        self._problems: list[str] = []
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if not report.passed:
+            self._problems.append(report.longreprtext)
+
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        if session.items or self._problems:
+            self._send("")
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if not report.passed:
+            self._problems.append(report.longreprtext)
+        if report.when == "teardown":
+            self._send(report.nodeid.rpartition("::")[2])
+
+    def _send(self, test: str) -> None:
+        detail = "\n".join(self._problems)
+        if len(detail) > MAX_DETAIL:
+            detail = f"{detail[: MAX_DETAIL // 2]}\n...\n{detail[-MAX_DETAIL // 2 :]}"
+        print(json.dumps([test, "failed" if self._problems else "passed", detail]), file=self._stream, flush=True)
+        self._problems.clear()
+
+
+def _set_limits(memory_bytes: int) -> None:
+    import resource  # Windows lacks it
+
+    limits = {resource.RLIMIT_CORE: 0, resource.RLIMIT_FSIZE: MAX_FILE_BYTES}
+    if sys.platform == "linux":
+        limits[resource.RLIMIT_AS] = memory_bytes
+    for kind, wanted in limits.items():
+        hard = resource.getrlimit(kind)[1]
+        limit = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
+        resource.setrlimit(kind, (limit, limit))
+
+
+def main(memory_bytes: str, *arguments: str) -> int:
+    """Run pytest within the limits, and discard what the solution prints."""
+    _set_limits(int(memory_bytes))
+    faulthandler.enable(2)
+    faulthandler.register(signal.SIGTERM, 2, all_threads=False, chain=True)  # logs the line at which a solution hangs
+    with os.fdopen(os.dup(1), "w") as stream:
+        null = os.open(os.devnull, os.O_RDWR)
+        for descriptor in (0, 1):
+            os.dup2(null, descriptor)
+        sys.stderr = sys.stdout
+        return pytest.main(list(arguments), plugins=[_Reporter(stream)])
+
+
+if __name__ == "__main__":
+    os._exit(main(*sys.argv[1:]))  # does not wait for a solution's threads

@@ -1,0 +1,96 @@
+"""The output of ``distlab grade``: the table of scores, and the page of each submission."""
+
+from __future__ import annotations
+
+import csv
+import io
+import re
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import quote
+
+from ..._core import __version__
+from ..._saved import write_whole
+from ...assignments.grading import Result, Settings
+from ..terminal import printable
+from .page import Html, banner, join, note, row, table, tag, write_page
+
+REPORT = "report.html"
+
+_CONVERTED = re.compile(
+    r"[\W\d]|(true|false)\s*$|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\W*\d[\W\d]*$", re.IGNORECASE
+)
+"""The beginnings of cells that a spreadsheet may read as a formula, a number, a boolean or a date."""
+
+
+@dataclass(frozen=True)
+class Graded:
+    """A submission's name, its folder in the output, and the result of each test."""
+
+    name: str
+    folder: Path
+    results: Sequence[Result]
+
+    @property
+    def score(self) -> int:
+        return sum(it.points for it in self.results)
+
+    @property
+    def maximum(self) -> int:
+        return sum(it.test.points for it in self.results)
+
+    @property
+    def remark(self) -> str:
+        """The reason why tests were not run, or else the numbers of those that did not pass."""
+        if self.results[-1].outcome == "not run":
+            return self.results[-1].detail.partition("\n")[0]
+        counts = Counter(it.outcome for it in self.results if it.outcome != "passed")
+        return ", ".join(f"{outcome}: {count}" for outcome, count in counts.items())
+
+
+def write_scores(rows: Sequence[Graded], path: Path) -> None:
+    """Write a CSV file with a row for each submission."""
+    text = io.StringIO()
+    writer = csv.writer(text, quoting=csv.QUOTE_NONNUMERIC)
+    writer.writerow(["name", "score", "maximum", *(it.test.name for it in rows[0].results), "remark", "report"])
+    for graded in rows:
+        numbers = [graded.score, graded.maximum, *(it.points for it in graded.results)]
+        writer.writerow([_as_text(graded.name), *numbers, _as_text(graded.remark), f"{graded.folder.name}/{REPORT}"])
+    write_whole(path, text.getvalue().encode())
+
+
+def _as_text(cell: str) -> str:
+    return ("'" if _CONVERTED.match(cell) else "") + printable(cell)
+
+
+def write_report(graded: Graded, settings: Settings) -> None:
+    """Write a page with the points of each test, and each failure with links to its replay and pictures."""
+    is_full = graded.score == graded.maximum
+    limits = f"{settings.seconds:g} s for each test, {settings.memory_bytes / 1e9:g} GB of memory"
+    summary = join(
+        banner("valid" if is_full else "invalid", f"{graded.score} of {graded.maximum} points", graded.remark),
+        note(f"Graded by distlab {__version__} with the seeds of pytest --dl-base={settings.base}; {limits}."),
+    )
+    rows, failures = [], []
+    for result in graded.results:
+        test, has_failed = result.test, result.outcome not in ("passed", "not run")
+        name = tag("a", test.name, href=f"#{test.name}") if has_failed else test.name
+        cells = [name, f"{result.points}/{test.points}", result.outcome, test.summary]
+        rows.append(row(cells, None if result.points else "blamed"))
+        if has_failed:
+            failures += [
+                tag("h3", test.name, id=test.name),
+                _links(graded.folder, test.name),
+                tag("pre", result.detail),
+            ]
+    if graded.results[-1].outcome == "not run":
+        failures.append(tag("pre", graded.results[-1].detail))
+    sections = {"Tests": table(["test", "points", "outcome", "claim"], rows), "Failures": join(*failures)}
+    write_page(graded.folder / REPORT, f"{settings.assignment}: {graded.name}", summary, sections)
+
+
+def _links(folder: Path, test: str) -> Html:
+    files = sorted(it for it in folder.glob(f"failures/*-{test}-*/*") if it.suffix in (".html", ".py"))
+    return tag("nav", *(tag("a", it.name, href=quote(bytes(it.relative_to(folder)))) for it in files))
