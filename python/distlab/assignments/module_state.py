@@ -94,7 +94,8 @@ def _reader(value: object) -> Callable[[Any], Parts]:
 
 def _public_data(owner: object) -> Parts:
     """Return attributes other than code, which lazy imports add."""
-    return {name: it for name, it in vars(owner).items() if not isinstance(it, _CODE) and name[:1] != "_"}
+    private = "__" if isinstance(owner, type) else "_"
+    return {name: it for name, it in vars(owner).items() if not isinstance(it, _CODE) and not name.startswith(private)}
 
 
 def _namespace(owner: object) -> Parts:
@@ -105,6 +106,8 @@ def _namespace(owner: object) -> Parts:
 
 
 def _function_parts(function: FunctionType) -> Parts:
+    if function.__globals__.get("__name__") == "functools":  # singledispatch caches its choices
+        return _numbered(getattr(function, "registry", {}).values())
     cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
     return {"__defaults__": function.__defaults__, "__kwdefaults__": function.__kwdefaults__, **cells, **vars(function)}
 
@@ -115,11 +118,16 @@ def _object_parts(value: object) -> Parts:
 
 
 def _cache_parts(cached: Any) -> Parts:
-    """Return a memoized function and its unhashable results. Caching an immutable result shares nothing."""
+    """Return a memoized function and its mutable results. Caching an immutable result shares nothing."""
     held = [it for it in gc.get_referents(cached) if it is not vars(cached)]
     table = max((at for at, it in enumerate(held) if type(it) is dict), default=None)
     results = [] if table is None else [*held.pop(table).values(), *held]
-    return _numbered([cached.__wrapped__, *(it for it in results if type(it).__hash__ is None)])
+    return _numbered([cached.__wrapped__, *(it for it in results if _is_mutable(it))])
+
+
+def _is_mutable(value: object) -> bool:
+    hashed: object = type(value).__hash__
+    return hashed is None or (hashed is object.__hash__ and hasattr(value, "__dict__") and not callable(value))
 
 
 def _file_parts(file: io.IOBase) -> Parts:

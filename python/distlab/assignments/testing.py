@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import inspect
 import warnings
-from collections.abc import Callable
-from functools import wraps
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial, wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from .. import units
+from ..cluster.invariants import _predicates_in, selection
 from ..errors import PropertyViolation, VacuousWarning
 from .isolation import isolated
 
@@ -39,8 +41,11 @@ def points(value: int, *, runs: int = 1) -> Callable[[Test], Test]:
     def decorate(test: Test) -> Test:
         @wraps(test)
         def guarded(*arguments: Any, **fixtures: Any) -> None:
-            with warnings.catch_warnings(action="error", category=VacuousWarning):
-                isolated(lambda: test(*arguments, **fixtures), Path(inspect.getfile(test)))
+            try:
+                with warnings.catch_warnings(action="error", category=VacuousWarning):
+                    isolated(lambda: test(*arguments, **fixtures), Path(inspect.getfile(test)))
+            except (pytest.skip.Exception, pytest.xfail.Exception) as error:  # the plugin tolerates skipped seeds
+                raise AssertionError(f"a solution must not skip a test: {error}") from error
 
         return pytest.mark.distlab(runs=runs)(guarded)
 
@@ -59,14 +64,9 @@ def require(cluster: Cluster, predicate: Callable[..., object], *arguments: Any)
     *arguments
         Further arguments of the predicate, as plain data.
     """
-    record = cluster._run_record()
-    try:
+    with _replayed_by(cluster, "assert {}(cluster" + ", {}" * len(arguments) + ")", predicate, *arguments):
         if not predicate(cluster, *arguments):
             raise AssertionError(f"{predicate.__name__} does not hold at {cluster.now:g} s")
-    except AssertionError as error:
-        statement = "assert {}(cluster" + ", {}" * len(arguments) + ")"
-        vars(error).update(seed=cluster.seed, replay=record.replay_then(statement, predicate, *arguments))
-        raise
 
 
 def model_check(cluster: Cluster, **options: Any) -> Exploration:
@@ -80,11 +80,36 @@ def model_check(cluster: Cluster, **options: Any) -> Exploration:
         As for :meth:`Cluster.explore`. Give ``max_states`` or ``walks``, since a solution's states may be unbounded.
         Every property in ``sometimes`` must be seen within that limit.
     """
-    found = cluster.explore(**options)
-    if found.violation is not None:
-        error = PropertyViolation(found.violation.property, found.violation)
-        vars(error).update(seed=cluster.seed, replay=found.violation.to_pytest("replay") + "\n\n\nreplay()\n")
-        raise error
-    if unseen := [it.name for it in found.properties if it.claim == "sometimes" and it.outcome != "seen"]:
-        raise AssertionError(f"the model checker found no state in which this holds: {', '.join(unseen)}")
+    messages: dict[str, str] = {}
+
+    def holds(name: str, predicate: Callable[[Any], object], view: Any) -> object:
+        try:
+            return predicate(view)
+        except AssertionError as error:  # it would end the search without a counterexample
+            messages.setdefault(name, str(error).partition("\n")[0])
+            return False
+
+    given = _predicates_in(selection(options.get("always") or {}, "always"))
+    always = {name: partial(holds, name, it) for name, it in given.items()}
+    with _replayed_by(cluster, "{}(cluster, **{})", model_check, options):
+        with warnings.catch_warnings(action="error", category=VacuousWarning):
+            found = cluster.explore(**options | {"always": always})
+        if found.violation is not None:
+            violation = PropertyViolation(found.violation.property, found.violation)
+            if message := messages.get(violation.property):
+                violation.add_note(message)
+            raise violation
+        if unseen := [it.name for it in found.properties if it.claim == "sometimes" and it.outcome != "seen"]:
+            raise AssertionError(f"the model checker found no state in which this holds: {', '.join(unseen)}")
     return found
+
+
+@contextmanager
+def _replayed_by(cluster: Cluster, statement: str, *values: Any) -> Iterator[None]:
+    """Give an exception of the block the code that the plugin saves: the run so far, and then ``statement``."""
+    record = cluster._run_record()
+    try:
+        yield
+    except Exception as error:
+        vars(error).update(seed=cluster.seed, replay=record.replay_then(statement, *values))
+        raise

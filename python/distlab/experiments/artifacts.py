@@ -8,7 +8,7 @@ import re
 import tempfile
 import warnings
 from collections.abc import Callable
-from contextlib import redirect_stderr, redirect_stdout
+from contextlib import redirect_stderr, redirect_stdout, suppress
 from functools import partial
 from io import StringIO
 from pathlib import Path
@@ -17,8 +17,11 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from .._saved import write_whole, written
+from .._usercode.watchdog import was_stopped
+from ..cluster.journal import MANUAL
 from ..cluster.real_time import RealTime
-from ..cluster.source import refusal
+from ..cluster.source import Source, refusal
+from ..cluster.watching import watching
 from ..errors import PropertyViolation
 
 if TYPE_CHECKING:
@@ -31,6 +34,8 @@ MAX_EVENTS = 2_500
 
 MAX_NAME_BYTES = 100
 """Maximum length of the readable part of a folder's name. File systems limit names, and Windows limits whole paths."""
+
+_HANDLER_ERRORS = (Exception, SystemExit, pytest.fail.Exception, pytest.skip.Exception)
 
 
 def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -> list[str]:
@@ -51,7 +56,7 @@ def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -
         files[prefix + "history.jsonl"] = partial(_history, cluster)
         files[prefix + "replay.py"] = partial(_replay, cluster, error=watcher.error, command=lines[0])
         if not isinstance(cluster, RealTime):  # a player needs forks
-            files[prefix + "player.html"] = partial(_page, cluster)
+            files[prefix + "player.html"] = partial(_view, cluster)
     steps = watcher.error.counterexample if isinstance(watcher.error, PropertyViolation) else None
     if steps is not None and steps._is_cluster:
         files["counterexample.html"] = partial(_diagram, steps)
@@ -62,7 +67,7 @@ def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -
             try:
                 write(folder / name)
                 saved.append(name)
-            except (Exception, pytest.fail.Exception, pytest.skip.Exception) as error:
+            except _HANDLER_ERRORS as error:
                 problems.append(f"no {name}: {_summary(error)}")
     here = config.invocation_params.dir
     shown = folder.relative_to(here) if folder.is_relative_to(here) else folder
@@ -125,6 +130,33 @@ def _diagram(counterexample: Counterexample, path: Path) -> None:
 
     title = f"Counterexample to {counterexample.property}; each second stands for one step"
     spacetime(counterexample._trace_by_steps(), title=title).to_html(path)
+
+
+def _view(cluster: Cluster, path: Path) -> None:
+    """Write a player. If that fails for Python nodes, as when a handler raises, write a space-time diagram."""
+    from ..widgets import spacetime
+
+    try:
+        (_manual_page if cluster.manual else _page)(cluster, path)
+    except _HANDLER_ERRORS as error:
+        record = cluster._run_record()
+        if record.made is None or record.left_out or not cluster._is_all_python or was_stopped(error):
+            raise
+        traced = record._replace(made=(record.made[0], record.made[1] | {"trace": "full"}))
+        with watching() as repeated, suppress(*_HANDLER_ERRORS):
+            traced.again(cluster._world.events + 1)
+        spacetime(repeated.clusters[0], title=path.parent.name).to_html(path)
+
+
+def _manual_page(cluster: Cluster, path: Path) -> None:
+    """Write an HTML player with a step for each call since the cluster entered manual mode."""
+    from ..widgets import player
+
+    record = cluster._run_record()
+    first = max((at + 1 for at, it in enumerate(record.deeds) if it.events != MANUAL), default=0)
+    start = record._replace(deeds=record.deeds[:first]).again(cluster._world.events + 1)
+    script = [(it.code(Source()), it.do) for it in record.deeds[first:]]
+    player(start, script=script, events=MAX_EVENTS, title=path.parent.name).to_html(path)
 
 
 def _page(cluster: Cluster, path: Path) -> None:
