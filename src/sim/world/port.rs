@@ -265,7 +265,7 @@ impl<P: Protocol> Core<P> {
     }
 
     /// Counts a sent message. Returns its kind if the trace or the metrics need it.
-    #[inline]
+    #[inline(always)] // a part of `transmit`, which a build for size would otherwise call
     pub(super) fn count_sent(&mut self, from: NodeId, msg: &P::Msg) -> &'static str {
         self.metrics.sent += 1;
         self.node_load.usage(from, self.now).sent += 1;

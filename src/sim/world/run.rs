@@ -158,16 +158,18 @@ impl<P: Protocol> World<P> {
         number: u64,
         lasted: Time,
     ) -> Result<(), Error> {
+        let receiver = &self.nodes[to.index()];
+        let is_down = receiver.state.is_none();
         let lost = if self.core.links.blocked(from, to) {
             self.core.metrics.cut += 1;
             Some("cut")
-        } else if !self.nodes[to.index()].machine.omissions.is_empty()
+        } else if !receiver.machine.omissions.is_empty()
             && !self.nodes[from.index()].machine.always_reachable
             && self.nodes[to.index()].machine.omits(&msg, from, false)
         {
             self.core.metrics.omitted += 1;
             Some("omitted")
-        } else if self.nodes[to.index()].state.is_none() {
+        } else if is_down {
             self.core.metrics.unheard += 1;
             Some("down")
         } else {
