@@ -29,9 +29,9 @@ class GoingLive:
     ) -> Self:
         """Start the same nodes as real processes, on TCP and synced files, and return them as a new cluster.
 
-        This works for ``Raft``, ``Paxos``, ``Chain``, ``PrimaryBackup``, ``Dynamo``, ``Pbft`` and ``Cluster.of``, with up to 100
-        nodes, on Linux and macOS. It returns at time 0, when all nodes are connected. From then on time is real, and
-        passes between calls too. The options ``network``, ``service`` and ``Disk.sync`` are not applied.
+        This works for ``Raft``, ``Paxos``, ``Chain``, ``PrimaryBackup``, ``Dynamo``, ``Pbft`` and ``Cluster.of``, with
+        up to 100 nodes, on Linux and macOS. It returns at time 0, when all nodes are connected. From then on time is
+        real, and passes between calls too. The options ``network``, ``service`` and ``Disk.sync`` are not applied.
 
         This cluster is left unchanged. Its clients, faults and scheduled code are carried over. Classes of nodes or
         state machines that are defined in a script, a notebook or a function need the package ``cloudpickle``.

@@ -43,6 +43,25 @@ def raft(seed):
     )
 
 
+def paxos(seed):
+    draw = Draw(seed)
+    nodes = draw.of(1, 2, 3, 3, 4, 5, 7)
+    phase1 = draw.of(*range(1, nodes + 1))
+    timeout, heartbeat = draw.of((("150ms", "300ms"), "50ms"), (("60ms", "200ms"), "10ms"), (("0.5s", "1s"), "0.1s"))
+    return dl.Paxos(
+        nodes,
+        quorums=draw.of(None, (phase1, nodes + 1 - phase1)),
+        election_timeout=timeout,
+        heartbeat=heartbeat,
+        machine=draw.of(*MACHINES),
+        compaction=draw.of(None, 1, 5, 50),
+        max_entries=draw.of(1, 4, 256),
+        timeout=draw.of(("100ms", "200ms"), "30ms", "0.5s"),
+        seed=seed,
+        **draw.environment(),
+    )
+
+
 def dynamo(seed):
     draw = Draw(seed)
     nodes = draw.of(1, 2, 3, 3, 4, 5, 8)
@@ -116,6 +135,6 @@ def active_replication(seed):
     return dl.ActiveReplication(detector=_detector(draw, None), seed=seed, **_replicated(draw))
 
 
-@pytest.mark.parametrize("make", [raft, dynamo, primary_backup, chain, active_replication])
+@pytest.mark.parametrize("make", [raft, paxos, dynamo, primary_backup, chain, active_replication])
 def test_a_store_survives_faults_under_any_options(make):
     survives(make, 20, until="3s")
