@@ -155,6 +155,12 @@ class Paxos(LeaderCluster):
         """The number of acceptors that phase 1 and phase 2 need."""
         return self._server_config["phase1_quorum"], self._server_config["phase2_quorum"]
 
+    @property
+    def leader(self) -> str | None:
+        """The leader, or None if no leader is up. If several servers are leaders, the one with the highest ballot."""
+        leaders = [name for name, status in self._running() if status["role"] == "leader"]
+        return max(leaders, key=self._ballot_rank, default=None)
+
     def has_leader(self) -> bool:
         """Return whether there is a leader whose ballot is the highest among the servers that are up."""
         if (leader := self.leader) is None:

@@ -232,3 +232,21 @@ def broken(seed, mutant):
     except dl.InvariantViolation as violation:
         return raft, violation
     return None
+
+
+def slots_in_a_storm(seed):
+    """Return a Multi-Paxos cluster that compacts its log often, while servers crash and messages are lost."""
+    paxos = dl.Paxos(5, seed=seed, compaction=20, check_invariants=True, disk=dl.Disk(sync="1ms"))
+    paxos.workload(clients=4, rate=100, until="5s")
+    paxos.nemesis("crash", "partition", "lossy", "duplicates", until="5s")
+    return paxos
+
+
+SLOTS = {0: 0x2CF24B87631F4AFC, 1: 0x981F125878B477FD}
+
+
+@pytest.mark.parametrize("seed", SLOTS)
+def test_committed_fingerprints_of_multi_paxos_straight_forked_and_saved(seed):
+    paxos = slots_in_a_storm(seed).run(until="3s")
+    for run in (paxos, paxos.fork(), dl.load(paxos.save())):
+        assert hex(run.run(until="7s").fingerprint) == hex(SLOTS[seed])

@@ -56,7 +56,7 @@ def test_slots_are_chosen_out_of_order_and_applied_in_order():
     paxos = elected()
     first, second = append(paxos, "a", reaching=[]), append(paxos, "b")
     assert list(paxos.state("n0")["chosen"]) == [2]
-    assert values(paxos, "n0") == [] and not second.done
+    assert values(paxos, "n0") == [] and second.status == "pending"
     paxos.send_heartbeats("n0").settle()  # the replies trigger a retransmission
     assert values(paxos, "n0") == ["a", "b"] and first.status == second.status == "ok"
 
@@ -112,7 +112,9 @@ def with_a_lagging_server(**options):
     return paxos
 
 
-@pytest.mark.parametrize(("compaction", "max_entries", "batches"), [(None, 256, 1), (None, 4, 7), (10, 4, 2), (1, 1, 1)])
+@pytest.mark.parametrize(
+    ("compaction", "max_entries", "batches"), [(None, 256, 1), (None, 4, 7), (10, 4, 2), (1, 1, 1)]
+)
 def test_a_server_that_was_down_catches_up_in_batches(compaction, max_entries, batches):
     paxos = with_a_lagging_server(compaction=compaction, max_entries=max_entries)
     paxos.send_heartbeats("n0").settle()
@@ -145,7 +147,7 @@ def test_a_deposed_leader_serves_no_read():
     append(paxos, "a", "n1")
     read = paxos.propose("n0", ("get", "x"))
     paxos.settle()
-    assert paxos.status("n0")["role"] == "leader" and not read.done
+    assert paxos.status("n0")["role"] == "leader" and read.status == "pending"
     paxos.heal().send_heartbeats("n0").settle()
     assert paxos.status("n0")["role"] == "follower" and read.status == "info"
 
@@ -162,12 +164,12 @@ def test_of_two_leaders_in_one_round_the_higher_ballot_counts(order):
     assert paxos.leader == high and paxos.has_leader()
 
 
-@pytest.mark.parametrize(("phase1", "phase2"), product(range(1, 5), repeat=2))
+@pytest.mark.parametrize(("phase1", "phase2"), list(product(range(1, 5), repeat=2)))
 def test_a_chosen_command_survives_exactly_if_the_quorums_intersect(phase1, phase2):
     paxos = elected(4, quorums=(phase1, phase2), check_invariants=False)
     assert paxos.quorums == (phase1, phase2)
     if phase2 > 1:
-        assert not append(paxos.fork(), "a", reaching=paxos.nodes[1 : phase2 - 1]).done
+        assert append(paxos.fork(), "a", reaching=paxos.nodes[1 : phase2 - 1]).status == "pending"
     assert append(paxos, "a", reaching=paxos.nodes[1:phase2]).status == "ok"
     paxos.campaign("n3")
     for node in paxos.nodes[4 - phase1 : 3]:

@@ -3,7 +3,7 @@
 import pytest
 
 import distlab as dl
-from support.tiers import scaled, slow
+from support.tiers import scaled
 
 
 @pytest.mark.parametrize("system", [dl.Paxos, dl.Raft])
@@ -84,7 +84,7 @@ def test_model_checking_finds_no_violation_in_a_change_of_leaders(options):
     ],
 )
 def test_model_checking_finds_disjoint_quorums_and_mutants(options, invariant):
-    assert explored(2, **options).counterexample.name == invariant
+    assert explored(2, **options).violation.property == invariant
 
 
 def test_the_player_records_a_failover_without_changing_the_run(tmp_path):
