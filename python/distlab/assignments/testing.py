@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial, wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
@@ -47,7 +47,7 @@ def points(value: int, *, runs: int = 1) -> Callable[[Test], Test]:
             except (pytest.skip.Exception, pytest.xfail.Exception) as error:  # the plugin tolerates skipped seeds
                 raise AssertionError(f"a solution must not skip a test: {error}") from error
 
-        return pytest.mark.distlab(runs=runs)(guarded)
+        return cast(Test, pytest.mark.distlab(runs=runs)(guarded))
 
     return decorate
 
@@ -90,10 +90,10 @@ def model_check(cluster: Cluster, **options: Any) -> Exploration:
             return False
 
     given = _predicates_in(selection(options.get("always") or {}, "always"))
-    always = {name: partial(holds, name, it) for name, it in given.items()}
+    guarded: dict[str, Any] = {"always": {name: partial(holds, name, it) for name, it in given.items()}}
     with _replayed_by(cluster, "{}(cluster, **{})", model_check, options):
         with warnings.catch_warnings(action="error", category=VacuousWarning):
-            found = cluster.explore(**options | {"always": always})
+            found = cluster.explore(**options | guarded)
         if found.violation is not None:
             violation = PropertyViolation(found.violation.property, found.violation)
             if message := messages.get(violation.property):
