@@ -99,7 +99,7 @@ class Paxos(LeaderCluster):
     )
     _verbs = MappingProxyType({name: verb for name, verb in VERBS.items() if name != "tick"})
     _kept = ("_client_config", "_server_config", "_servers")
-    _breaking_point = Limit(("disk_lies",), within=("crash",))
+    _breaking_point = Limit(weaker={"quorums": (1, 1)}, within=("partition",))
     tolerance = TOLERANCE
     mutants: ClassVar[tuple[str, ...]] = (
         "fill_gap_without_prepare",
