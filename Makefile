@@ -13,6 +13,8 @@ CORE := .venv/core-$(PROFILE)
 PYTHON_CODE := python examples notebooks tests docs benches $(shell grep -l '^.!.*python' .ci/*)
 # The protocols are declared inside a macro, so `cargo fmt` does not find them by itself.
 FORMAT_RUST := cargo fmt --all -- $(wildcard src/protocols/*.rs src/protocols/*/mod.rs)
+# With huge pages, the allocator of rustc causes far fewer page faults.
+RUSTC_MEMORY := $(if $(wildcard /sys/kernel/mm/transparent_hugepage),MALLOC_CONF=thp:always)
 
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 export VIRTUAL_ENV := $(CURDIR)/.venv
@@ -90,7 +92,7 @@ $(BIN)/maturin:
 # The install is editable: only a change to Rust code needs a new build.
 $(CORE): $(BIN)/maturin pyproject.toml Cargo.toml Cargo.lock build.rs $(shell find src -type f)
 	@echo '==> Compiling the Rust core'
-	PIP_QUIET=1 PIP_COMPILE=false $(BIN)/maturin develop $(CARGO_FLAGS)
+	$(RUSTC_MEMORY) PIP_QUIET=1 PIP_COMPILE=false $(BIN)/maturin develop $(CARGO_FLAGS)
 	@rm -f .venv/core-* && touch $@
 
 .venv/extra-%: pyproject.toml | $(CORE)
