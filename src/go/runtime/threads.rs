@@ -102,9 +102,39 @@ pub struct CpuBurst {
     pub end: Time,
 }
 
-/// The state of a core: the end time and task of its current burst (`None` if it is idle), and the task that
-/// it ran last.
-type Core = (Option<(Time, u32)>, Option<u32>);
+/// The tasks that wait for a core.
+struct ReadyQueue<'a> {
+    work: &'a Work,
+    /// The waiting tasks, as the core to which each is pinned, its rank and its index. The lowest rank runs
+    /// first.
+    tasks: SortedSet<(Option<u32>, u64, u32)>,
+    /// The rank of each task, while it waits.
+    ranks: Vec<Option<u64>>,
+    /// Number of calls of `push` so far.
+    pushed: u64,
+}
+
+impl ReadyQueue<'_> {
+    fn push(&mut self, task: u32) {
+        self.pushed += 1;
+        let rank = if self.work.policy == Policy::List { task.into() } else { self.pushed };
+        self.ranks[task as usize] = Some(rank);
+        self.tasks.insert((self.work.tasks[task as usize].on, rank, task));
+    }
+
+    /// Removes a task, if it waits.
+    fn remove(&mut self, task: u32) {
+        if let Some(rank) = self.ranks[task as usize].take() {
+            self.tasks.remove(&(self.work.tasks[task as usize].on, rank, task));
+        }
+    }
+
+    /// Returns the rank and index of the first task that is pinned to `core`, or to none.
+    fn first(&self, core: Option<u32>) -> Option<(u64, u32)> {
+        let &(pinned, rank, task) = self.tasks.range((core, 0, 0)..).next()?;
+        (pinned == core).then_some((rank, task))
+    }
+}
 
 struct Scheduling<'a> {
     work: &'a Work,
@@ -117,12 +147,19 @@ struct Scheduling<'a> {
     /// The part of each task's current CPU burst that has not been dispatched yet, in nanoseconds.
     remaining: Vec<Time>,
     /// The tasks that were preempted at `now`, each with its core.
-    preempted: Vec<(u32, usize)>,
+    preempted: Vec<(u32, u32)>,
     /// The tasks that have not arrived yet, by arrival time.
     arrivals: SortedMap<Time, Vec<u32>>,
-    ready: VecDeque<u32>,
-    /// The state of each core.
-    cores: Vec<Core>,
+    /// For each task, the tasks that list it as a predecessor, in ascending order.
+    successors: Vec<Vec<u32>>,
+    ready: ReadyQueue<'a>,
+    /// The bursts and time slices in progress, as end time, core and task.
+    running: SortedSet<(Time, u32, u32)>,
+    idle: SortedSet<u32>,
+    /// The idle cores to which a ready task is pinned.
+    wanted: SortedSet<u32>,
+    /// The task that each core ran last.
+    last_tasks: Vec<Option<u32>>,
     devices: SortedMap<Time, Vec<u32>>,
     order: VecDeque<u32>,
     plan: Plan,
@@ -154,6 +191,8 @@ impl Work {
         // Lower-numbered cores are used first, so only one core per task and the pinned cores are needed.
         let usable =
             self.tasks.iter().filter_map(|it| it.on).fold(waits.len(), |n, it| n.max(it as usize + 1));
+        let cores = usable.min(self.cores as usize);
+        let ranks = vec![None; self.tasks.len()];
         let mut scheduling = Scheduling {
             work: self,
             quantum,
@@ -162,8 +201,12 @@ impl Work {
             remaining: vec![0; self.tasks.len()],
             preempted: Vec::new(),
             arrivals,
-            ready: VecDeque::new(),
-            cores: vec![(None, None); usable.min(self.cores as usize)],
+            successors: self.successors(),
+            ready: ReadyQueue { work: self, tasks: SortedSet::default(), ranks, pushed: 0 },
+            running: SortedSet::default(),
+            idle: (0..cores as u32).collect(),
+            wanted: SortedSet::default(),
+            last_tasks: vec![None; cores],
             devices: SortedMap::new(),
             order: self.order.iter().copied().collect(),
             plan: Plan { runs: Vec::new(), finish: vec![0; self.tasks.len()] },
@@ -187,6 +230,17 @@ impl Work {
             ));
         }
         Ok(scheduling.plan)
+    }
+
+    /// Returns the successors of each task, in ascending order.
+    fn successors(&self) -> Vec<Vec<u32>> {
+        let mut successors = vec![Vec::new(); self.tasks.len()];
+        for (index, task) in self.tasks.iter().enumerate() {
+            for predecessor in task.after.iter().filter(|earlier| (**earlier as usize) < self.tasks.len()) {
+                successors[*predecessor as usize].push(index as u32);
+            }
+        }
+        successors
     }
 
     /// Refuses a problem whose schedule would have too many time slices, or whose times could overflow.
@@ -217,29 +271,36 @@ impl Work {
 }
 
 impl Scheduling<'_> {
-    /// Starts the task's next burst, or finishes the task. A task whose CPU burst directly follows another is
-    /// pushed to `back`, which the caller queues behind all other ready tasks.
+    /// Starts the task's next burst, or finishes the task and starts its successors. A task whose CPU burst
+    /// directly follows another is pushed to `back`, which the caller queues behind all other ready tasks.
     fn begin(&mut self, task: u32, back: &mut Vec<u32>) {
-        let it = task as usize;
-        match self.work.tasks[it].bursts.get(self.done[it]) {
+        // A chain of tasks without bursts finishes at once, and may be too long for recursion.
+        let mut notified = Vec::new();
+        self.begin_burst(task, back, &mut notified);
+        while let Some(successor) = notified.pop() {
+            self.waits[successor as usize] -= 1;
+            if self.waits[successor as usize] == 0 {
+                self.begin_burst(successor, back, &mut notified);
+            }
+        }
+    }
+
+    /// Starts the task's next burst. If it has none left, pushes its successors to the stack `notified`.
+    fn begin_burst(&mut self, task: u32, back: &mut Vec<u32>, notified: &mut Vec<u32>) {
+        let index = task as usize;
+        match self.work.tasks[index].bursts.get(self.done[index]) {
             Some(Burst::Cpu(time)) => {
-                self.remaining[it] = *time;
-                if self.done[it] > 0 && !self.came_from_device(it) {
+                self.remaining[index] = *time;
+                if self.done[index] > 0 && !self.came_from_device(index) {
                     back.push(task);
                 } else {
-                    self.ready.push_back(task);
+                    self.enqueue(task);
                 }
             }
             Some(Burst::Io(time)) => self.devices.entry(self.now + time).or_default().push(task),
             None => {
-                self.plan.finish[it] = self.now;
-                for next in 0..self.work.tasks.len() {
-                    let needs = self.work.tasks[next].after.iter().filter(|it| **it == task).count();
-                    self.waits[next] -= needs;
-                    if needs > 0 && self.waits[next] == 0 {
-                        self.begin(next as u32, back);
-                    }
-                }
+                self.plan.finish[index] = self.now;
+                notified.extend(self.successors[index].iter().rev());
             }
         }
     }
@@ -248,27 +309,34 @@ impl Scheduling<'_> {
         matches!(self.work.tasks[task].bursts[self.done[task] - 1], Burst::Io(_))
     }
 
-    /// Assigns ready tasks to free cores, and advances time to the next arrival or end of a burst or time
+    fn enqueue(&mut self, task: u32) {
+        self.ready.push(task);
+        if let Some(core) = self.work.tasks[task as usize].on.filter(|core| self.idle.contains(core)) {
+            self.wanted.insert(core);
+        }
+    }
+
+    /// Assigns ready tasks to idle cores, and advances time to the next arrival or end of a burst or time
     /// slice. Returns `false` if there is none.
     fn advance(&mut self) -> bool {
         self.resume_uncontended();
-        for core in 0..self.cores.len() {
-            if self.cores[core].0.is_none()
-                && let Some(task) = self.choose(core as u32)
-            {
-                self.dispatch(task, core);
-            }
+        while let Some((task, core)) = self.choose() {
+            self.dispatch(task, core);
         }
-        let computed = self.cores.iter().filter_map(|it| it.0).map(|it| it.0).min();
+        let computed = self.running.first().map(|(end, ..)| *end);
         let firsts = [computed, self.devices.keys().next().copied(), self.arrivals.keys().next().copied()];
         let Some(next) = firsts.into_iter().flatten().min() else { return false };
         self.now = next;
         let mut ended: Vec<u32> = self.devices.remove(&next).unwrap_or_default();
-        for (core, state) in self.cores.iter_mut().enumerate() {
-            match state.0.take_if(|it| it.0 == next) {
-                Some((_, task)) if self.remaining[task as usize] > 0 => self.preempted.push((task, core)),
-                Some((_, task)) => ended.push(task),
-                None => {}
+        while let Some(&(_, core, task)) = self.running.first().filter(|(end, ..)| *end == next) {
+            self.running.pop_first();
+            self.idle.insert(core);
+            if self.ready.first(Some(core)).is_some() {
+                self.wanted.insert(core);
+            }
+            match self.remaining[task as usize] {
+                0 => ended.push(task),
+                _ => self.preempted.push((task, core)),
             }
         }
         ended.sort_unstable();
@@ -283,25 +351,17 @@ impl Scheduling<'_> {
             self.done[task as usize] += 1;
             self.begin(task, &mut back);
         }
-        self.ready.extend(back);
-        self.ready.extend(self.preempted.iter().map(|it| it.0));
+        back.into_iter().for_each(|task| self.enqueue(task));
         true
     }
 
-    /// Lets each preempted task continue on its core if no other task needs that core. Otherwise the task
-    /// would move to the first free core, and pay for a context switch.
+    /// Lets each preempted task continue on its core if no other task needs that core, and queues the others.
+    /// Otherwise the task would move to the first idle core, and pay for a context switch.
     fn resume_uncontended(&mut self) {
-        let preempted = std::mem::take(&mut self.preempted);
-        if preempted.is_empty() || self.ready.len() > self.cores.iter().filter(|it| it.0.is_none()).count() {
-            return;
-        }
-        let others = self.ready.len() - preempted.len();
-        self.ready.truncate(others);
-        let wanted: SortedSet<u32> =
-            self.ready.iter().filter_map(|it| self.work.tasks[*it as usize].on).collect();
-        for (task, core) in preempted {
-            if wanted.contains(&(core as u32)) {
-                self.ready.push_back(task);
+        let is_contended = self.ready.tasks.len() + self.preempted.len() > self.idle.len();
+        for (task, core) in std::mem::take(&mut self.preempted) {
+            if is_contended || self.wanted.contains(&core) {
+                self.enqueue(task);
             } else {
                 self.dispatch(task, core);
             }
@@ -309,29 +369,34 @@ impl Scheduling<'_> {
     }
 
     /// Runs a task on a core until its CPU burst or its time slice ends.
-    fn dispatch(&mut self, task: u32, core: usize) {
+    fn dispatch(&mut self, task: u32, core: u32) {
+        self.ready.remove(task);
+        self.idle.remove(&core);
+        self.wanted.remove(&core);
         let time = self.remaining[task as usize].min(self.quantum);
         self.remaining[task as usize] -= time;
-        let others = self.cores[core].1.is_some_and(|it| it != task);
-        let begin = self.now + if others { self.work.switch } else { 0 };
-        self.cores[core] = (Some((begin + time, task)), Some(task));
-        self.plan.runs.push(CpuBurst { task, core: core as u32, begin, end: begin + time });
+        let switches = self.last_tasks[core as usize].replace(task).is_some_and(|last| last != task);
+        let begin = self.now + if switches { self.work.switch } else { 0 };
+        self.running.insert((begin + time, core, task));
+        self.plan.runs.push(CpuBurst { task, core, begin, end: begin + time });
     }
 
-    fn choose(&mut self, core: u32) -> Option<u32> {
-        let fits = |task: &u32| self.work.tasks[*task as usize].on.is_none_or(|it| it == core);
-        let at = if !self.work.order.is_empty() {
-            let next = *self.order.front()?;
-            let at = self.ready.iter().position(|it| *it == next && fits(it))?;
+    /// Returns the next ready task that an idle core can run, and the lowest such core.
+    fn choose(&mut self) -> Option<(u32, u32)> {
+        let first_idle = *self.idle.first()?;
+        if !self.work.order.is_empty() {
+            let task = *self.order.front()?;
+            let core = self.work.tasks.get(task as usize)?.on.unwrap_or(first_idle);
+            if self.ready.ranks[task as usize].is_none() || !self.idle.contains(&core) {
+                return None;
+            }
             self.order.pop_front();
-            at
-        } else if self.work.policy == Policy::List {
-            let first = self.ready.iter().copied().filter(fits).min()?;
-            self.ready.iter().position(|it| *it == first)?
-        } else {
-            self.ready.iter().position(fits)?
-        };
-        self.ready.remove(at)
+            return Some((task, core));
+        }
+        let unpinned = self.ready.first(None);
+        let core = if unpinned.is_some() { first_idle } else { *self.wanted.first()? };
+        let (_, task) = unpinned.into_iter().chain(self.ready.first(Some(core))).min()?;
+        Some((task, core))
     }
 }
 

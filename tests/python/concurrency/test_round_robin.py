@@ -3,13 +3,14 @@
 import math
 import pickle
 import random
+import time
 from collections import deque
 from statistics import fmean
 
 import pytest
 
 import distlab as dl
-from support.tiers import scaled
+from support.tiers import scaled, slow
 
 
 def computing(**times):
@@ -135,3 +136,35 @@ def test_invalid_timing_is_rejected_with_the_parameter_name(options, parameter):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError)) as found:
         dl.Threads(computing(A=5, B=5), **options)
     assert found.value.parameter == parameter
+
+
+def test_a_fixed_order_leaves_no_pinned_core_idle():
+    plan = dl.Threads(computing(A=1, B=1), cores=2, on={"A": 0, "B": 1}, order="BA")
+    assert plan.finish == {"A": 1, "B": 1}
+
+
+def test_a_long_chain_of_tasks_without_bursts_finishes_at_once():
+    tasks = {0: [("cpu", 1)]} | {number: [] for number in range(1, scaled(20_000, 300_000))}
+    plan = dl.Threads(tasks, after={number: [number - 1] for number in tasks if number})
+    assert set(plan.finish.values()) == {1}
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        lambda names: {"cores": 4},
+        slow(lambda names: {"cores": 4, "policy": "list", "quantum": 0.5}),
+        slow(lambda names: {"cores": 4, "on": dict.fromkeys(names, 3)}),
+        slow(lambda names: {"order": names[::-1] * 2}),
+        slow(lambda names: {"cores": len(names) // 4, "arrival": {name: name / 1e4 for name in names}}),
+        slow(lambda names: {"after": {name: [name - 1] for name in names[1:]}}),
+    ],
+)
+def test_the_cost_per_task_does_not_grow_with_their_number(options):
+    def cost(count):
+        tasks = {number: [("cpu", 1), ("io", 1), ("cpu", 1)] for number in range(count)}
+        given, began = options(list(tasks)), time.process_time()
+        dl.Threads(tasks, **given)
+        return (time.process_time() - began) / count
+
+    assert cost(40_000) < 5 * min(cost(1_000) for _ in range(3))
