@@ -3,6 +3,7 @@
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use distlab_components::store::Machine;
 use distlab_sim::{Cx, Fingerprint, NodeId};
 
 use super::Node;
@@ -11,6 +12,10 @@ use super::message::{Certificate, Missed, Msg, Request, Stable, digest};
 use super::proof::{Statement, prove};
 use super::replica::Replica;
 use crate::replicas;
+
+/// The cost of copying a word of a user-defined state machine, relative to a built-in one. A machine in Python is
+/// copied object by object.
+const CUSTOM_WORD_COST: u64 = 32;
 
 /// Returns the digest of a state.
 pub(super) fn hash(state: &replicas::Replica) -> u64 {
@@ -35,7 +40,11 @@ impl Replica {
     pub(super) fn extension(&self, state: &replicas::Replica) -> u64 {
         let mut words = Words(0);
         state.hash(&mut words);
-        self.config.interval(words.finish()) - self.config.checkpoint.max(1)
+        let custom = match &state.machine {
+            Machine::Custom(machine) => machine.state().len() as u64 / 8,
+            _ => 0,
+        };
+        self.config.interval(words.finish() + custom * (CUSTOM_WORD_COST - 1)) - self.config.checkpoint.max(1)
     }
 
     /// Returns the number of requests from the last checkpoint of this replica to its next.

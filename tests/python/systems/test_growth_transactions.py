@@ -68,6 +68,30 @@ def test_many_keys_of_pbft():
     assert growth(run, 500, 12_000) < 4
 
 
+def test_pbft_copies_a_bounded_part_of_a_python_machine_for_each_request():
+    copied = []
+
+    class Table:
+        def __init__(self):
+            self.rows = {}
+
+        def apply(self, command):
+            self.rows[command] = 1
+
+        def snapshot(self):
+            return self.rows
+
+        def restore(self, rows):
+            copied.append(len(rows))
+            self.rows = rows
+
+    cluster = dl.Pbft(4, seed=1, machine=Table)
+    load = cluster.workload(1, commands=list(range(2_000)), limit=2_000)
+    cluster.run_for("1h")
+    assert load.counts()["ok"] == 2_000
+    assert 0 < sum(copied) / 4 / 2_000 < 20
+
+
 def test_many_accounts():
     assert growth(lambda accounts: dl.Bank(accounts).run_for("5ms"), 100, 3_000) < 6
 
