@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any, ClassVar, Literal, Unpack, cast
 
 from .. import units
+from .._room import fits
 from ..cluster import Cluster, Op
 from ..cluster.arrivals.trace import RequestTrace
 from ..cluster.network import Disk, Network
@@ -26,6 +27,9 @@ MAX_REPLICAS = 200
 """Each replica sends every other one a version vector, so the bytes of a round are cubic in their number."""
 
 MAX_POSITION = 2**32 - 1
+
+CHARACTER_BYTES = 200
+"""The memory for one character of an ``"rga"`` at one replica, with its copies on the disk and in messages."""
 
 OPERATIONS = {
     "g-counter": ("add",),
@@ -78,6 +82,7 @@ class Crdt(Cluster):
 
     _protocol = "crdt"
     _kept = ("_kind",)
+    _characters = 0  # inserted by update(); deleted characters stay in memory as tombstones
     _breaking_point = Limit(("wipe",))
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, *CLOCKS, "duplicates"),
@@ -151,6 +156,11 @@ class Crdt(Cluster):
             It fails if a position is beyond the replica's text, a ``"2p-set"`` has not seen the element to remove, or a
             counter could overflow 64 bits.
 
+        Raises
+        ------
+        OutOfMemory
+            If the text cannot fit into memory. A character takes about 200 bytes at each replica.
+
         Examples
         --------
         >>> import distlab as dl
@@ -160,7 +170,12 @@ class Crdt(Cluster):
         'hat'
         """
         units.choice(operation, "operation", OPERATIONS[self.kind])
-        return self.call(self._known(node), {"crdt": {operation: _argument(self.kind, operation, arguments)}})
+        node, argument = self._known(node), _argument(self.kind, operation, arguments)
+        if operation == "insert":
+            characters, replicas = self._characters + len(argument[1]), len(self.nodes)
+            fits(CHARACTER_BYTES * characters * replicas, "text", f"{characters:,} characters at {replicas} replicas")
+            self._characters = characters
+        return self.call(node, {"crdt": {operation: argument}})
 
     def read(self, node: str) -> Op:
         """Read a replica's value as an operation, which appears in the history."""

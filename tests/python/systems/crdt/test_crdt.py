@@ -170,3 +170,13 @@ def test_a_trace_chooses_between_reads_and_updates():
 )
 def test_committed_fingerprints(kind, ship, fingerprint):
     assert hex(stormy(kind, ship).run().fingerprint) == hex(fingerprint)
+
+
+@pytest.mark.parametrize(("nodes", "inserts", "length"), [(3, 1, 10**7), (200, 1, 10**5), (3, 20, 10**5)])
+def test_a_text_that_cannot_fit_into_memory_is_refused(nodes, inserts, length, monkeypatch):
+    monkeypatch.setattr("distlab._room._memory_limit", lambda: 10**9)
+    text = dl.Crdt("rga", nodes)
+    with pytest.raises(dl.OutOfMemory, match=f"text = .* characters at {nodes} replicas needs about"):
+        for _ in range(inserts):
+            text.update("n0", "insert", 0, "x" * length)
+    assert text.update("n0", "insert", 0, "short")
