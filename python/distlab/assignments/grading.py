@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 import shutil
@@ -60,10 +61,7 @@ class Result:
 def grade(submission: Path, folder: Path, settings: Settings, cancel: Event) -> list[Result]:
     """Return the result of each test. ``folder`` receives a copy of the submission, and the artifacts of failures."""
     tests = catalog.criteria(settings.assignment)
-    if (folder / MARKER).is_file():
-        shutil.rmtree(folder)
-    folder.mkdir(parents=True)
-    write_whole(folder / MARKER, b"distlab grade replaces this folder when it runs again.\n")
+    _claim(folder)
     try:
         sources = _sources(submission)
     except (OSError, ValueError) as error:
@@ -76,6 +74,27 @@ def grade(submission: Path, folder: Path, settings: Settings, cancel: Event) -> 
     while remaining := tests[len(results) :]:
         results += _run(remaining, folder.resolve(), settings, cancel)
     return results
+
+
+def is_replaceable(folder: Path) -> bool:
+    """Return whether the grader may write to a folder: it is missing, empty, or an earlier result."""
+    if folder.is_symlink() or not folder.is_dir():
+        return not os.path.lexists(folder)
+    return (folder / MARKER).is_file() or not any(folder.iterdir())
+
+
+def _claim(folder: Path) -> None:
+    """Leave only the marker in a folder. If this is interrupted at any point, the folder stays replaceable."""
+    if not is_replaceable(folder):
+        raise FileExistsError(errno.EEXIST, "Not a folder of distlab grade", str(folder))
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / MARKER).touch()
+    for path in [entry for entry in folder.iterdir() if entry.name != MARKER]:
+        if path.is_dir() and not path.is_symlink():
+            shutil.rmtree(path)
+        else:
+            path.unlink()
+    write_whole(folder / MARKER, b"distlab grade replaces this folder when it runs again.\n")
 
 
 def _sources(submission: Path) -> dict[Path, bytes]:

@@ -15,7 +15,7 @@ from .. import units
 from .._core import available_cores
 from .._extras import MissingExtra
 from ..assignments import catalog
-from ..assignments.grading import MARKER, Settings, grade
+from ..assignments.grading import Settings, grade, is_replaceable
 from ..errors import ParameterError
 from .report.grades import Graded, write_report, write_scores
 from .status import Parser
@@ -108,6 +108,6 @@ def _output_folders(submissions: Mapping[str, Path], out: Path) -> dict[str, Pat
             unique = f"{stem}-{number}"
         taken.add(unique.casefold())
         folders[name] = folder = out / unique
-        if folder.resolve() in inputs or (os.path.lexists(folder) and not (folder / MARKER).is_file()):
+        if folder.resolve() in inputs or not is_replaceable(folder):
             raise ParameterError("--out", str(out), f"another folder, because grading would replace {folder}")
     return folders

@@ -1,6 +1,7 @@
 """``distlab assignment`` keeps work, and ``distlab grade`` scores broken submissions without harm to the others."""
 
 import csv
+import errno
 import re
 import signal
 import subprocess
@@ -178,3 +179,18 @@ def test_each_failure_has_a_picture_and_a_replay_that_fails_in_the_same_way(edit
         output = subprocess.run([sys.executable, folder / "replay.py"], capture_output=True, text=True).stderr
         assert re.search(rf"^(distlab\.)?({error})", output, re.MULTILINE), (folder, output)
         assert any(folder.glob("*.html")), folder
+
+
+@pytest.mark.parametrize("failing", ["pathlib.Path.touch", "distlab.assignments.grading.write_whole", "shutil.rmtree"])
+def test_grading_works_again_after_a_full_disk(failing, monkeypatch):
+    def full(*_):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    Path("ann").mkdir()
+    if failing == "shutil.rmtree":
+        grade("ann")
+        Path("grades/ann/failures").mkdir()
+    with monkeypatch.context() as patch:
+        patch.setattr(failing, full)
+        assert main(["grade", "rpc", "ann"]) != 0
+    assert [row["score"] for row in grade("ann")] == ["0"] and not Path("grades/ann/failures").exists()
