@@ -63,7 +63,7 @@ def look_at(owner: type) -> None:
         warnings.warn_explicit(
             f"{place.function} iterates over {place.expression}, a set that it has just created. Strings in a set "
             "have a different order in each process, so the same seed may give a different run. Iterate over "
-            "sorted(...) of it, or start Python with PYTHONHASHSEED=0",
+            "sorted(...) of it, with no key or one that has no ties, or start Python with PYTHONHASHSEED=0",
             RuntimeWarning,
             place.file,
             place.line,
@@ -190,7 +190,7 @@ class _Method(ast.NodeVisitor):
                 self.calls[name] = None
             if name == "pop" and not it.args:
                 self.use(it.func.value)
-        if name in _ORDER_FREE and not it.keywords:
+        if name in _ORDER_FREE and not any(map(_allows_ties, it.keywords)):
             self.order_free += it.args
         elif name in _ORDER_SENSITIVE or name in _ORDER_FREE:  # with a key, ties depend on the order
             for argument in it.args:
@@ -229,6 +229,19 @@ def _is_call_of(it: ast.AST, names: set[str]) -> bool:
     if not isinstance(it, ast.Call):
         return False
     return (it.func.id if isinstance(it.func, ast.Name) else getattr(it.func, "attr", "")) in names
+
+
+def _allows_ties(keyword: ast.keyword) -> bool:
+    """Return whether a keyword argument of ``sorted``, ``min`` or ``max`` may rank different elements equally."""
+    if keyword.arg not in ("key", None):
+        return False
+    match keyword.value:
+        case ast.Constant(value=None) | ast.Name(id="str" | "repr"):
+            return False
+        case ast.Lambda(args=ast.arguments(args=[element, *_]), body=body):
+            parts = body.elts if isinstance(body, ast.Tuple | ast.List) else [body]
+            return not any(ast.unparse(part) in (element.arg, f"-{element.arg}") for part in parts)
+    return True
 
 
 def _is_order_free(body: list[ast.stmt]) -> bool:

@@ -648,6 +648,9 @@ class OrderDependent:
         known.add(first)
         self.order = [name for name in known if name]  # !
         self.chosen = max(known, key=len)  # !
+        self.ranked = sorted(known, key=lambda name: len(name), reverse=True)  # !
+        self.ranked = sorted(known, reverse=True), sorted(known, key=lambda name: (len(name), name))
+        self.ranked = sorted(known, key=None), min(known, default=None), max(known, key=str), sum(known, start=0)
         self.last = known.pop()  # !
 
     def on_call(self, cx: dl.Context, op: int, call: Any) -> None:
