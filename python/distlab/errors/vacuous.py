@@ -50,10 +50,14 @@ def quietly() -> Iterator[None]:
 
 def warn_vacuous(reason: str) -> None:
     """Issue a :class:`VacuousWarning`, attributed to the first caller outside this package."""
-    if _QUIET.get():
-        return
+    if not _QUIET.get():
+        warn_at_caller(reason, VacuousWarning)
+
+
+def warn_at_caller(message: str, category: type[Warning]) -> None:
+    """Issue a warning that is attributed to the first caller outside this package."""
     level = 1
     frame: FrameType | None = sys._getframe()
     while frame is not None and str(frame.f_globals.get("__name__")).partition(".")[0] == "distlab":
         level, frame = level + 1, frame.f_back
-    warnings.warn(reason, VacuousWarning, stacklevel=level)
+    warnings.warn(message, category, stacklevel=level)

@@ -6,6 +6,7 @@ import codecs
 import json
 import math
 import os
+import re
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -16,6 +17,7 @@ from .. import units
 from .._core import __version__
 from .._usercode.digests import bytecode_identity, identity_of, name_of, text_of
 from ..errors import ParameterError, SaveFileError
+from ..errors.vacuous import warn_at_caller
 from ._keys import is_told_by_text, keys_of, text_key
 from ._rows import Row
 
@@ -116,7 +118,7 @@ class Checkpoint:
             first = next(lines, b"").removeprefix(codecs.BOM_UTF8)
             if _is_cut_short(first) and _BEGINNING.startswith(first.rstrip(b"\0")[: len(_BEGINNING)]):
                 return False
-            if difference := self._difference(_header(first, path)):
+            if difference := self._difference(head := _header(first, path)):
                 raise ParameterError("keep", str(path), f"a new file, or a file of the same experiment: {difference}")
             for number, line in enumerate(lines, 2):
                 # After a power failure, a block that was not written reads as zeros.
@@ -132,6 +134,12 @@ class Checkpoint:
                 except (LookupError, TypeError, ValueError, RecursionError) as error:
                     problem = f"{type(error).__name__}: {error}"
                     raise SaveFileError(f"{path}: damaged in line {number} ({problem}): delete that line") from error
+        if self.results and head.get("distlab") != __version__:
+            warn_at_caller(
+                f"{path} was started by distlab {head.get('distlab')}, and this is {__version__}. Its rows are used, "
+                "but the same seed may give another run now. Use a new file to repeat all runs",
+                RuntimeWarning,
+            )
         return True
 
     def _by_text(self) -> dict[str, list[int]]:
@@ -147,9 +155,10 @@ class Checkpoint:
 
     def _difference(self, head: Mapping[str, Any]) -> str:
         """Describe how the experiment in a file's header differs from this one; empty if they are the same."""
-        for name in ("distlab", "experiment"):
-            if head.get(name) != self._head[name]:
-                return f"its {name} is {head.get(name)!r}, but this sweep has {self._head[name]!r}"
+        if not re.fullmatch(r"\d+\.\d+\.\d+\S*", str(head.get("distlab"))):
+            return f"it names {head.get('distlab')!r} as its version of distlab"
+        if head.get("experiment") != self._head["experiment"]:
+            return f"its experiment is {head.get('experiment')!r}, but this sweep has {self._head['experiment']!r}"
         if "identity" not in head:
             return "" if head.get("code") == text_of(self._experiment) else "its code has changed"
         is_same = head["identity"] in (self._head["identity"], bytecode_identity(self._experiment))

@@ -248,3 +248,11 @@ def test_a_damaged_file_is_read_or_rejected_unchanged(kept, monkeypatch):
             rejected += 1
             assert kept.path.read_bytes() == damaged
     assert 0 < rejected < 200
+
+
+def test_a_file_of_another_version_is_continued_with_a_warning(kept):
+    assert kept(1, 2) == [1, 2]
+    kept.path.write_text(kept.path.read_text().replace(dl.__version__, "0.2.0", 1))
+    with pytest.warns(RuntimeWarning, match=f"started by distlab 0.2.0, and this is {dl.__version__}") as caught:
+        assert kept(1, 2, 3) == [1, 2, 3]
+    assert len(CALLS) == 3 and caught[0].filename == __file__
