@@ -1,7 +1,7 @@
 //! The container format of all saved files: a header line, a checksum and a compressed body.
 //!
 //! ```text
-//! distlab save 2 cluster 0.2.0        the format number, the kind of object, and the version that wrote it
+//! distlab save 2 cluster 0.4.0        the format number, the kind of object, and the version that wrote it
 //! 8 bytes                             a checksum of everything else, including the header line
 //! 8 bytes                             the uncompressed length of the body
 //! the body                            compressed with Zstandard

@@ -257,6 +257,11 @@ class RunRecord(NamedTuple):
     is_live: bool = False
 
     @property
+    def is_there(self) -> bool:
+        """The name of ``has_arrived`` in version 0.2.0."""
+        return self.has_arrived
+
+    @property
     def time(self) -> float:
         """The end time of the record, in seconds."""
         return units.seconds(self.now_ns)
@@ -364,3 +369,7 @@ def _in(cluster: Cluster, argument: Any) -> Any:
     """Translate an argument that refers to the original cluster into its counterpart in ``cluster``."""
     find = getattr(type(argument), "_in", None)
     return argument if find is None else find(argument, cluster)
+
+
+# The name in version 0.2.0.
+Diary = RunRecord

@@ -510,3 +510,7 @@ def summed(counters: Iterable[Mapping[str, int]]) -> dict[str, int]:
     for it in filter(None, counters):
         total.update(it)
     return {name: total[name] for name in sorted(total) if total[name]}
+
+
+# The name in version 0.2.0.
+each = run_all

@@ -207,3 +207,7 @@ def partitioner(partition: Any, reduces: int, skip: bool = False) -> Any:
         return number
 
     return partition_of
+
+
+# The name in version 0.2.0.
+travelled = plain_copy

@@ -297,3 +297,9 @@ def _is_in_package(name: str) -> bool:
     file = getattr(sys.modules.get(name), "__file__", None)
     paths = get_paths()
     return file is not None and any(Path(paths[it]) in Path(file).parents for it in ("purelib", "platlib"))
+
+
+# The names in version 0.2.0.
+Drawer = TaskCache
+drawer = task_cache
+recalled = memoized

@@ -1,6 +1,9 @@
 """Tests that module names, and the names stored in files, stay valid when code moves."""
 
+import inspect
+import json
 import pickle
+import re
 import subprocess
 import sys
 from functools import partial
@@ -12,6 +15,7 @@ import pytest
 import distlab as dl
 from distlab._core import encode
 from distlab._usercode.digests import identity_of, name_of, saved_name
+from support.paths import RELEASES, ROOT
 
 PUBLIC = {
     "bank": "Bank",
@@ -80,8 +84,6 @@ def test_pickles_open_by_old_names():
 
 
 def test_the_source_of_a_class_can_be_inspected():
-    import inspect
-
     for it in (dl.Raft, dl.Snapshot, dl.Cluster, dl.explore):
         assert f" {it.__name__}" in "".join(inspect.getsourcelines(it)[0][:2])
 
@@ -130,3 +132,36 @@ class Keeper(dl.Node):
     load = "dl.clocks; assert [*map(type, dl.load('saved', [Keeper]).node('n0').kept)] == [dl.clocks.Lamport, dl.Operation]"
     for script in (save, load):
         subprocess.run([sys.executable, "-c", node + script], cwd=tmp_path, check=True, timeout=100)
+
+
+RENAMED = {
+    "cluster.journal": {"Diary": "RunRecord"},
+    "cluster.lying": {"said": "with_values"},
+    "mapreduce.job": {"each": "run_all"},
+    "mapreduce.keys": {"travelled": "plain_copy"},
+    "mapreduce.memo": {"Drawer": "TaskCache", "drawer": "task_cache", "recalled": "memoized"},
+    "mapreduce.plan": {"written": "encode_pairs"},
+    "mapreduce.tasks": {"place": "combine_and_partition", "tried": "run_with_retries"},
+    "systems.dsm.histories": {"Deeds": "ProgramOps", "judged": "build_history"},
+    "systems.dsm.programs": {"given": "encode_arguments"},
+}
+
+
+@pytest.mark.parametrize("name", RENAMED)
+def test_renamed_members_keep_their_old_names_silently(name):
+    module = import_module(f"distlab.{name}")
+    for old, new in RENAMED[name].items():
+        assert inspect.unwrap(getattr(module, old)) is inspect.unwrap(getattr(module, new))
+        assert old not in module.__all__
+
+
+def test_a_renamed_function_keeps_its_old_keywords():
+    from distlab.mapreduce import tasks
+
+    assert tasks.tried(lambda _: tasks.Reduced([], {}, 7), chances=[None]).failed == 0
+
+
+def test_the_version_is_the_newest_of_the_changelog_and_no_released_one():
+    assert re.findall(r"^## (\S+)", (ROOT / "CHANGELOG.md").read_text("utf-8"), re.MULTILINE)[0] == dl.__version__
+    written = {json.loads(path.read_bytes())["version"] for path in RELEASES.glob("*/manifest.json")}
+    assert written and dl.__version__ not in written
