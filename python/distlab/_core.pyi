@@ -234,6 +234,8 @@ class History:
 class FaultRun:
     """The state of a run through a fault plan, including the recovery checks after it."""
 
+    def allow_unanswered(self) -> None:
+        """Let requests stay without a response after the repair."""
     @property
     def over(self) -> bool:
         """Whether the run has finished."""

@@ -8,7 +8,7 @@ from typing import Any
 
 from .._saved import Savable
 from ..distributions import distribution
-from ..units import Duration
+from ..units import Duration, flag
 from .workload import frozen_arrivals
 
 __all__ = ["Amid", "Tolerance", "under_leases"]
@@ -82,6 +82,9 @@ class Tolerance(Savable):
         The time from a random fault to its repair, as for :class:`Hazard`. By default each run draws a mean of at most
         1 s for each kind of fault; for :class:`Hosts`, some faults last 3 to 10 s instead. Every fault ends by the time
         ``until`` of the run.
+    always_responds : bool
+        Whether every request after the last repair must get a response. Pass False for a protocol that does not
+        retransmit, on a network with ``loss``. Some request must succeed in either case.
 
     Examples
     --------
@@ -99,9 +102,13 @@ class Tolerance(Savable):
     load: Mapping[str, Any] | None = None
     amid: Mapping[str, Amid] = field(default_factory=dict)
     liars: bool = False
-    lasts: InitVar[Any] = None  # an attribute only if it is set, so that other fault models are saved without it
+    # These are attributes of an instance only if they are set, so that other fault models are saved without them.
+    lasts: InitVar[Any] = None
+    always_responds: InitVar[bool] = True
 
-    def __post_init__(self, lasts: Any) -> None:
+    def __post_init__(self, lasts: Any, always_responds: bool) -> None:
+        if not flag(always_responds, "always_responds"):
+            object.__setattr__(self, "always_responds", False)
         if lasts is not None:
             distribution(lasts, "lasts")
             object.__setattr__(self, "lasts", lasts)
@@ -111,7 +118,7 @@ class Tolerance(Savable):
     def _options(self) -> dict[str, Any]:
         """Return the arguments that create this fault model."""
         found = {it.name: getattr(self, it.name) for it in fields(self)}
-        return found | {name: it for name, it in vars(self).items() if name == "lasts"}
+        return found | {name: it for name, it in vars(self).items() if name in ("lasts", "always_responds")}
 
     def _as_code(self, arguments: Callable[..., str]) -> str:
         defaults = Tolerance()._options()

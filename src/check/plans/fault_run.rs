@@ -107,6 +107,8 @@ pub struct FaultRun {
     next_check: Time,
     /// The world's event count at the last recovery check.
     events_at_last_check: Option<u64>,
+    /// Whether every operation that is invoked after the final repair must get a response.
+    requires_responses: bool,
     seen: SortedMap<String, u64>,
     broken: Option<RecoveryFailure>,
     over: bool,
@@ -135,10 +137,17 @@ impl FaultRun {
             ops_before_repair: None,
             next_check: 0,
             events_at_last_check: None,
+            requires_responses: true,
             seen,
             broken: None,
             over: false,
         })
+    }
+
+    /// Lets operations stay without a response after the repair. Use it for a system that does not retransmit,
+    /// on a network that always loses some messages.
+    pub fn allow_unanswered(&mut self) {
+        self.requires_responses = false;
     }
 
     /// Advances the world by at most `max_events` events, up to time `until`, and only while `proceed`
@@ -228,8 +237,8 @@ impl FaultRun {
             // An endless workload always has a request in flight. At the deadline, recent requests do not count.
             let overdue = if world.now() >= deadline { quiet.midpoint(deadline) } else { Time::MAX };
             let ops = world.history().ops().iter_from(ops_before_repair);
-            let open = ops.filter(|op| op.answer.is_none() && op.called_at <= overdue).count();
-            self.broken = match open {
+            let open = ops.filter(|op| op.answer.is_none() && op.called_at <= overdue);
+            self.broken = match if self.requires_responses { open.count() } else { 0 } {
                 0 => idle.iter().find_map(|it| not_idle(world, it)).or_else(|| divergence(world, alike)),
                 count => Some(RecoveryFailure::Unanswered { count }),
             };

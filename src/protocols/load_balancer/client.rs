@@ -1,7 +1,8 @@
 //! The client: sends the tries of requests, applies the retry policy, and delivers changes of the pool.
 //!
 //! With a timeout, the backoff starts when all tries have failed, and a late answer is ignored. Without one, the
-//! next try is also sent when no answer has arrived within the backoff, and all tries stay valid.
+//! next try is also sent when no answer has arrived within the backoff, and all tries stay valid. The request
+//! then ends some time after the last try: its backoff, but at least `least_final_wait`.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -22,12 +23,24 @@ const CONFIGURE_EVERY: Time = 100_000_000;
 /// The number of transmissions after which a run without a deadline no longer waits for a change of the pool.
 const CONFIGURE_TRIES: u32 = 20;
 
+/// The number in the [`Timer::Timeout`] that ends a request without a timeout. Tries are numbered from 1.
+const ALL_TRIES: u32 = 0;
+
+/// Returns the `least_final_wait` of a client that was saved without one.
+fn default_final_wait() -> Time {
+    10_000_000_000
+}
+
 /// The state of a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Client {
     #[serde(with = "distlab_data::shared")]
     pub(super) config: Arc<ClientConfig>,
+    /// Without a timeout, the least time in nanoseconds for which the last try of a request is awaited. A backoff
+    /// may be far shorter than a response takes.
+    #[serde(default = "default_final_wait")]
+    least_final_wait: Time,
     /// The requests in progress. There can be thousands, and boxes keep the map small enough for the CPU's cache.
     #[serde(default)]
     pub(super) open: SortedMap<OpId, Box<Open>>,
@@ -114,6 +127,7 @@ impl Client {
     pub(super) fn on_timer(&mut self, cx: &mut Context<'_>, timer: Timer) {
         self.succeeded = None;
         match timer {
+            Timer::Timeout(op, ALL_TRIES) => self.give_up(cx, op, Failure::Timeout),
             Timer::Timeout(op, attempt) => self.fail_try(cx, (op, attempt), Failure::Timeout),
             Timer::Again(op) => self.on_again(cx, op),
             Timer::Hedge(op) => self.on_hedge(cx, op),
@@ -187,8 +201,15 @@ impl Client {
     }
 
     fn arm_backoff_without_timeout(&self, cx: &mut Context<'_>, op: OpId) {
-        if self.config.timeout.is_none() && self.may_retry(op) {
-            self.arm_backoff(cx, op);
+        if self.config.timeout.is_none() {
+            if self.may_retry(op) { self.arm_backoff(cx, op) } else { self.arm_final_wait(cx, op) }
+        }
+    }
+
+    /// Limits the wait for the outstanding tries of a request that has no timeout and may not be retried.
+    fn arm_final_wait(&self, cx: &mut Context<'_>, op: OpId) {
+        if let (Some(_), Some(open)) = (&self.config.retry, self.open.get(&op)) {
+            cx.arm(Timer::Timeout(op, ALL_TRIES), Span::exactly(open.wait.max(self.least_final_wait)));
         }
     }
 
@@ -204,7 +225,7 @@ impl Client {
             open.change_balancer(&self.config);
             self.count_failure(cx);
             if !self.may_retry(op) || !self.admit(cx) {
-                return;
+                return self.arm_final_wait(cx, op);
             }
         }
         self.send_try(cx, op);
@@ -298,7 +319,8 @@ impl Client {
         if self.config.mutant == Some(Mutant::AssumeDone) {
             return self.succeed(cx, op, cx.id);
         }
-        let Some(Open { tries, uncertain, .. }) = self.remove(cx, op).map(|it| *it) else { return };
+        let Some(Open { tries, uncertain, live, .. }) = self.remove(cx, op).map(|it| *it) else { return };
+        let uncertain = uncertain || !live.is_empty();
         cx.reply(
             op,
             if uncertain { Reply::Unknown { error, tries } } else { Reply::Failed { error, tries } },
@@ -313,6 +335,9 @@ impl Client {
         }
         if let Some(retry) = &self.config.retry {
             cx.disarm(Timer::Again(op));
+            if self.config.timeout.is_none() {
+                cx.disarm(Timer::Timeout(op, ALL_TRIES));
+            }
             if retry.hedge.is_some() {
                 cx.disarm(Timer::Hedge(op));
             }

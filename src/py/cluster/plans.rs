@@ -30,6 +30,10 @@ pub struct PyFaultRun(pub Mutex<FaultRun>);
 
 #[pymethods]
 impl PyFaultRun {
+    fn allow_unanswered(&self) {
+        self.0.lock().allow_unanswered();
+    }
+
     #[getter]
     fn over(&self) -> bool {
         self.0.lock().is_over()

@@ -105,7 +105,8 @@ class LoadBalancer(Measured, Cluster):
     retry : Retry, optional
         Retries after every kind of failure, with backoff, jitter, hedging and a budget; at most 5 tries by default.
         With ``timeout``, ``retry.first`` is the pause after a failed try. Without it, the next try is also sent when
-        that time has passed without a response. Without ``retry``, a request has one try.
+        that time has passed without a response. The last try is then awaited for its backoff, but for at least 10 s and
+        200 times the mean work. Without ``retry``, a request has one try.
     fanout : int
         The number of distinct servers to which a request goes. It succeeds when all have responded. A retry or hedge
         sends one more copy for each missing response, and responses from any ``fanout`` distinct servers suffice.
@@ -216,7 +217,7 @@ class LoadBalancer(Measured, Cluster):
         with naming_work():
             super().__init__(server_nodes(settings, names) | dict.fromkeys(settings.balancers, balancer), **options)
         self._hop = hop_latency(options.get("network"), options.get("service"))
-        if (tolerance := tolerance_of(settings)) != TOLERANCE:
+        if (tolerance := tolerance_of(settings, options.get("network"))) != TOLERANCE:
             self.tolerance = tolerance
 
     def _restore(self) -> None:
@@ -542,9 +543,11 @@ class LoadBalancer(Measured, Cluster):
         return Portrait(role, "running" if role == "busy" else "calm" if role == "idle" else "", badge, facts=facts)
 
     def __repr__(self) -> str:
-        count, load = len(self._settings.work), self.offered_load()
+        count, load = len(self._settings.work), self._present_load()
         servers = f"{count} server{'s' if count != 1 else ''}"
         overload = f", overloaded: utilization {load:.4g} is above 1" if load > 1 else ""
+        if not any(self._settings.weights.values()):
+            overload = ", all drained"
         return f"<{type(self).__name__} of {servers}, {self.policy}, at {self.now:g} s, seed {self.seed}{overload}>"
 
     def _repr_html_(self) -> str:

@@ -12,7 +12,7 @@ from ...cluster.scenarios import MutantScenario
 from ...cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from .._limits import MAX_RECOVERY
 from ..rpc.retry import Retry
-from .nodes import audit_interval, longest_work
+from .nodes import audit_interval, least_final_wait, longest_work
 from .settings import PoolSettings
 
 _MAX_RATE = 40.0
@@ -31,13 +31,15 @@ _LONGEST_EJECTION = 10  # as a multiple of the first
 _QUEUE_AUDITS = 600  # the time, in audits, in which a balancer's queue drains on a lossy network
 
 
-def tolerance_of(settings: PoolSettings) -> Tolerance:
+def tolerance_of(settings: PoolSettings, network: Network | None) -> Tolerance:
     """Return the fault model of a pool: a load that even its slowest server can take alone, and time to recover."""
     work, retry = longest_work(settings), settings.retry or Retry(tries=1)
     tries = retry.tries or 1
     rate = min(_MAX_RATE, settings.workers / (2 * tries * work)) if work else _MAX_RATE
     # A balancer needs three audits to find a lost request, and a queue needs time to drain.
     needed = tries * (4 * audit_interval(settings) + (settings.timeout or 0)) + 2 * sum(retry.waits(tries - 1))
+    if settings.timeout is None and settings.retry is not None:
+        needed += max(least_final_wait(settings), *retry.waits(tries))
     if settings.policy == "queue":  # each lost message blocks a worker until the audits have found it
         needed += _QUEUE_AUDITS * audit_interval(settings)
     if settings.ejection is not None:
@@ -47,11 +49,13 @@ def tolerance_of(settings: PoolSettings) -> Tolerance:
     if settings.health_check is not None:
         needed += (1 + settings.health_check.rise) * units.seconds(settings.health_check.to_data()["every"])
     heals = TOLERANCE.heals if needed <= 30 else min(30 + needed, units.seconds(MAX_RECOVERY))
-    # Without a timeout, a client waits forever for a request that never reached a balancer.
-    idle = TOLERANCE.idle if settings.timeout is None else (*TOLERANCE.idle, "open")
+    # Without a timeout or retries, a client waits forever for a request whose message was lost.
+    gives_up = settings.timeout is not None or settings.retry is not None
+    idle = (*TOLERANCE.idle, "open") if gives_up else TOLERANCE.idle
+    always_responds = gives_up or network is None or not network.loss
     # At a low rate, Poisson arrivals might leave a short run without any request.
     load = {"rate": rate} if rate >= 5 else {"rate": rate, "arrivals": "fixed"}
-    return replace(TOLERANCE, heals=heals, idle=idle, load=load)
+    return replace(TOLERANCE, heals=heals, idle=idle, load=load, always_responds=always_responds)
 
 
 def _overload(pool: Any) -> None:

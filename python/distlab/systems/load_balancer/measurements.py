@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from bisect import bisect_right
 from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
@@ -10,6 +11,7 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._core import World
+from ...cluster.arrivals.polyline import Polyline
 from ...cluster.arrivals.rates import MAX_RATE
 from ...errors import ParameterError
 from .nodes import PROTOCOL, mean_of, mean_work
@@ -19,6 +21,9 @@ if TYPE_CHECKING:
     from ...cluster import Cluster
 
 __all__ = ["Measured"]
+
+_TRACE_WINDOW = 100
+"""The number of requests before and after the current time that define the current rate of a trace."""
 
 
 class Measured:
@@ -116,7 +121,17 @@ class Measured:
         >>> pool.offered_load()
         1.2
         """
-        settings, rate = self._settings, _peak_rate(self._world.workloads())
+        return self._load_at(_peak_rate(self._world.workloads()))
+
+    def _present_load(self) -> float:
+        """Return the offered load at the current time, or nan if no open loop is running."""
+        world = self._world
+        workloads = enumerate(world.workloads())
+        return self._load_at(sum(_rate_now(world, number, workload) for number, workload in workloads))
+
+    def _load_at(self, rate: float) -> float:
+        """Return the utilization that ``rate`` requests per second would cause, or nan for a rate of 0."""
+        settings = self._settings
         if not rate:
             return math.nan
         means = [mean for name, mean in mean_work(settings).items() if settings.weights[name]]
@@ -195,6 +210,24 @@ class Measured:
     def _rows(self, node: str, log: str) -> NDArray[np.int64]:
         """Return a log of a node, which has four numbers for each entry."""
         return np.array(self._stats(node, log)[log], dtype=np.int64).reshape(-1, 4)
+
+
+def _rate_now(world: World, number: int, workload: dict[str, Any]) -> float:
+    """Return the requests per second that a workload sends at the current time; 0 for a closed loop."""
+    ((kind, arrivals),) = workload["arrivals"].items()
+    elapsed, limit = world.now - workload["from"], workload["limit"]
+    if kind == "closed" or elapsed < 0 or world.now >= (workload["until"] or math.inf):
+        return 0.0
+    if limit is not None and np.count_nonzero(world.outcomes()["load"] == number) >= limit:
+        return 0.0
+    schedule = world.workload_schedule(number) or {}
+    if "trace" in schedule:
+        times = schedule["trace"]["times"]
+        middle = bisect_right(times, elapsed)
+        nearest = times[max(middle - _TRACE_WINDOW, 0) : middle + _TRACE_WINDOW]
+        span = max(nearest, default=0) - min([elapsed, *nearest])
+        return (len(nearest) - 1) * units.SECOND / span if span > 0 else 0.0
+    return float(Polyline.of_data(schedule["rate"]).at(elapsed) if schedule else arrivals["rate"])
 
 
 def _peak_rate(workloads: list[dict[str, Any]]) -> float:

@@ -43,6 +43,11 @@ def audit_interval(settings: PoolSettings) -> float:
     return max(1.0, 20 * longest_work(settings))
 
 
+def least_final_wait(settings: PoolSettings) -> float:
+    """Return the least time in seconds for which a client without a timeout awaits the last try of a request."""
+    return max(10.0, 200 * longest_work(settings))
+
+
 def parts_per_million(probability: float) -> int:
     """Convert a probability to the integer that the simulator uses."""
     return round(probability * 1_000_000)
@@ -119,7 +124,8 @@ def client_node(settings: PoolSettings) -> dict[str, Any]:
         "breaker": data_of(settings.breaker),
         "mutant": settings.mutant,
     }
-    return {PROTOCOL: {"client": {"config": config}}}
+    waiting = {} if settings.retry is None else {"least_final_wait": _ns(least_final_wait(settings))}
+    return {PROTOCOL: {"client": {"config": config, **waiting}}}
 
 
 def _policy(settings: PoolSettings) -> Any:

@@ -234,9 +234,52 @@ def test_the_repr_says_when_utilization_is_above_one():
     pool.workload(rate=300, start="1s", until="2s")
     assert repr(pool) == "<LoadBalancer of 2 servers, round-robin, at 0 s, seed 1>"
     pool.workload(rate=200, start="1.5s", limit=10)
-    assert repr(pool).endswith("seed 1, overloaded: utilization 1.25 is above 1>")
+    assert "overloaded" not in repr(pool) and pool.offered_load() == 1.25
+    assert repr(pool.run(until="1.501s")).endswith("seed 1, overloaded: utilization 1.25 is above 1>")
+    assert "overloaded" not in repr(pool.run(until="1.9s"))
     assert max(pool.run(until="2s").utilization().values()) <= 1
-    assert "overloaded" not in repr(pool.add_server()) and pool.drain("s0").drain("s1").offered_load() == 2.5
+    assert pool.add_server().drain("s0").drain("s1").offered_load() == 2.5
+
+
+@pytest.mark.parametrize(
+    "arrivals",
+    [
+        {"rate": {0: 10, "3s": 400, "4s": 10}, "until": "6s"},
+        {"trace": np.concatenate([np.arange(0, 3, 0.1), np.arange(3, 4, 0.0025), np.arange(4, 6, 0.1)])},
+    ],
+)
+def test_the_repr_follows_a_changing_rate(arrivals):
+    pool = instant_pool(2, work="10ms")
+    pool.workload(**arrivals)
+    assert "overloaded" not in repr(pool.run(until="1s"))
+    assert "overloaded: utilization 2 " in repr(pool.run(until="3.5s"))
+    assert "overloaded" not in repr(pool.run(until="5.5s"))
+    assert repr(pool.run(until="7s").drain("s0").drain("s1")).endswith("seed 1, all drained>")
+
+
+@pytest.mark.parametrize(
+    ("options", "tries", "seconds"),
+    [
+        ({"retry": dl.Retry("50ms", tries=1)}, 1, 10),
+        ({"retry": dl.Retry("1min", tries=2)}, 2, 120),
+        ({"retry": dl.Retry("50ms", tries=2), "work": "1s"}, 2, 200.05),
+        ({"retry": dl.Retry("50ms", tries=2)}, 2, 10.05),
+        ({"retry": dl.Retry("50ms", tries=2, hedge="20ms")}, 2, 10.05),
+        ({"retry": dl.Retry("50ms", tries=9, budget=4)}, 2, 10.1),
+        ({"retry": dl.Retry("50ms", tries=9), "breaker": dl.CircuitBreaker(2, "1min")}, 2, 10.1),
+    ],
+)
+def test_without_a_timeout_a_request_ends_some_time_after_its_last_try(options, tries, seconds):
+    pool = instant_pool(2, **options)
+    client = pool.client("ann")
+    pool.isolate("ann")
+    assert pool.run_until(request := client.request(), timeout="1h")
+    assert (request.status, request.tries, pool.now) == ("info", tries, pytest.approx(seconds))
+
+
+def test_without_a_timeout_a_response_counts_long_after_the_last_backoff():
+    pool = instant_pool(1, work="1min", retry=dl.Retry("1ms", tries=2))
+    assert pool.run_until(request := pool.client("ann").request(), timeout="1h") and request.status == "ok"
 
 
 def test_a_trace_of_one_instant_has_no_rate():
@@ -330,7 +373,6 @@ def test_a_recorded_trace_and_a_changing_rate_drive_a_pool():
     pool = instant_pool(1, work="10ms")
     load = finish(pool, rate={0: 50, "1s": 250}, arrivals="fixed", until="2s")
     assert load.within("11ms", end="1s") == 1 and load.within("100ms", "1.1s") == 0
-    assert "overloaded" in repr(pool)
 
 
 def test_a_change_reaches_a_balancer_that_was_down_and_survives_its_next_crash():

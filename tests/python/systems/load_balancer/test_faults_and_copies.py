@@ -1,6 +1,7 @@
 """Tests pools under random faults, their mutants, model checking, copies of a run, and how they are displayed."""
 
 import pickle
+from dataclasses import replace
 
 import pytest
 
@@ -50,7 +51,7 @@ def drawn_pool(seed):
         drop_expired=timeout is not None and discipline != "processor-sharing" and draw.of(False, True, "5ms"),
         seed=seed,
         **options,
-        **draw.environment(loss=timeout is not None),  # without a timeout, a lost request is never answered
+        **draw.environment(),
     )
     if draw.of(False, True):
         pool.at("0.5s").add_server().at("1s").drain("s0")
@@ -69,6 +70,24 @@ def test_the_fault_model_fits_slow_servers(options):
 def test_the_fault_model_allows_for_workers_that_lost_messages_block():
     pool = dl.LoadBalancer(1, policy="queue", timeout="1s", network=dl.Network(loss=0.2), seed=1)
     assert dl.endure(pool, until="2s").now > 64 and pool.metrics["notes"]["request lost"] > 20
+
+
+@pytest.mark.parametrize("retry", [None, dl.Retry("50ms", tries=2)])
+def test_the_fault_model_fits_a_lossy_network(retry):
+    def make(seed):
+        return dl.LoadBalancer(3, retry=retry, network=dl.Network(loss=0.05), seed=seed)
+
+    survives(make, 10, until="2s")
+    assert dl.load(make(1).save()).tolerance.always_responds == (retry is not None)
+
+
+def test_only_a_fault_model_that_requires_responses_fails_on_lost_requests():
+    pool = dl.LoadBalancer(3, network=dl.Network(loss=0.2), seed=1)
+    pool.tolerance = replace(pool.tolerance, always_responds=True)
+    with pytest.raises(dl.InvariantViolation, match="never answered"):
+        dl.endure(pool, until="1s")
+    with pytest.raises(dl.InvariantViolation, match="none of .* requests after the last repair succeeded"):
+        dl.endure(dl.LoadBalancer(3, network=dl.Network(loss=1), seed=1), until="1s")
 
 
 def test_every_mutant_is_found():
