@@ -118,7 +118,8 @@ impl<P: Codec> Node<P> {
     }
 
     fn respond(&mut self, query: Query, interpreter: &dyn Interpreter<P>) -> Result<(), Failure> {
-        if query == Query::Activity {
+        // A node that is paused while it boots has not run `on_start`, so it has nothing to show.
+        if query == Query::Activity || self.machine.epoch.is_none() {
             return Ok(());
         }
         let network = &mut self.machine.network;

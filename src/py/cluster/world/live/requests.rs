@@ -169,7 +169,11 @@ impl Engine {
             Some(Msg::Theirs(items)) => PyDict::from_sequence(&items.decode(py)?).map(Some),
             _ => {
                 let _ = self.read_disk(py, id); // with a damaged log, the node is shown as it last was
-                self.open()?.mirror(py, id).map(|()| None)
+                let mut inner = self.open()?;
+                inner.mirror(py, id)?;
+                // The world's copy of a node that is still booting has not run `on_start`.
+                let is_python = inner.world.node(id).spawned().python().is_some();
+                Ok((is_python && inner.member(id).is_some()).then(|| PyDict::new(py)))
             }
         }
     }
