@@ -1,6 +1,21 @@
 //! The envelope of everything that is sent over a link.
 use distlab_sim::{NodeId, Time};
 
+use crate::links::MAX_MESSAGE_BYTES;
+
+/// The size of the largest serialized value that a frame carries, in bytes.
+const MAX_BODY_BYTES: usize = 500_000_000;
+const _: () = assert!(MAX_BODY_BYTES + 100 < MAX_MESSAGE_BYTES);
+
+/// Returns an error that names the limit if `subject`, which has `len` bytes, is too large to be sent.
+pub(super) fn check_size(subject: &str, len: usize) -> Result<(), String> {
+    if len <= MAX_BODY_BYTES {
+        return Ok(());
+    }
+    let limit = MAX_BODY_BYTES / 1_000_000;
+    Err(format!("{subject} has {len} bytes, but the limit for one message of a live cluster is {limit} MB"))
+}
+
 /// The meaning of a frame's body and id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {

@@ -8,7 +8,7 @@ use std::io;
 use snow::TransportState;
 
 use super::handshake::TAG_BYTES;
-use super::{Dropped, MAX_QUEUED_BYTES};
+use super::{Backlog, Dropped, MAX_MESSAGE_BYTES};
 
 const FRAME_HEADER_BYTES: usize = 2;
 const MESSAGE_HEADER_BYTES: usize = 4;
@@ -48,6 +48,7 @@ impl Buffer {
 pub(super) struct FrameWriter {
     plaintext: Buffer,
     ciphertext: Buffer,
+    backlog: Backlog,
 }
 
 impl FrameWriter {
@@ -57,7 +58,16 @@ impl FrameWriter {
 
     /// Queues a whole message, or nothing of it.
     pub fn push(&mut self, message: &[u8]) -> Result<(), Dropped> {
-        if self.queued_bytes() + MESSAGE_HEADER_BYTES + message.len() > MAX_QUEUED_BYTES {
+        let queued = self.queued_bytes();
+        if !self.backlog.admits(queued, MESSAGE_HEADER_BYTES + message.len()) {
+            return Err(Dropped::Overflow);
+        }
+        self.push_unbounded(message)
+    }
+
+    /// Like [`Self::push`], but ignores the backlog.
+    pub fn push_unbounded(&mut self, message: &[u8]) -> Result<(), Dropped> {
+        if message.len() > MAX_MESSAGE_BYTES {
             return Err(Dropped::Overflow);
         }
         self.plaintext.push(&(message.len() as u32).to_le_bytes());
@@ -106,7 +116,7 @@ impl FrameReader {
         loop {
             if let Some((header, rest)) = self.plaintext.unread().split_first_chunk() {
                 let length = u32::from_le_bytes(*header) as usize;
-                if length > MAX_QUEUED_BYTES {
+                if length > MAX_MESSAGE_BYTES {
                     return Err(io::ErrorKind::InvalidData.into());
                 }
                 if let Some(message) = rest.get(..length) {

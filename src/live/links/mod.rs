@@ -4,6 +4,7 @@
 //! most once and in order; none is kept for a later connection. No method blocks. In each turn, an event loop
 //! waits for at most [`Links::timeout`], then calls [`Links::on_ready`], [`Links::poll`] and [`Links::flush`].
 
+mod backlog;
 mod connection;
 mod frames;
 mod handshake;
@@ -19,6 +20,7 @@ use std::time::{Duration, Instant};
 use mio::net::{TcpListener, TcpStream};
 use mio::{Interest, Registry, Token};
 
+pub(crate) use backlog::Backlog;
 use connection::Connection;
 use handshake::{Credentials, Identity, identity};
 pub use handshake::{Key, random_key};
@@ -28,8 +30,10 @@ use pending::{Pending, Progress, Step};
 pub type PeerId = u32;
 /// The user's process. It has the highest number, so it dials every node and need not listen.
 pub const OWNER: PeerId = PeerId::MAX;
-/// The most bytes that wait for one peer, and so also the limit for one message.
+/// The backlog for one peer beyond which further messages are dropped, in bytes. The largest message does not count.
 pub const MAX_QUEUED_BYTES: usize = 64_000_000;
+/// The size of the largest message that a link carries, in bytes.
+pub const MAX_MESSAGE_BYTES: usize = 1 << 29;
 
 const MAX_STRANGERS: usize = 64;
 /// Well below `MAX_STRANGERS`, so that a burst cannot evict a peer before its hello has been read.
@@ -42,7 +46,7 @@ const MAX_BACKOFF: Duration = Duration::from_millis(200);
 pub enum Dropped {
     /// There is no authenticated connection to the peer.
     Disconnected,
-    /// The peer's queue would exceed [`MAX_QUEUED_BYTES`].
+    /// The peer's backlog exceeds [`MAX_QUEUED_BYTES`], or the message exceeds [`MAX_MESSAGE_BYTES`].
     Overflow,
 }
 
@@ -201,6 +205,12 @@ impl Links {
     pub fn send(&mut self, id: PeerId, message: &[u8]) -> Result<(), Dropped> {
         let connection = self.peer_mut(id).and_then(|peer| peer.connection.as_mut());
         connection.ok_or(Dropped::Disconnected)?.writer.push(message)
+    }
+
+    /// Like [`Self::send`], but ignores the backlog. It is for messages that are never retransmitted.
+    pub fn send_unbounded(&mut self, id: PeerId, message: &[u8]) -> Result<(), Dropped> {
+        let connection = self.peer_mut(id).and_then(|peer| peer.connection.as_mut());
+        connection.ok_or(Dropped::Disconnected)?.writer.push_unbounded(message)
     }
 
     /// Records a readiness event. Ignores a token that belongs to none of its sockets.

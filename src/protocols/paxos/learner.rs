@@ -7,8 +7,12 @@ use distlab_sim::{Cx, NodeId, SortedMap};
 use super::proposer::Role;
 use super::server::respond;
 use super::{Command, Msg, Mutant, Node, Reply, Server, Slot, Snapshot, Write};
-use crate::raft::{Memory, Response};
+use crate::raft::{Memory, Response, size};
 use crate::synod::Ballot;
+
+/// The serialized size at which a batch of chosen commands is full, in bytes. A longer message would hold up the
+/// heartbeats behind it.
+const FULL_BATCH_BYTES: u64 = 4_000_000;
 
 impl Server {
     pub(super) fn next_to_apply(&self) -> Slot {
@@ -53,7 +57,12 @@ impl Server {
         let discarded = first <= cx.disk().compacted() && !self.chosen.contains_key(&first);
         let snapshot = cx.disk().snapshot.clone().filter(|_| discarded);
         let first = snapshot.as_ref().map_or(first, |it| it.slot.saturating_add(1));
-        let batch = self.chosen.range(first..).take(self.config.max_entries);
+        let mut bytes = 0;
+        let batch = self.chosen.range(first..).take(self.config.max_entries).take_while(|(_, command)| {
+            let has_room = bytes < FULL_BATCH_BYTES;
+            bytes += size(*command);
+            has_room
+        });
         let commands = Box::new(batch.map(|(slot, command)| (*slot, command.clone())).collect());
         cx.send_at_once(from, Msg::Chosen { snapshot, commands });
     }
@@ -71,7 +80,9 @@ impl Server {
         if self.is_leader() {
             return;
         }
-        let (before, full) = (self.applied, commands.len() >= self.config.max_entries);
+        let bytes: u64 = commands.iter().map(|(_, command)| size(command)).sum();
+        let full = commands.len() >= self.config.max_entries || bytes >= FULL_BATCH_BYTES;
+        let before = self.applied;
         self.install(cx, snapshot);
         self.chosen.extend(commands.split_off(&self.next_to_apply()));
         self.apply_chosen(cx);

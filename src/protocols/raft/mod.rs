@@ -96,6 +96,7 @@ pub use server::{
     Transfer,
 };
 pub use snapshot::Snapshot;
+pub(crate) use snapshot::size;
 #[doc(hidden)]
 pub use {ConfigEntry as Adopted, Requester as Asker, Transition as Way};
 

@@ -9,7 +9,7 @@ use distlab_sim::{
 use super::network::Network;
 use super::timers::Timers;
 use crate::cluster::control::{Boot, Failure, Report};
-use crate::cluster::frame::{Header, Kind};
+use crate::cluster::frame::{Header, Kind, check_size};
 use crate::codec::Codec;
 use crate::storage::Writer;
 
@@ -126,11 +126,15 @@ impl<P: Codec> Machine<P> {
             Output::Send(to, msg) if to == network.id => return self.loopback.push_back(msg),
             Output::Send(to, msg) => {
                 buffer.clear();
-                P::encode_msg(&msg, buffer).map(|()| network.send(to, buffer, &|| label(&msg)))
+                P::encode_msg(&msg, buffer)
+                    .and_then(|()| check_size("a message", buffer.len()))
+                    .map(|()| network.send(to, buffer, &|| label(&msg)))
             }
             Output::Reply(op, reply) => {
                 Header { cause: network.recorder.cause, ..Header::new(Kind::Reply, op.0) }.begin(buffer);
-                P::encode_reply(&reply, buffer).map(|()| network.send_to_owner(buffer))
+                P::encode_reply(&reply, buffer)
+                    .and_then(|()| check_size("a response", buffer.len()))
+                    .map(|()| network.send_to_owner(buffer))
             }
         };
         self.error = self.error.take().or(result.err());

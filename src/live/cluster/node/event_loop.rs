@@ -11,7 +11,7 @@ use super::backend::Machine;
 use super::network::{Loss, Received};
 use super::probe::Probe;
 use crate::cluster::control::{self, Command, Failure, Query, Report};
-use crate::cluster::frame::{Header, Kind};
+use crate::cluster::frame::{Header, Kind, check_size};
 use crate::codec::Codec;
 use crate::links::OWNER;
 use crate::pacing::Waiter;
@@ -123,8 +123,11 @@ impl<P: Codec> Node<P> {
             return Ok(());
         }
         let network = &mut self.machine.network;
-        let status = interpreter.status(&self.state, &self.disk);
-        let status = status.map(|it| network.send_to_owner(&Header::new(Kind::Status, 0).with_body(&it)));
+        let status = interpreter.status(&self.state, &self.disk).and_then(|status| {
+            check_size("its status", status.len())?;
+            network.send_to_owner(&Header::new(Kind::Status, 0).with_body(&status));
+            Ok(())
+        });
         if query == Query::Status {
             return status;
         }
@@ -135,8 +138,9 @@ impl<P: Codec> Node<P> {
         interpreter.check()?;
         let mut frame = Header::new(Kind::State, state.len() as u64).with_body(&state);
         P::encode_disk(&self.disk, &mut frame)?;
-        let sent = network.links.send(OWNER, &frame);
-        Ok(sent.map_err(|_| format!("its state has {} bytes, but at most 64 MB can be sent", frame.len()))?)
+        check_size("its state", frame.len())?;
+        network.send_to_owner(&frame);
+        Ok(())
     }
 
     /// Takes received inputs, messages to the node itself and timers in rotation, so that none is starved.

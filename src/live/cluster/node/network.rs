@@ -6,7 +6,7 @@ use distlab_sim::{NodeId, Purpose, Rng, RowKind, Time};
 use super::recorder::Recorder;
 use crate::cluster::control::{self, Boot, Conditions, Report};
 use crate::cluster::frame::{Header, Kind};
-use crate::links::{Dropped, Event, Links, MAX_QUEUED_BYTES, OWNER, PeerId};
+use crate::links::{Backlog, Dropped, Event, Links, OWNER, PeerId};
 
 /// A received frame.
 pub(super) struct Received {
@@ -39,6 +39,7 @@ pub(super) struct Network {
     /// The inputs that wait for the handlers, oldest first, and their total size.
     inbox: VecDeque<Received>,
     inbox_bytes: usize,
+    backlog: Backlog,
     /// The frames that weather delays, with their receivers, by time and id.
     delayed: BTreeMap<(Time, u64), (NodeId, Vec<u8>)>,
     frame: Vec<u8>,
@@ -47,8 +48,8 @@ pub(super) struct Network {
 impl Network {
     pub fn new(boot: &Boot, links: Links, recorder: Recorder) -> Self {
         let rng = Rng::stream(boot.seed, Purpose::Link, boot.id.0, boot.incarnation);
-        let (conditions, inbox, delayed, frame) = Default::default();
-        Self { id: boot.id, links, conditions, recorder, rng, inbox, inbox_bytes: 0, delayed, frame }
+        let (conditions, inbox, backlog, delayed, frame) = Default::default();
+        Self { id: boot.id, links, conditions, recorder, rng, inbox, inbox_bytes: 0, backlog, delayed, frame }
     }
 
     /// Returns the time of the node's monotonic clock.
@@ -85,8 +86,9 @@ impl Network {
         });
         for frame in frames {
             let frame = frame?;
+            let has_room = self.backlog.admits(self.inbox_bytes, frame.size());
             match frame.header.kind {
-                Kind::Message if self.inbox_bytes > MAX_QUEUED_BYTES => {
+                Kind::Message if !has_room => {
                     self.lose(frame.header.node, self.id, frame.header.id, Loss::Overflow);
                 }
                 Kind::Message | Kind::Call | Kind::Down => {
@@ -212,11 +214,9 @@ impl Network {
         self.recorder.trace(RowKind::Drop, to, from, id, &|| reason);
     }
 
-    /// Sends a frame to the owner, past the filters.
+    /// Sends a frame to the owner, past the filters and whatever the backlog.
     pub fn send_to_owner(&mut self, frame: &[u8]) {
-        if self.links.send(OWNER, frame) == Err(Dropped::Overflow) {
-            self.recorder.count_note("overflow".into());
-        }
+        let _ = self.links.send_unbounded(OWNER, frame); // as with a message, a broken link loses it
     }
 
     /// Sends the activity so far to the owner, and then `report`.
@@ -226,8 +226,10 @@ impl Network {
     }
 
     pub fn report_activity(&mut self) {
-        if let Some(activity) = self.recorder.take() {
-            self.send_to_owner(&control::to_frame(&Report::Activity(activity.into())));
+        let Some(activity) = self.recorder.take() else { return };
+        let frame = control::to_frame(&Report::Activity(activity.into()));
+        if self.links.send(OWNER, &frame) == Err(Dropped::Overflow) {
+            self.recorder.count_note("overflow".into());
         }
     }
 

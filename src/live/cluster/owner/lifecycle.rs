@@ -180,11 +180,11 @@ impl Owner {
         }
         incarnation.pause = (is_paused && incarnation.phase == Phase::Running).then_some(Pause::Requested);
         // A node without a connection gets the next version, which its connection causes.
-        if self.links.send(id.0, &control::to_frame(&Command::Conditions(conditions.into()))).is_ok() {
+        if self.links.send_unbounded(id.0, &control::to_frame(&Command::Conditions(conditions.into()))).is_ok() {
             incarnation.conditions.send(self.version);
             incarnation.backlog_bytes = 0;
             for frame in std::mem::take(&mut incarnation.backlog) {
-                let _ = self.links.send(id.0, &frame); // the backlog is smaller than the link's queue
+                let _ = self.links.send_unbounded(id.0, &frame); // the link is connected
             }
         }
         if incarnation.pause.is_some() {

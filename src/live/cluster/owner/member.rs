@@ -6,6 +6,7 @@ use distlab_sim::Time;
 
 use super::process::{Placement, Supervisor};
 use crate::cluster::control::{Failure, Measurements};
+use crate::links::Backlog;
 
 /// The time after which a node that does not respond is no longer waited for.
 const SILENCE: Duration = Duration::from_secs(1);
@@ -71,6 +72,8 @@ pub(super) struct Incarnation {
     /// The frames for a node that is up in the world but not connected yet, and their total size.
     pub backlog: Vec<Vec<u8>>,
     pub backlog_bytes: usize,
+    /// The limit on the inputs that wait in `backlog` and in the link.
+    pub limit: Backlog,
     pub is_probing: bool,
     /// Whether the node has begun to serialize its state, and so is not silent.
     pub is_serializing: bool,

@@ -150,7 +150,7 @@ impl Owner {
             member.query_failure = None;
             let number = member.incarnation.queries.sent + 1;
             if member.can_respond()
-                && self.links.send(id.0, &control::to_frame(&Command::Query(number, query))).is_ok()
+                && self.links.send_unbounded(id.0, &control::to_frame(&Command::Query(number, query))).is_ok()
             {
                 member.incarnation.queries.send(number);
             }

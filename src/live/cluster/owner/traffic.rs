@@ -4,13 +4,10 @@ use distlab_sim::{Input, Metrics, NodeId, OpId, Protocol, RowKind, Time, World};
 use super::Owner;
 use super::member::Phase;
 use crate::cluster::control::{self, Activity, Report};
-use crate::cluster::frame::{Header, Kind};
+use crate::cluster::frame::{Header, Kind, check_size};
 use crate::codec::Codec;
-use crate::links::{Event, MAX_QUEUED_BYTES};
+use crate::links::Event;
 use crate::pacing::Error;
-
-/// The part of a link's queue that messages and requests may fill. The rest is reserved for control messages.
-const MAX_INPUT_BYTES: usize = MAX_QUEUED_BYTES - (1 << 20);
 
 impl Owner {
     /// Sends an input to the process of its node.
@@ -43,14 +40,15 @@ impl Owner {
                 return Err(Error::Outside("only a live node itself can fire its timers".into()));
             }
         }
+        check_size("a request", frame.len()).map_err(Error::Outside)?;
         let incarnation = &mut self.members.get_mut(&to).expect("it is a process").incarnation;
-        let queued = self.links.queued_bytes(to.0) + incarnation.backlog_bytes + frame.len();
-        if queued > MAX_INPUT_BYTES && !matches!(input, Input::Down(..)) {
+        let queued = self.links.queued_bytes(to.0) + incarnation.backlog_bytes;
+        if !incarnation.limit.admits(queued, frame.len()) && !matches!(input, Input::Down(..)) {
             world.count_remote(
                 to,
                 &Metrics { lost: 1, notes: [("overflow".into(), 1)].into(), ..Metrics::default() },
             );
-        } else if !incarnation.backlog.is_empty() || self.links.send(to.0, frame).is_err() {
+        } else if !incarnation.backlog.is_empty() || self.links.send_unbounded(to.0, frame).is_err() {
             if incarnation.phase == Phase::Running
                 && !self.links.is_connected(to.0)
                 && !matches!(input, Input::Down(..))

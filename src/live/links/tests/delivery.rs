@@ -56,10 +56,12 @@ fn a_sender_waits_for_a_paused_peer_without_spinning() {
 #[test]
 fn the_queue_is_limited_and_does_not_outlive_its_connection() {
     let mut network = Network::connected();
-    let (sender, half) = (&mut network.ends[1].links, vec![0; MAX_QUEUED_BYTES / 2]);
-    assert_eq!(sender.send(0, &half), Ok(()));
-    assert_eq!(sender.send(0, &half), Err(Dropped::Overflow));
-    assert_eq!(sender.send(0, b"still fits"), Ok(()));
+    let (sender, large) = (&mut network.ends[1].links, vec![0; MAX_QUEUED_BYTES + 1]);
+    assert_eq!(sender.send(0, &large), Ok(()));
+    assert_eq!(sender.send(0, b"the largest message does not count"), Ok(()));
+    assert_eq!(sender.send(0, &large), Ok(()));
+    assert_eq!(sender.send(0, b"beyond the limit"), Err(Dropped::Overflow));
+    assert_eq!(sender.send_unbounded(0, b"never dropped"), Ok(()));
     sender.set_address(0, None);
     assert_eq!(sender.send(0, b"down"), Err(Dropped::Disconnected));
     assert_eq!(sender.send(9, b"unknown"), Err(Dropped::Disconnected));

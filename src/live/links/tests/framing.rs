@@ -3,7 +3,7 @@
 use distlab_sim::{Purpose, Rng};
 use snow::TransportState;
 
-use super::super::MAX_QUEUED_BYTES;
+use super::super::MAX_MESSAGE_BYTES;
 use super::super::frames::{FrameReader, FrameWriter, MAX_FRAME_BYTES};
 use super::super::handshake::confirm;
 use super::credentials;
@@ -117,7 +117,7 @@ fn arbitrary_plaintext_in_frames_is_parsed_as_in_one_piece() {
         let (mut messages, mut is_oversized, mut rest) = (Vec::new(), false, &plaintext[..]);
         while let Some(header) = rest.split_off(..4) {
             let length = u32::from_le_bytes(header.try_into().unwrap()) as usize;
-            is_oversized = length > MAX_QUEUED_BYTES;
+            is_oversized = length > MAX_MESSAGE_BYTES;
             let Some(message) = rest.split_off(..length) else { break };
             messages.push(message.to_vec());
         }
