@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::World;
 use crate::error::Error;
 use crate::fault::Weather;
+use crate::history::History;
 use crate::metrics::Metrics;
 use crate::protocol::{NodeId, Protocol, Time};
 use crate::trace::{Row, RowKind};
@@ -21,6 +22,11 @@ impl<P: Protocol> World<P> {
     /// Sets the number of times that a node has started in earlier runs. Call it before the node starts.
     pub fn set_incarnation(&mut self, node: NodeId, incarnation: u32) {
         self.nodes[node.index()].machine.incarnation = incarnation;
+    }
+
+    /// Replaces the history with the operations of earlier runs, whose times must be 0. Call it before any request.
+    pub fn continue_history(&mut self, earlier: History<P>) {
+        self.core.history = earlier;
     }
 
     /// Returns the active weather as (from, to, weather), where `None` stands for all nodes.
