@@ -24,8 +24,9 @@ def of_cluster(
     nodes, lanes = raw["node"][keep], raw["process"][keep]
     status = raw["outcome"][keep].astype(np.uint8)
     has_response = raw["replied_ns"][keep] >= 0
-    invoked = raw["called_ns"][keep] / units.SECOND
-    completed = np.where(has_response, raw["replied_ns"][keep] / units.SECOND, np.nan)
+    origin = raw.get("origin_ns", 0)  # a reopened live cluster has operations before its time 0
+    invoked = (raw["called_ns"][keep] - origin) / units.SECOND
+    completed = np.where(has_response, (raw["replied_ns"][keep] - origin) / units.SECOND, np.nan)
     numbered = _lane_numbers(nodes, lanes)
     names = [
         raw["nodes"][node] if lane == 0 else f"{raw['nodes'][node]}/{lane}"

@@ -128,6 +128,7 @@ class History(Savable):
     _missing_data: str | None = (
         None  # describes operations that are missing, if any; the history cannot be checked then
     )
+    _unknown_start: str | None = None  # the reason why the initial state is not known, if it is not
     _past: NDArray[np.bool_] | None = None  # marks the rows that read a past snapshot
     _stamps: NDArray[np.int64] | None = None  # the timestamp of each row, if any were recorded
 
@@ -598,11 +599,14 @@ class History(Savable):
         named = (*COLUMNS, *ORDER, *EXACT, "past", "stamp", "word")
         columns = {name: self.columns[name] for name in named if name in self.columns}
         spec = _importable(self.spec)
-        return {"columns": columns, "initial": self._initial, "spec": spec, "questions": self._questions}
+        unknown = {"unknown_start": self._unknown_start} if self._unknown_start else {}
+        return {"columns": columns, "initial": self._initial, "spec": spec, "questions": self._questions, **unknown}
 
     @classmethod
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
-        return cls(**parts)
+        history = cls(**{name: part for name, part in parts.items() if name != "unknown_start"})
+        history._unknown_start = parts.get("unknown_start")
+        return history
 
     def _without_past_reads(self) -> History:
         """Return the history without its reads of past snapshots, which are exempt from real-time order."""
@@ -660,7 +664,7 @@ class History(Savable):
         if self._columns is not None and not core.is_transactional:  # shrinking may have dropped accesses
             own = {name: it for name, it in self._columns.items() if name in (*COLUMNS, *ORDER, *EXACT, "word")}
             part._columns = {name: tables.take_rows(column, rows) for name, column in own.items()}
-        part._missing_data = self._missing_data
+        part._missing_data, part._unknown_start = self._missing_data, self._unknown_start
         part._past = None if self._past is None else tables.flags(self._past[rows])
         part._stamps = None if self._stamps is None else self._stamps[rows]
         return part

@@ -60,6 +60,9 @@ Synonyms are accepted too, such as ``fifo`` for ``pram``, ``si`` for ``snapshot-
 ``serializable``. Case and separators do not matter: ``"Snapshot Isolation"`` is ``snapshot-isolation``.
 """
 
+_UNKNOWN_START = "the initial state is unknown"
+"""The start of the reason of a verdict that would be a violation if the store had begun empty."""
+
 
 @savable
 class Edge(NamedTuple):
@@ -166,7 +169,11 @@ class Verdict(Savable):
             If not ok; its attribute ``verdict`` is this verdict.
         BudgetExceeded
             If a limit of time, memory or states was reached before the result was known.
+        HistoryError
+            If the result depends on an initial state that is not known, as in some reopened live clusters.
         """
+        if self.ok is None and self.reason.startswith(_UNKNOWN_START):
+            raise HistoryError("history", self.history, "a history whose initial state is known", self.reason)
         if self.ok is None:
             raise BudgetExceeded("check", f"{self!r}: raise the limit with time_limit=, states= or memory=")
         if not self.ok:
@@ -195,7 +202,7 @@ class Verdict(Savable):
     @property
     def _headline(self) -> str:
         """The model and the result; for a result that is neither a pass nor a violation, also the cause."""
-        if self.ok is None:
+        if self.ok is None and not self.reason.startswith(_UNKNOWN_START):
             return f"{self.model} unknown: the checker gave up"
         return f"{self.model} {self._outcome}" + (f": {self.vacuous}" if self.vacuous else "")
 
@@ -382,6 +389,9 @@ def check(
     native_spec = own if initial is None else {"spec": own, "initial": initial}
     raw = read.native.check(model, native_spec, versions, limit, states, bytes_, shrink)
     verdict = _verdict(history, read, raw, time.perf_counter() - began)
+    if verdict.ok is False and history._unknown_start and initial is None and history.initial is None:
+        why = f"{_UNKNOWN_START}, because {history._unknown_start}. Without them: {verdict.reason}"
+        verdict = Verdict(None, verdict.model, verdict.algorithm, verdict.states, verdict.seconds, history, why)
     verdict._options.update({name: it for name, it in given.items() if it is not None})
     return _mark_if_vacuous(verdict, own_spec=not (spec is None or isinstance(spec, str)))
 
