@@ -127,6 +127,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     _runs_live = True
     _world_settings: Mapping[str, Any] = {}  # the settings that the world was created with; empty if it was loaded
     _loaded: int = 0  # number of workloads started
+    _value_offset: int = 0  # added to the values that workloads write, so that those of earlier live runs do not recur
     _default_trace: ClassVar[TraceLevel] = "summary"  # a subclass that overrides it passes it to this constructor
     _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded")  # attributes to save, besides those of base classes
     _asked_before: int = 0  # number of operations before the snapshot that this cluster was restored from

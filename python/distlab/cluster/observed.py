@@ -348,11 +348,15 @@ class Observed(Journal):
     @property
     def history(self) -> History:
         """The history: all operations so far."""
-        return self._with_replay(History._of(self._world.history(self._asked_before), spec=self._spec))
+        return self._with_replay(History._of(self._raw_history(self._asked_before), spec=self._spec))
 
     def _records(self) -> Mapping[str, Any]:
         """Return the raw history. A system overrides this if an operation's entry depends on other operations."""
-        raw: Mapping[str, Any] = self._world.history()
+        return self._raw_history()
+
+    def _raw_history(self, start: int = 0) -> Mapping[str, Any]:
+        """Return the operations from number ``start`` on, as columns. A live cluster dates those of earlier runs."""
+        raw: Mapping[str, Any] = self._world.history(start)
         return raw
 
     def _with_replay(self, history: History, code: str = "cluster.history") -> History:

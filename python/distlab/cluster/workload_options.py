@@ -139,6 +139,8 @@ def _parameters(defaults: Mapping[str, Any]) -> list[inspect.Parameter]:
 def workload_of(cluster: Cluster, clients: Sequence[str], options: WorkloadOptions, **changes: Any) -> Workload:
     """Return the workload that the options describe, with a system's changes. Without ``start`` it begins now."""
     chosen: dict[str, Any] = {**options, "start": _start(cluster, options), **changes}
+    if "first_value" in chosen:
+        chosen["first_value"] += cluster._value_offset
     if (trace := chosen["trace"]) is not None:  # recorded columns replace the system's defaults
         chosen |= {name: None for name, column in (("keys", "keys"), ("mix", "kinds")) if trace._distinct(column)}
     return Workload(clients, **chosen)

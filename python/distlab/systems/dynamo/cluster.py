@@ -556,7 +556,7 @@ class Dynamo(ClientCluster):
 
     def _records(self) -> Mapping[str, Any]:
         """Return the raw history, in which each write lists all values that it replaced directly."""
-        raw, config = self._world.history(), self._client_config
+        raw, config = self._raw_history(), self._client_config
         reply_of = None if config["versions"] == "dotted" else self._reply_of
         return with_replaced(raw, reply_of, config["grace"])
 

@@ -441,7 +441,7 @@ class Raft(LeaderCluster):
     @property
     def history(self) -> History:
         """The history of all operations on the state machine. Changes of leader and members are left out."""
-        raw = self._world.history()
+        raw = self._raw_history()
         administrative = np.array([kind in ADMINISTRATION for kind in raw["kinds"]], dtype=bool)
         chosen = ~administrative[raw["kind"]]
         chosen[: self._asked_before] = False

@@ -371,7 +371,7 @@ class ReplicatedCluster(StoreCluster):
     @property
     def history(self) -> History:
         """The history of all operations on the replicated state machine. Changes of configuration are left out."""
-        raw = self._world.history()
+        raw = self._raw_history()
         administrative = np.array([kind in ADMINISTRATION for kind in raw["kinds"]], dtype=bool)
         chosen = ~administrative[raw["kind"]]
         chosen[: self._asked_before] = False
