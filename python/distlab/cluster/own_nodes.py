@@ -29,7 +29,7 @@ class OwnNodes(Journal):
 
     _world: World
 
-    @workload_method()
+    @workload_method(writes_text=True)
     def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload. On nodes written in Python, its requests arrive at their ``on_call``.
 

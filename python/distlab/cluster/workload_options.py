@@ -46,10 +46,11 @@ class WorkloadOptions(TypedDict, total=False):
     until: Duration | None
     limit: int | None
     trace: TraceSource | None
+    value_size: int | str | None
 
 
 def workload_method(
-    *, unused: Collection[str] = (), recorded: Collection[str] = (), **defaults: Any
+    *, unused: Collection[str] = (), recorded: Collection[str] = (), writes_text: bool = False, **defaults: Any
 ) -> Callable[[_Method], _Method]:
     """Decorate ``workload(self, clients, ..., **options: Unpack[WorkloadOptions])`` of a cluster.
 
@@ -62,10 +63,12 @@ def workload_method(
         trace with keys if ``keys`` is unused, or with kinds if ``mix`` is.
     recorded : collection of str
         The columns of a trace that the method accepts even so.
+    writes_text : bool
+        Whether the written values may be text. If not, ``value_size`` is unused.
     **defaults
         The defaults that differ from those of :class:`distlab.Workload`.
     """
-    shared = _parameters(defaults)
+    shared, unused = _parameters(defaults), unused if writes_text else (*unused, "value_size")
     default_values = {it.name: it.default for it in shared}
     not_recorded = [it for name, it in (("keys", "keys"), ("mix", "kinds")) if name in unused and it not in recorded]
 
@@ -84,7 +87,7 @@ def workload_method(
                 options.setdefault("reads", Workload.reads)  # a system's own default must not conflict with the trace
             options = default_values | options
             # Invalid values are refused before the method adds any client.
-            checked = {name: options[name] for name in ("rate", "arrivals", "reads", "until", "limit")}
+            checked = {name: options[name] for name in ("rate", "arrivals", "reads", "until", "limit", "value_size")}
             Workload(["client"], **checked, start=_start(self, options)).to_data()
             for name in unused:
                 if type(options[name]) is not type(default_values[name]) or options[name] != default_values[name]:

@@ -267,7 +267,7 @@ class Hosts(Cluster):
             return f", because host {host!r} has crashed"
         return f" on host {host!r}"
 
-    @workload_method()
+    @workload_method(writes_text=True)
     def workload(self, clients: Clients = 1, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload, whose requests call the methods of the ``client`` objects.
 

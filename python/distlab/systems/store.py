@@ -170,7 +170,7 @@ class ClientCluster(Cluster):
         """Return the initial state of a new client."""
         return {"config": self._client_config}
 
-    @workload_method(unused=("width",))
+    @workload_method(unused=("width",), writes_text=True)
     def workload(
         self, clients: Clients = 1, *, commands: Commands | None = None, **options: Unpack[WorkloadOptions]
     ) -> Load:
@@ -210,6 +210,8 @@ class ClientCluster(Cluster):
         >>> load.counts()
         {'ok': 1000, 'fail': 0, 'info': 0}
         """
+        if options["value_size"] is not None and (self._spec in ("counter", "mutex") or isinstance(self._spec, type)):
+            raise ParameterError("value_size", options["value_size"], "None: this state machine is sent no values")
         most = min(MAX_NODES, MAX_PAIRS // max(len(self._servers), 1))
         names = self._client_nodes(limited_names(1 if clients is None else clients, "clients", most, "c"))
         earlier = len(self._world.outcomes()["called_ns"])
