@@ -75,7 +75,7 @@ class Workers(Executor):
         return None
 
     def _spawn(self) -> subprocess.Popen[bytes]:
-        command = [sys.executable, "-c", BOOTSTRAP.format(__name__)]
+        command = [sys.executable, "-P", "-c", BOOTSTRAP.format(__name__)]
         process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert process.stdin is not None
         self._all.append(process)
