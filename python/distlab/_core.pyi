@@ -7,6 +7,7 @@ identified by name or index. Times and durations are integer nanoseconds here, a
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import timedelta
+from os import PathLike
 from typing import Any, ClassVar, Final, Literal, Self, TypeAlias, TypedDict, final, overload, type_check_only
 
 import numpy as np
@@ -590,9 +591,13 @@ class Live:
     def __new__(cls, world: World, source: World, settings: Mapping[str, Any]) -> Live:
         """Copy the nodes of ``source`` into an empty world, and wait until their processes are connected.
 
-        ``settings`` has ``python, processes, fsync, payload, boots_file``. ``processes`` maps names to
-        ``folder, ip, host_command, temporary``; other nodes run in this process. Closing the world kills all.
+        ``settings`` has ``python, processes, fsync, payload, boots_file, history_file``. ``processes`` maps names to
+        ``folder, ip, host_command, temporary, arguments, wiped``; other nodes run in this process. Closing the world
+        kills all. The world's history begins with the operations in ``history_file``, at time 0.
         """
+
+    def earlier_runs(self) -> dict[str, Any]:
+        """Return the fields of ``distlab.live.earlier_runs.EarlierRuns``."""
 
     def declare(self, name: str, settings: Mapping[str, Any]) -> None:
         """Make a node that is yet to be spawned a process."""
@@ -606,6 +611,9 @@ class Live:
         Returns ``round_trips`` as ``(node, peer, times)``, where the owner is named ``""``, and by node the times of
         ``syncs`` and ``cpu``: the CPU time so far, with the number of inputs.
         """
+
+def load_live_disk(world: World, node: str | int, folder: PathLike[str]) -> None:
+    """Replace the disk of a node in a simulated world with that in the folder of a live node."""
 
 def run_node(hooks: object) -> None:
     """Run this process as a node of a live cluster, and exit. ``hooks`` has ``prepare`` and ``pack_error``."""

@@ -40,8 +40,9 @@ class GoingLive:
         ----------
         folder : str or path, optional
             The folder for the nodes' files, which is locked and kept. A cluster that is created in the same way can
-            open it again, and continues with its data, clients and added servers. By default a temporary folder is
-            used and removed.
+            open it again, and continues with its data, clients, added servers, node clocks and history; earlier
+            operations have negative times. Options such as timeouts may change. By default a temporary folder is used
+            and removed.
         hosts : mapping, optional
             For each node, the IP address to listen on and the command that starts a Python with the same distlab
             there, as in ``{"n0": ("192.0.2.5", ["ssh", "a.example", "python3"])}``. By default nodes run on this
@@ -51,7 +52,8 @@ class GoingLive:
         ------
         LiveError
             If this cluster has run, has requests, workloads or edited state, checks invariants or is in manual mode;
-            if a class cannot be sent; if the folder is locked or another cluster's; or if a node cannot start.
+            if a class cannot be sent; if the folder is locked, lacks files, or was written by another cluster or with
+            options that give its data another meaning; or if a node cannot start.
 
         Examples
         --------

@@ -9,9 +9,11 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from copy import deepcopy
 from functools import cache
+from pathlib import Path
 from typing import Any, ClassVar, NoReturn, Self, cast
 
 from .. import _core
+from ..checkers.history import History
 from ..cluster import Cluster
 from ..cluster.faults import Call
 from ..cluster.journal import RunRecord
@@ -20,15 +22,26 @@ from ..cluster.options import as_data
 from ..cluster.real_time import finalize, refused, unavailable
 from ..errors import LiveError, UnknownNode
 from ..systems.store import ClientCluster
+from .earlier_runs import EarlierRuns
 from .folder import Folder, Manifest
 from .hosts import LOCAL, Host, checked_hosts, remote_address
-from .refusals import FAULT_CALLS, Refusals, require_startable
+from .refusals import FAULT_CALLS, Refusals, require_startable, wiped_nodes
+from .stored_options import contradictions, stored_options
 from .user_code import payload_of
 
 __all__ = ["LiveCluster", "start"]
 
 MAX_PROCESSES = 100
 """The maximum number of nodes. Each takes two processes, and a connection to every other node."""
+
+_LOCAL_PROGRAM = """
+import importlib.machinery, importlib.util, runpy, sys
+spec = importlib.machinery.PathFinder.find_spec("distlab", [sys.argv.pop()])
+sys.modules["distlab"] = package = importlib.util.module_from_spec(spec)
+spec.loader.exec_module(package)
+runpy.run_module("distlab.live.node", run_name="__main__", alter_sys=True)
+"""
+"""Runs a node from the owner's copy of distlab, which need not be installed. Its argument is that copy's folder."""
 
 
 class LiveCluster(Refusals):
@@ -39,6 +52,7 @@ class LiveCluster(Refusals):
     _hosts: dict[str, str]  # the IP address of each node that is a process
     _folder: Folder
     _manifest: Manifest
+    _earlier_runs: EarlierRuns
 
     def __new__(cls, *_arguments: Any, **_options: Any) -> NoReturn:
         raise LiveError(f"create a live cluster with {cls.__name__}(...).live()")
@@ -52,14 +66,20 @@ class LiveCluster(Refusals):
                 raise unavailable(f"at(...).{action.verb}()", "it describes a simulation")
         self._hosts = {name: it.ip for name, it in hosts.items()}
         self._folder.write(self._manifest)
+        wiped = wiped_nodes(source)
         settings = {
             "python": sys.executable,
-            "processes": {name: self._process_settings(name, it) for name, it in hosts.items()},
+            "processes": {
+                name: self._process_settings(name, host) | {"wiped": name in wiped} for name, host in hosts.items()
+            },
             "fsync": self._world_settings["disk"]["fsync"],
             "payload": payload,
             "boots_file": str(self._folder.boots_file),
+            "history_file": None if self._folder.is_temporary else self._folder.history_file,
         }
         self._live = _core.Live(self._world, source._world, settings)
+        self._earlier_runs = EarlierRuns(**self._live.earlier_runs())
+        self._value_offset = self._earlier_runs.value_offset
         self._recorded_calls = [it for it in calls if it.name in ("client", "add_server", "join")]
         for call in calls:
             if call.name in FAULT_CALLS:
@@ -67,7 +87,10 @@ class LiveCluster(Refusals):
 
     def _process_settings(self, node: str, host: Host) -> dict[str, Any]:
         folder = {"folder": str(self._folder.of(node)), "temporary": self._folder.is_temporary}
-        return {**folder, "ip": host.ip, "host_command": host.command}
+        local = ["-c", _LOCAL_PROGRAM, str(Path(__file__).parents[2])]
+        program = local if host.command is None else ["-m", "distlab.live.node"]
+        # -P keeps the files of the working directory from replacing modules.
+        return {**folder, "ip": host.ip, "host_command": host.command, "arguments": ["-P", "-u", *program]}
 
     def _join(self, nodes: Mapping[str, Any]) -> None:
         self._require_open()
@@ -97,6 +120,16 @@ class LiveCluster(Refusals):
             yield
         if any(getattr(self, attribute) != it for attribute, it in self._manifest.membership.items()):
             self._update_manifest(membership=_membership(self))
+
+    def _raw_history(self, start: int = 0) -> Mapping[str, Any]:
+        return self._earlier_runs.dated(super()._raw_history(start), start)
+
+    def _with_replay(self, history: History, code: str = "cluster.history") -> History:
+        if not self._earlier_runs.is_complete:
+            history._unknown_start = f"{self._folder.history_file} lacks operations of the folder's earlier runs"
+        elif self._earlier_runs.called_ns and code != "cluster.history":
+            history._unknown_start = "only cluster.history has the operations of the folder's earlier runs"
+        return super()._with_replay(history, code)
 
     def _run_record(self) -> RunRecord:
         return super()._run_record()._replace(kind=self._simulated_class, is_live=True)
@@ -142,15 +175,20 @@ def start(original: Cluster, path: str | os.PathLike[str] | None, hosts: Any) ->
     finalize(cluster, folder.close)  # runs after the nodes have ended, since it is registered first
     cluster._world = cluster._new_world(_world_settings(original))
     try:
-        identity = _identity(original)
-        if (stored := folder.read(identity)) is not None and isinstance(source, ClientCluster):
+        identity, options = _identity(original), stored_options(original)
+        if (stored := folder.read(identity, options)) is not None and isinstance(source, ClientCluster):
             _rejoin(source, stored, folder)
-        cluster._manifest = Manifest(identity, source._world.names, _processes(source), _membership(source))
-        placed = checked_hosts(hosts, cluster._manifest.processes)
+        placed = checked_hosts(hosts, _processes(source))
+        if stored is not None:
+            _check_data(original, stored, folder, placed)
+        recorded = options if stored is None else stored.options
+        cluster._manifest = Manifest(identity, source._world.names, list(placed), _membership(source), recorded)
         if folder.is_in_memory():
             text = f"{folder.path} is in memory (tmpfs), where syncs cost nothing: give live() a folder on a disk"
             warnings.warn(text, RuntimeWarning, stacklevel=3)
         cluster._launch(source, placed, payload)
+        if recorded is None:  # only a start that succeeds fixes the options of an old folder
+            cluster._update_manifest(options=options)
     except BaseException:
         cluster.close()
         raise
@@ -196,6 +234,16 @@ def _identity(cluster: Cluster) -> dict[str, Any]:
         "nodes": nodes,
         "state machine": getattr(cluster._spec, "__name__", cluster._spec),
     }
+
+
+def _check_data(original: Cluster, stored: Manifest, folder: Folder, hosts: Mapping[str, Host]) -> None:
+    """Raise :class:`LiveError` if files are missing, or if the data of an old folder contradicts the options."""
+    wiped = wiped_nodes(original)
+    readable = [node for node, host in hosts.items() if host.command is None and node not in wiped]
+    folder.require_files(stored, readable)
+    if stored.options is None:
+        folders = {node: folder.of(node) for node in readable if node in original.nodes}
+        folder.refuse(contradictions(original, folders, has_initial_ring=not stored.membership.get("_changes")))
 
 
 def _membership(cluster: Cluster) -> dict[str, list[Any]]:

@@ -6,7 +6,7 @@ import json
 import os
 import shutil
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -18,7 +18,11 @@ from ..errors import LiveError
 
 __all__ = ["Folder", "Manifest"]
 
+FORMAT = 2
+"""The format of the folders that this version writes. Format 1 records no options, times, logs or history."""
+
 _MOUNTS = Path("/proc/self/mountinfo")
+_NO_BOOTS = b"{}"
 
 
 class Manifest(NamedTuple):
@@ -28,6 +32,8 @@ class Manifest(NamedTuple):
     names: list[str]  # all nodes and clients, in order: the logs refer to them by index
     processes: list[str]  # the names that are not clients
     membership: dict[str, list[Any]]  # the cluster's attributes that record membership changes
+    options: dict[str, Any] | None = None  # the options that give meaning to the data; None if they are not known
+    format: int = FORMAT
 
 
 class Folder:
@@ -38,12 +44,13 @@ class Folder:
 
         self.path = Path(tempfile.mkdtemp(prefix="distlab-")) if path is None else units.path(path, "folder").absolute()
         self.boots_file, self._manifest_file = self.path / ".boots", self.path / ".manifest"
+        self.history_file = self.path / ".history"
         self.is_temporary = path is None
         self._manifest: Manifest | None = None
         with self._reporting_errors(), ExitStack() as cleanup:
             if self.is_temporary:
                 cleanup.callback(shutil.rmtree, self.path, ignore_errors=True)
-            self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
+            _create_durably(self.path)
             self._descriptor = os.open(self.path, os.O_RDONLY)
             cleanup.callback(os.close, self._descriptor)
             try:
@@ -71,21 +78,50 @@ class Folder:
                     return line.partition(" - ")[2].startswith(("tmpfs ", "ramfs "))
         return False
 
-    def read(self, identity: Mapping[str, Any]) -> Manifest | None:
+    def read(self, identity: Mapping[str, Any], options: Mapping[str, Any] | None = None) -> Manifest | None:
         """Return the manifest, or None if the folder is new. Raise :class:`LiveError` if it is another cluster's."""
         with self._reporting_errors():
             if not self._manifest_file.exists():
+                if self.boots_file.exists() and self.boots_file.read_bytes() != _NO_BOOTS:
+                    raise _missing(self._manifest_file)
                 return None
             text = self._manifest_file.read_bytes()
         try:
-            data = json.loads(text)
-            for name, own in identity.items():
-                if (stored := data["identity"][name]) != own:
-                    raise LiveError(f"the folder {self.path} was written with the {name} {stored!r}, not {own!r}")
+            data = {"format": 1, **json.loads(text)}
+            if data["format"] > FORMAT:
+                formats = f"has the format {data['format']}, but this version reads the formats 1 to {FORMAT}"
+                raise LiveError(f"the folder {self.path} {formats}: open it with a later version of distlab")
             self._manifest = _validated(Manifest(**data))
+            self.refuse(_differences(self._manifest, identity, options or {}))
         except (ValueError, TypeError, KeyError, AttributeError) as error:
             raise LiveError(f"{self._manifest_file} is damaged: {error!r}") from None
         return self._manifest
+
+    def refuse(self, differences: Iterable[str]) -> None:
+        """Raise :class:`LiveError` if there are differences from the cluster that has written the folder."""
+        if listed := "; ".join(differences):
+            raise LiveError(f"the folder {self.path} was written with {listed}")
+
+    def require_files(self, stored: Manifest, local_nodes: Collection[str]) -> None:
+        """Raise :class:`LiveError` if a file of earlier runs is missing. From format 2 on, nodes check their own."""
+        with self._reporting_errors():
+            used = {node for node in stored.processes if self.of(node).is_dir() and any(self.of(node).iterdir())}
+            if not self.boots_file.exists():
+                if stored.format > 1 or used:
+                    raise _missing(self.boots_file)
+            elif stored.format == 1:
+                # Every node that has started has a file `stderr`, which a wipe keeps.
+                started = self._started_nodes()
+                for node in stored.processes:
+                    if node in local_nodes and node not in used and node in started:
+                        raise _missing(self.of(node) / "log", ", or wipe() the node first")
+
+    def _started_nodes(self) -> set[str]:
+        """Return the names in the file of incarnations of format 1."""
+        try:
+            return set(json.loads(self.boots_file.read_bytes()))
+        except (ValueError, TypeError) as error:
+            raise LiveError(f"{self.boots_file} is damaged: {error}") from None
 
     def write(self, manifest: Manifest) -> None:
         """Create the folders of the nodes, and durably store the manifest."""
@@ -100,6 +136,9 @@ class Folder:
             found = [self.of(it).stat() for it in manifest.processes]
             if len({(it.st_dev, it.st_ino) for it in found}) < len(found):
                 raise LiveError(f"two nodes would share a folder in {self.path}: names must differ by more than case")
+            if not self.boots_file.exists():  # it precedes the manifest, so that a crash cannot look like its loss
+                write_whole(self.boots_file, _NO_BOOTS)
+                os.fsync(self._descriptor)
             write_whole(self._manifest_file, json.dumps(manifest._asdict()).encode())
             os.fsync(self._descriptor)
         self._manifest = manifest
@@ -110,6 +149,36 @@ class Folder:
             yield
         except (OSError, ValueError) as error:  # a path with a null byte raises ValueError
             raise LiveError(f"the folder {self.path} cannot be used: {error}") from error
+
+
+def _create_durably(folder: Path) -> None:
+    """Create a folder and its missing parents, and sync the directories that list them."""
+    missing = [path for path in (folder, *folder.parents) if not path.exists()]
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    for created in missing:
+        with suppress(PermissionError):  # a directory that may be written but not read cannot be synced
+            descriptor = os.open(created.parent, os.O_RDONLY)
+            try:
+                os.fsync(descriptor)
+            finally:
+                os.close(descriptor)
+
+
+def _missing(path: Path, alternative: str = "") -> LiveError:
+    return LiveError(f"{path} is missing, although the cluster has run in this folder: restore it{alternative}")
+
+
+def _differences(stored: Manifest, identity: Mapping[str, Any], options: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the properties and options in which a cluster differs from the one that has written a folder."""
+    for name, own in identity.items():
+        if name != "version" and stored.identity[name] != own:  # the format decides which versions can read a folder
+            yield f"the {name} {stored.identity[name]!r}, not {own!r}"
+    if stored.options is not None and stored.identity.get("protocol") == identity.get("protocol"):
+        yield from (
+            f"{name}={stored.options[name]!r}, not {own!r}"
+            for name, own in options.items()
+            if stored.options[name] != own
+        )
 
 
 def _validated(manifest: Manifest) -> Manifest:

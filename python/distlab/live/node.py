@@ -1,4 +1,4 @@
-"""The program of a live node. Its owner starts it as ``python -m distlab.live.node``.
+"""The program of a live node. Its owner runs this module as ``__main__``.
 
 A node restarts after every crash, so a built-in one imports neither numpy nor the cluster classes.
 """

@@ -11,7 +11,7 @@ from ..cluster.real_time import RealTime, refuse_options, refused, unavailable
 from ..errors import LiveError
 from ..units import Duration
 
-__all__ = ["FAULT_CALLS", "Refusals", "require_startable"]
+__all__ = ["FAULT_CALLS", "Refusals", "require_startable", "wiped_nodes"]
 
 FAULT_CALLS = ("strike", "_plan_faults")
 """The recorded calls on a simulation that are repeated on its live cluster."""
@@ -43,6 +43,12 @@ def require_startable(cluster: Cluster) -> None:
     if others or world.metrics()["calls"]:
         what = "a workload" if world.workloads() else others[0] if others else "a request or a membership change"
         raise LiveError(f"live() cannot take over {what} from the simulation: call live() first, and use its result")
+
+
+def wiped_nodes(cluster: Cluster) -> set[str]:
+    """Return the nodes of a simulation that ``wipe`` was called on."""
+    faults = (fault for call in cluster._recorded_calls if call.name == "strike" for _, fault in call.faults)
+    return {node for fault in faults if isinstance(node := _field(fault, "wipe", "node"), str)}
 
 
 class Refusals(RealTime):

@@ -25,7 +25,8 @@ class Payload(NamedTuple):
     """The user's code, as a node receives it."""
 
     python: tuple[int, int]  # the owner's version of Python
-    paths: list[str]  # the user's entries in the owner's sys.path
+    first_paths: list[str]  # the user's entries in the owner's sys.path that precede the standard library
+    last_paths: list[str]  # the entries that follow it
     names: list[tuple[int, str]]  # the id and the qualified name of each class
     pickles: list[bytes]  # alternative pickles of the list of classes, in the order in which to try them
 
@@ -45,7 +46,7 @@ def prepare(payload: bytes) -> None:
     if code.python != sys.version_info[:2]:  # bytecode of another version could crash the interpreter
         versions = "{}.{}, but its host has {}.{}".format(*code.python, *sys.version_info[:2])
         raise LiveError(f"a node with your classes needs the owner's Python {versions}")
-    sys.path[:0] = [it for it in code.paths if it not in sys.path]
+    sys.path[:] = dict.fromkeys([*code.first_paths, *sys.path, *code.last_paths])
     classes = _first_loadable(code.pickles)
     for (_, name), kind in zip(code.names, classes, strict=True):
         if kind.__qualname__ != name:  # a class that is pickled by value keeps only its short name

@@ -32,9 +32,17 @@ def payload_of(cluster: Cluster) -> bytes:
     optional = [it for it in list(vars(sys.modules["__main__"]).values()) if _is_own_data(it) and not _problem(it)]
     classes = list(dict.fromkeys([*optional, *_referenced([*optional, *required]), *required]))
     register((id(it), it) for it in classes)
-    paths = [str(Path(it).absolute()) for it in sys.path if not is_installed(it)]
     names = [(id(it), it.__qualname__) for it in classes]
-    return pickle.dumps(Payload(sys.version_info[:2], paths, names, list(payloads(classes))))
+    return pickle.dumps(Payload(sys.version_info[:2], *_import_paths(), names, list(payloads(classes))))
+
+
+def _import_paths() -> tuple[list[str], list[str]]:
+    """Return the user's entries of ``sys.path`` before the standard library, and all entries after it."""
+    paths = [Path(entry).absolute() for entry in sys.path]
+    library = Path(pickle.__file__).parent
+    split = paths.index(library) if library in paths else len(paths)
+    first = [str(path) for path in paths[:split] if not is_installed(str(path))]
+    return first, [str(path) for path in paths[split + 1 :]]
 
 
 def _required(cluster: Cluster) -> list[type]:

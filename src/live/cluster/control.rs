@@ -32,6 +32,10 @@ pub(super) struct Boot {
     pub seed: u64,
     pub key: Vec<u8>,
     pub folder: String,
+    /// Whether an earlier incarnation has left a log in the folder.
+    pub has_log: bool,
+    /// The reading of the node's clock at the owner's time 0.
+    pub clock_start: Time,
     pub ip: String,
     pub fsync: bool,
     /// The user's classes.
@@ -64,13 +68,6 @@ impl Cleanup {
             }
         }
     }
-}
-
-/// Creates the folder of a node, which only its user can enter.
-pub(super) fn create_folder(folder: &Path) -> io::Result<()> {
-    let created =
-        std::os::unix::fs::DirBuilderExt::mode(fs::DirBuilder::new().recursive(true), 0o700).create(folder);
-    created.map_err(|it| io::Error::new(it.kind(), format!("{}: {it}", folder.display())))
 }
 
 /// The reason why a node has ended, or could not respond to a query.

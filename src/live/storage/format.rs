@@ -57,6 +57,11 @@ impl<'a> Reader<'a> {
         Self { rest: bytes, offset: 0 }
     }
 
+    /// Returns `true` if nothing but preallocated zeros follows the records that were read.
+    pub fn is_at_end(&self) -> bool {
+        self.rest.iter().all(|byte| *byte == 0)
+    }
+
     /// Reads a header, and returns its generation.
     pub fn header(&mut self) -> Option<u64> {
         Some(u64::from_le_bytes(self.next()?.strip_prefix(MAGIC)?.try_into().ok()?))

@@ -9,8 +9,9 @@
 //! | `synced` | a generation, and the length of its log at the last sync |
 //!
 //! Invariants:
-//! 1. `synced` is written after a sync and before that sync is reported. It is not synced itself, so it may lag
-//!    after a power failure, but it never leads. Damage beyond it is a torn write; damage before it is an error.
+//! 1. `synced` is written after a sync and before that sync is reported. It is synced only when it is created,
+//!    so it may lag after a power failure, but it never leads. Damage beyond it is a torn write; damage before it,
+//!    or without it, is an error.
 //! 2. `snapshot` and `log` get their names by a rename after a sync, so their headers are never torn.
 //! 3. A new generation reaches `snapshot`, `log` and `synced` in this order. A log that is one generation behind
 //!    is contained in the snapshot.
@@ -18,6 +19,7 @@
 //!    success.
 
 mod format;
+mod journal;
 mod log;
 mod recovery;
 mod store;
@@ -28,8 +30,9 @@ mod writer;
 use std::io;
 use std::path::{Path, PathBuf};
 
-pub use recovery::{Recovered, cut_to_synced, inspect, trim};
-pub use store::{Store, sync_probe, wipe};
+pub(crate) use journal::Journal;
+pub use recovery::{Recovered, cut_to_synced, inspect, require_log, trim};
+pub use store::{Store, create_folder, sync_probe, wipe};
 pub use writer::Writer;
 
 const LOG: &str = "log";

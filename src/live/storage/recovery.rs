@@ -23,6 +23,8 @@ pub(super) struct Contents {
     pub generation: u64,
     /// The end of the log's intact records, or `None` if this generation has no log yet.
     pub log_len: Option<u64>,
+    /// Whether the file `synced` is intact.
+    pub has_synced: bool,
 }
 
 /// Returns the state that the next start would find, without changing the folder.
@@ -30,11 +32,25 @@ pub fn inspect(folder: &Path) -> Result<Recovered, Error> {
     read_folder(folder).map(|it| it.recovered)
 }
 
+/// Returns an error if the folder of a node that has run, and was not wiped since, has no log.
+pub fn require_log(folder: &Path) -> Result<(), Error> {
+    let path = folder.join(LOG);
+    if path.try_exists().map_err(failed("open", &path))? {
+        return Ok(());
+    }
+    Err(damaged(
+        &path,
+        0,
+        "the file is missing, although the node has run. Restore it, or wipe() the node first",
+    ))
+}
+
 /// Reads a folder without changing it.
 pub(super) fn read_folder(folder: &Path) -> Result<Contents, Error> {
     let mut contents = read_snapshot(&folder.join(SNAPSHOT))?;
     let generation = contents.generation;
     let synced = read_synced(folder)?;
+    contents.has_synced = synced.is_some();
     let path = folder.join(LOG);
     let Some(bytes) = read(&path)? else {
         let is_new = generation == 0 && synced.is_none();
@@ -56,6 +72,12 @@ pub(super) fn read_folder(folder: &Path) -> Result<Contents, Error> {
     let synced_len = synced.filter(|it| it.generation == generation).map_or(0, |it| it.offset);
     if reader.offset < synced_len {
         let reason = format!("{BAD_RECORD}, although {synced_len} bytes were synced");
+        return Err(damaged(&path, reader.offset, &reason));
+    }
+    if synced.is_none() && !reader.is_at_end() {
+        let marker = folder.join(SYNCED);
+        let reason =
+            format!("{BAD_RECORD}, and may have been synced: {} is missing or damaged", marker.display());
         return Err(damaged(&path, reader.offset, &reason));
     }
     contents.log_len = Some(reader.offset);
@@ -98,7 +120,7 @@ fn read_snapshot(path: &Path) -> Result<Contents, Error> {
     let generation = read_header(&mut reader, path)?;
     let state = reader.next().ok_or_else(|| damaged(path, reader.offset, BAD_RECORD))?;
     let recovered = Recovered { snapshot: Some(state.to_vec()), records: Vec::new() };
-    Ok(Contents { recovered, generation, log_len: None })
+    Ok(Contents { recovered, generation, ..Contents::default() })
 }
 
 fn read_header(reader: &mut Reader<'_>, path: &Path) -> Result<u64, Error> {
@@ -107,7 +129,7 @@ fn read_header(reader: &mut Reader<'_>, path: &Path) -> Result<u64, Error> {
         .ok_or_else(|| damaged(path, 0, "the header is invalid, or from another version of distlab"))
 }
 
-/// Returns `None` if the file is missing or torn, which a power failure can cause.
+/// Returns `None` if the file is missing or torn, as after a crash while it was created.
 fn read_synced(folder: &Path) -> Result<Option<Position>, Error> {
     Ok(read(&folder.join(SYNCED))?.and_then(|bytes| Reader::new(&bytes).position()))
 }

@@ -29,8 +29,8 @@ impl Store {
     ///
     /// A torn end of the log is cut off. After [`Error::Damaged`] the folder is unchanged.
     pub fn open(folder: &Path) -> Result<(Self, Recovered), Error> {
-        DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(failed("create", folder))?;
-        let Contents { recovered, generation, log_len } = read_folder(folder)?;
+        create_folder(folder)?;
+        let Contents { recovered, generation, log_len, has_synced } = read_folder(folder)?;
         remove_temporaries(folder)?;
         // The previous process may have been killed between a rename and the sync of the folder.
         sync_folder(folder)?;
@@ -46,6 +46,10 @@ impl Store {
         let snapshot_len = recovered.snapshot.as_ref().map_or(0, |state| state.len() as u64);
         let store = Self { folder: folder.to_owned(), log, synced, generation, snapshot_len };
         store.mark_synced(store.end())?;
+        if !has_synced {
+            store.synced.sync()?;
+            sync_folder(folder)?;
+        }
         Ok((store, recovered))
     }
 
@@ -74,6 +78,13 @@ impl Store {
         self.log = create_log(&self.folder, self.generation)?;
         self.mark_synced(self.end())
     }
+}
+
+/// Durably creates a folder and its missing parents, which only their user can enter.
+pub fn create_folder(folder: &Path) -> Result<(), Error> {
+    let missing: Vec<_> = folder.ancestors().take_while(|path| !path.exists()).collect();
+    DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(failed("create", folder))?;
+    missing.iter().try_for_each(|created| sync_folder(&created.join("..")))
 }
 
 /// Removes the state of a node that has been reaped. Other files, such as its `stderr`, stay.

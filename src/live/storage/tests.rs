@@ -193,6 +193,20 @@ fn a_lagging_or_torn_synced_length_loses_nothing_and_is_repaired() {
 }
 
 #[test]
+fn without_a_synced_length_any_damage_is_refused() {
+    let folder = Folder::new("unmarked");
+    let mut store = folder.store();
+    let start = store.log.len as usize;
+    commit(&mut store, b"a");
+    commit(&mut store, b"b");
+    let mut log = folder.files()[LOG].clone();
+    log[start + PREFIX_LEN] ^= 1;
+    folder.write(LOG, &log);
+    folder.write(SYNCED, &[]);
+    folder.assert_refused(LOG);
+}
+
+#[test]
 fn a_kill_at_any_step_of_a_snapshot_loses_and_repeats_nothing() {
     for generation in 0..2 {
         for unfinished in [SNAPSHOT, LOG, SYNCED] {

@@ -3,7 +3,7 @@ use std::collections::VecDeque;
 
 use distlab_sim::{
     Backend, Choice, Effect, LoadReport, NO_NODE, NodeId, OpId, Order, Purpose, RandomDuration, Reading, Rng,
-    RowKind, Span, label,
+    RowKind, Span, Time, label,
 };
 
 use super::network::Network;
@@ -36,6 +36,8 @@ pub(super) struct Machine<P: Codec> {
     pub loopback: VecDeque<P::Msg>,
     /// The owner's time minus the node's, as told at the start. It is `None` until then.
     pub epoch: Option<i64>,
+    /// The reading of the node's clock at the owner's time 0.
+    clock_start: Time,
     /// Whether a note was recorded since this was last reset.
     pub has_noted: bool,
     /// The first error in serializing an effect.
@@ -64,6 +66,7 @@ impl<P: Codec> Machine<P> {
             timers: Timers::new(),
             loopback: VecDeque::new(),
             epoch: None,
+            clock_start: boot.clock_start,
             has_noted: false,
             error: None,
             writes: Vec::new(),
@@ -185,7 +188,7 @@ impl<P: Codec> Backend<P> for Machine<P> {
     }
 
     fn monotonic(&self) -> Reading {
-        self.epoch.unwrap_or(0).saturating_add_unsigned(self.network.now())
+        self.epoch.unwrap_or(0).saturating_add_unsigned(self.clock_start + self.network.now())
     }
 
     fn durable(&self) -> bool {

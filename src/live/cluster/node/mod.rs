@@ -22,7 +22,7 @@ use super::control::{self, Announcement, Boot, Failure, Task, VERSION};
 use crate::codec::Codec;
 use crate::links::Links;
 use crate::pacing::Waiter;
-use crate::storage::{Recovered, Store, Writer};
+use crate::storage::{self, Recovered, Store, Writer};
 
 /// The interpreter in which a node's handlers run.
 pub trait Interpreter<P: Protocol> {
@@ -72,7 +72,10 @@ fn serve<P: Codec>(
     owner: &mut File,
 ) -> Result<(), Failure> {
     let folder = Path::new(&boot.folder);
-    control::create_folder(folder)?;
+    if boot.has_log {
+        storage::require_log(folder)?;
+    }
+    storage::create_folder(folder)?;
     let log = File::options().create(true).append(true).open(folder.join("stderr"))?;
     nix::unistd::dup2_stdout(&log).and(nix::unistd::dup2_stderr(&log)).map_err(io::Error::from)?;
 

@@ -33,6 +33,8 @@ impl Owner {
             seed: world.seed(),
             key: self.key.to_vec(),
             folder: member.supervisor.placement.folder.clone(),
+            has_log: self.boots.has_log(node.name()),
+            clock_start: self.earlier.clock_start,
             ip: member.supervisor.placement.ip.clone(),
             fsync: self.settings.fsync,
             payload: self.settings.payload.clone(),
@@ -41,11 +43,11 @@ impl Owner {
     }
 
     /// Executes a fault that the world has applied. Most take effect with the next conditions.
-    pub(super) fn inject<P: Protocol>(&mut self, world: &World<P>, fault: &Fault) {
+    pub(super) fn inject<P: Protocol>(&mut self, world: &World<P>, fault: &Fault) -> Result<(), Error> {
         self.has_changed = true;
-        let Some(&id) = fault.nodes().first() else { return };
+        let Some(&id) = fault.nodes().first() else { return Ok(()) };
         self.boots.raise(world.node(id).name(), world.node(id).incarnation());
-        let Some(member) = self.members.get_mut(&id) else { return };
+        let Some(member) = self.members.get_mut(&id) else { return Ok(()) };
         match *fault {
             Fault::Crash { lose_unsynced, .. } => {
                 let cleanup = if lose_unsynced { Cleanup::CutToSynced } else { Cleanup::Trim };
@@ -54,12 +56,17 @@ impl Owner {
             }
             Fault::Wipe { .. } => {
                 member.state = None;
+                self.boots.remove_log(world.node(id).name())?;
                 self.kill(id, Some(Cleanup::Wipe));
             }
             Fault::Slow { extra, .. } => member.input_delay = extra,
             Fault::DiskSlow { extra, .. } => member.sync_delay = extra,
+            Fault::ClockJump { .. } => {
+                self.boots.raise_clock_lead(clock_offset(world, id).max(0).cast_unsigned())
+            }
             _ => {}
         }
+        Ok(())
     }
 
     fn kill(&mut self, id: NodeId, cleanup: Option<Cleanup>) {
@@ -75,7 +82,7 @@ impl Owner {
 
     /// Follows the processes, and crashes the nodes whose processes have ended.
     pub(super) fn supervise<P: Codec>(&mut self, world: &mut World<P>) -> Result<(), Error> {
-        let ended = self.poll_processes();
+        let ended = self.poll_processes(world);
         for (id, failure) in ended {
             let phase = self.members[&id].incarnation.phase;
             let killed_early =
@@ -89,7 +96,7 @@ impl Owner {
     }
 
     /// Advances the phases of all nodes, and returns those that have ended.
-    fn poll_processes(&mut self) -> Vec<(NodeId, Option<Failure>)> {
+    fn poll_processes<P: Protocol>(&mut self, world: &World<P>) -> Vec<(NodeId, Option<Failure>)> {
         let (is_ready, mut ended) = (std::mem::take(&mut self.keepers_are_ready), Vec::new());
         let waits_for_all = self.zero.is_none() && self.is_booting();
         for (&id, member) in &mut self.members {
@@ -101,6 +108,7 @@ impl Owner {
                 match change {
                     Change::Listening(address) => {
                         member.has_opened_log = true;
+                        self.boots.add_log(world.node(id).name());
                         self.links.set_address(id.0, Some(address));
                         (*phase, self.has_changed) = (Phase::Connecting(Instant::now()), true);
                     }
@@ -156,14 +164,14 @@ impl Owner {
         let mut cuts = world.cuts();
         cuts.sort_unstable();
         for &Peer { id, is_paused, .. } in &common.peers {
-            let (member, clock) = (&self.members[&id], world.node(id).clock());
+            let member = &self.members[&id];
             let conditions = Conditions {
                 time: (member.incarnation.phase == Phase::Running).then(|| self.now()),
                 cuts: cuts.iter().copied().filter(|it| it.0 == id || it.1 == id).collect(),
                 is_paused,
                 input_delay: member.input_delay,
                 sync_delay: member.sync_delay,
-                clock_offset: clock.reading(world.now()).saturating_sub(clock.counter_at(world.now())),
+                clock_offset: clock_offset(world, id),
                 ..common.clone()
             };
             self.send_conditions(id, conditions);
@@ -180,7 +188,11 @@ impl Owner {
         }
         incarnation.pause = (is_paused && incarnation.phase == Phase::Running).then_some(Pause::Requested);
         // A node without a connection gets the next version, which its connection causes.
-        if self.links.send_unbounded(id.0, &control::to_frame(&Command::Conditions(conditions.into()))).is_ok() {
+        if self
+            .links
+            .send_unbounded(id.0, &control::to_frame(&Command::Conditions(conditions.into())))
+            .is_ok()
+        {
             incarnation.conditions.send(self.version);
             incarnation.backlog_bytes = 0;
             for frame in std::mem::take(&mut incarnation.backlog) {
@@ -201,4 +213,10 @@ impl Owner {
             }
         }
     }
+}
+
+/// Returns the nanoseconds by which a node's clock has been set ahead.
+fn clock_offset<P: Protocol>(world: &World<P>, node: NodeId) -> i64 {
+    let clock = world.node(node).clock();
+    clock.reading(world.now()).saturating_sub(clock.counter_at(world.now()))
 }

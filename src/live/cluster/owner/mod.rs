@@ -3,12 +3,14 @@
 //! Only a kill blocks. Starts, pauses and queries proceed while the clients run, and a caller that needs their
 //! result waits for [`Owner::is_settled`] or [`Owner::is_answered`].
 mod boots;
+mod history_file;
 mod lifecycle;
 mod member;
 mod process;
 mod traffic;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -16,6 +18,8 @@ use distlab_sim::{Handoff, NodeId, Time, TraceLevel, World};
 use mio::{Registry, Token};
 
 use self::boots::Boots;
+pub use self::history_file::EarlierRuns;
+use self::history_file::HistoryFile;
 pub use self::member::Member;
 use self::member::Phase;
 use self::process::KEEPERS;
@@ -38,7 +42,7 @@ pub struct Settings {
     pub fsync: bool,
     /// The user's classes, for [`Interpreter::prepare`](super::node::Interpreter::prepare).
     pub payload: Vec<u8>,
-    /// The path of the file that counts the incarnations.
+    /// The path of the file that counts the runs and the incarnations.
     pub boots_file: String,
 }
 
@@ -49,6 +53,9 @@ pub struct Owner {
     key: Key,
     links: Links,
     boots: Boots,
+    /// The file of the history, unless the folder is temporary.
+    history_file: Option<HistoryFile>,
+    earlier: EarlierRuns,
     members: BTreeMap<NodeId, Member>,
     /// The number of the world's nodes that have been adopted.
     adopted: usize,
@@ -74,6 +81,8 @@ impl Owner {
         Ok(Self {
             links: Links::new(registry.try_clone()?, KEEPERS.0 + 1, OWNER, Vec::new(), key),
             boots: Boots::open(settings.boots_file.as_ref())?,
+            history_file: None,
+            earlier: EarlierRuns::default(),
             settings,
             registry,
             key,
@@ -88,6 +97,19 @@ impl Owner {
             failures: VecDeque::new(),
             frame: Vec::new(),
         })
+    }
+
+    /// Continues the earlier runs of a folder that is kept, whose history is in the file `path`. Call it before the
+    /// first [`adopt`](Self::adopt), when the world has all nodes of those runs.
+    pub fn continue_runs<P: Codec>(&mut self, path: &Path, world: &mut World<P>) -> Result<(), Error> {
+        let (file, earlier) = HistoryFile::open(path, &mut self.boots, world)?;
+        (self.history_file, self.earlier) = (Some(file), earlier);
+        Ok(())
+    }
+
+    /// Returns the facts about the earlier runs of the folder.
+    pub fn earlier_runs(&self) -> &EarlierRuns {
+        &self.earlier
     }
 
     /// Makes a node that is yet to be spawned a process.
@@ -108,7 +130,12 @@ impl Owner {
                 let mut state = Vec::new();
                 P::encode_node(world.node(id).spawned(), &mut state).map_err(Error::Outside)?;
                 self.links.add_name(id.0, name);
-                self.members.insert(id, Member::new(placement, state));
+                let mut member = Member::new(placement, state);
+                if member.supervisor.placement.wiped {
+                    self.boots.remove_log(name)?;
+                    member.supervisor.clean(Cleanup::Wipe).map_err(Error::Outside)?;
+                }
+                self.members.insert(id, member);
                 world.make_remote(id);
             }
             world.set_incarnation(id, boots);
@@ -185,7 +212,7 @@ impl Owner {
     fn execute_handoffs<P: Codec>(&mut self, world: &mut World<P>) -> Result<(), Error> {
         while let Some(handoff) = world.next_handoff() {
             match handoff {
-                Handoff::Fault(fault) => self.inject(world, &fault),
+                Handoff::Fault(fault) => self.inject(world, &fault)?,
                 Handoff::Input { node, input, at, cause } => self.forward(world, node, input, at, cause)?,
             }
         }
@@ -243,6 +270,9 @@ impl<P: Codec> Driver<P> for Owner {
             self.publish(world);
         }
         self.signal_pauses();
+        if let Some(file) = &mut self.history_file {
+            file.update(world.history())?; // before the requests leave
+        }
         self.links.flush();
         Ok(())
     }
@@ -253,5 +283,8 @@ impl<P: Codec> Driver<P> for Owner {
 
     fn close(&mut self) {
         self.close_members();
+        if let Some(mut file) = self.history_file.take() {
+            file.close(self.now());
+        }
     }
 }

@@ -15,6 +15,7 @@ use nix::sys::signal::Signal;
 
 use crate::cluster::control::{self, Announcement, Boot, Cleanup, Failure, Task, VERSION};
 use crate::keeper::{Event, Job, Keeper, Streams};
+use crate::storage;
 
 /// The token of all keepers, which are rarely ready.
 pub(super) const KEEPERS: Token = Token(0);
@@ -36,6 +37,11 @@ pub struct Placement {
     /// Whether a folder on another host is removed when the cluster closes.
     #[serde(default)]
     pub temporary: bool,
+    /// The arguments with which Python runs the node's program.
+    pub arguments: Vec<String>,
+    /// Whether the data of earlier runs is erased before the first start.
+    #[serde(default)]
+    pub wiped: bool,
 }
 
 /// A running process.
@@ -166,17 +172,18 @@ impl Supervisor {
     }
 
     fn spawn(&self, task: &Task, python: &Path, registry: &Registry) -> io::Result<Process> {
-        let mut words = ["", "-u", "-m", "distlab.live.node"].map(OsString::from);
+        let mut words = vec![OsString::new()];
+        words.extend(self.placement.arguments.iter().map(OsString::from));
         let here = Path::new(".");
         let mut keeper = if let Some(host_command) = &self.placement.host_command {
             let (program, arguments) = host_command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
             let mut command = Command::new(program);
-            command.args(arguments).args(["-m", "distlab._keeper"]);
+            command.args(arguments).args(["-P", "-m", "distlab._keeper"]);
             Keeper::remote(command, Job { command: &words, folder: here, log: "/dev/null".as_ref() })?
                 .watch_owner(python)?
         } else {
             let folder = Path::new(&self.placement.folder);
-            control::create_folder(folder)?;
+            storage::create_folder(folder).map_err(io::Error::other)?;
             words[0] = python.into();
             Keeper::local(
                 python,

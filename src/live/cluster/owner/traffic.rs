@@ -32,7 +32,7 @@ impl Owner {
                 P::encode_msg(msg, frame).map_err(Error::Outside)?;
             }
             Input::Call(op, call) => {
-                header(Kind::Call, to, op.0).begin(frame);
+                header(Kind::Call, to, self.earlier.first_op.saturating_add(op.0)).begin(frame);
                 P::encode_call(call, frame).map_err(Error::Outside)?;
             }
             Input::Down(node, incarnation) => header(Kind::Down, *node, (*incarnation).into()).begin(frame),
@@ -92,7 +92,10 @@ impl Owner {
             }
             Kind::Reply => {
                 let reply = P::decode_reply(body).map_err(Error::Outside)?;
-                world.reply_remote(from, OpId(header.id), reply, header.cause);
+                // A node may have stored the id of an operation that the history has lost.
+                if let Some(op) = header.id.checked_sub(self.earlier.first_op) {
+                    world.reply_remote(from, OpId(op), reply, header.cause);
+                }
             }
             Kind::Status => member.status = Some(body.to_vec()),
             Kind::State => {

@@ -2,8 +2,12 @@
 mod node;
 mod requests;
 
+use std::path::PathBuf;
+
+use distlab_live::cluster::node::replay;
 use distlab_live::cluster::owner::{Owner, Settings};
 use distlab_live::pacing::{Driver, Error, Waiter};
+use distlab_live::storage;
 use distlab_py_convert::bridge::from_python;
 use distlab_py_convert::errors::bad_value;
 use distlab_py_convert::errors::class::LiveError;
@@ -29,7 +33,22 @@ type Address = (String, u16);
 /// Adds the class and the entry point of nodes to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<PyLive>()?;
+    m.add_function(wrap_pyfunction!(load_live_disk, m)?)?;
     m.add_function(wrap_pyfunction!(node::run_node, m)?)
+}
+
+/// Replaces the disk of a node in a simulated world with that in the folder of a live node.
+#[pyfunction]
+fn load_live_disk(world: &Bound<'_, PyWorld>, node: &Object<'_>, folder: PathBuf) -> PyResult<()> {
+    let mut inner = world.get().0.open()?;
+    let id = inner.env.names.find(node)?;
+    let initial = inner.world.node(id).spawned().clone();
+    let disk = storage::inspect(&folder)
+        .map_err(|error| error.to_string())
+        .and_then(|files| replay(&initial, files));
+    let disk = checked(world.py(), disk.map_err(Error::Outside), &inner)?;
+    inner.world.mirror_remote(id, initial, disk);
+    Ok(())
 }
 
 /// A handle to the processes of a world.
@@ -41,6 +60,7 @@ impl PyLive {
     #[new]
     fn new(world: &Bound<'_, PyWorld>, source: &Bound<'_, PyWorld>, settings: &Object<'_>) -> PyResult<Self> {
         let (py, engine) = (world.py(), &world.get().0);
+        let history_file: Option<PathBuf> = settings.get_item("history_file")?.extract()?;
         let settings = Settings {
             python: settings.get_item("python")?.extract()?,
             processes: from_python(&settings.get_item("processes")?, None, "processes")?,
@@ -59,6 +79,9 @@ impl PyLive {
         }
         let mut waiter = Waiter::new()?;
         let mut owner = checked(py, Owner::new(settings, waiter.registry()?), &inner)?;
+        if let Some(path) = history_file {
+            checked(py, owner.continue_runs(&path, &mut inner.world), &inner)?;
+        }
         if let Err(error) = connect(py, &mut inner, &mut owner, &mut waiter) {
             py.detach(|| Driver::<Actor>::close(&mut owner));
             return Err(error);
@@ -66,6 +89,22 @@ impl PyLive {
         drop(inner);
         engine.attach(py, Box::new(owner), Some(waiter))?;
         Ok(Self(world.clone().unbind()))
+    }
+
+    fn earlier_runs<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        let inner = self.0.get().inner()?;
+        let (earlier, facts) = (inner.driver::<Owner>().earlier_runs(), PyDict::new(py));
+        let (called, replied): (Vec<_>, Vec<_>) = earlier
+            .times
+            .iter()
+            .map(|(called, replied)| (*called, replied.map_or(-1, Time::cast_signed)))
+            .unzip();
+        facts.set_item("runs", earlier.count)?;
+        facts.set_item("clock_start_ns", earlier.clock_start)?;
+        facts.set_item("is_complete", earlier.first_op == 0)?;
+        facts.set_item("called_ns", called)?;
+        facts.set_item("replied_ns", replied)?;
+        Ok(facts)
     }
 
     fn declare(&self, name: String, settings: &Object<'_>) -> PyResult<()> {
