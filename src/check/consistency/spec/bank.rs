@@ -1,12 +1,15 @@
 //! The specification of bank accounts with transfers.
+//!
+//! If the initial balances are unknown, a state has the range of balances that each account can have. Transfers
+//! shift the ranges, and reads and refusals narrow them.
 use distlab_sim::{Outcome, Value};
-use indexmap::{IndexMap, IndexSet};
+use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
 use super::arena::Arrays;
 use super::custom::SpecError;
 use super::object::{Object, signatures_of};
-use super::{Bank, Spec, Subject, bad_operation};
+use super::{Bank, Constraint, Spec, Subject, bad_operation};
 use crate::consistency::error::Error;
 use crate::consistency::history::{History, Kind, NULL};
 
@@ -32,6 +35,19 @@ pub(super) fn constrains(history: &History, spec: &Spec, row: u32) -> Result<boo
     Ok(parse_op(history, spec, row)?.is_some())
 }
 
+/// Returns `true` if all operations are reads of all accounts, and one returned pairs of account and balance.
+pub(super) fn only_reads_balances(history: &History) -> bool {
+    let has_pairs = |row| matches!(read(history, row), Ok(Access::Read(pairs)) if !pairs.is_empty());
+    (0..history.len()).all(|row| history.kind[row] == Kind::READ && history.key[row] == NULL)
+        && (0..history.len() as u32).any(has_pairs)
+}
+
+/// Returns the standard name of an account. `"7"` is the account 7, because the keys of JSON are strings.
+fn account_name(name: &Value) -> Value {
+    let Value::Text(text) = name else { return name.clone() };
+    text.parse::<i64>().ok().filter(|number| number.to_string() == **text).map_or(name.clone(), Value::Int)
+}
+
 fn parse_op(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>, Error> {
     let at = row as usize;
     let value = |number: u32| history.names.values.value(number);
@@ -45,7 +61,7 @@ fn parse_op(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>, 
         (Value::Int(left), Kind::DEPOSIT | Kind::WITHDRAW) => Some(*left),
         _ => return Err(bad_operation(history, row, "it must return true, false or nothing")),
     };
-    let account = || Some(value(history.key[at]).clone());
+    let account = || Some(account_name(value(history.key[at])));
     let amount = |amount: &Value| match amount {
         Value::Int(amount) if *amount >= 0 => Ok(*amount),
         _ => Err(bad_operation(history, row, "the amount must be an integer of at least 0")),
@@ -59,7 +75,7 @@ fn parse_op(history: &History, spec: &Spec, row: u32) -> Result<Option<Access>, 
             let [from, to, quantity] = &**parts else {
                 return Err(bad_operation(history, row, "a transfer needs [from, to, amount]"));
             };
-            let (from, to) = (Some(from.clone()), Some(to.clone()));
+            let (from, to) = (Some(account_name(from)), Some(account_name(to)));
             Access::Move { from, to, amount: amount(quantity)?, granted, left }
         }
         Kind::DEPOSIT => Access::Move { from: None, to: account(), amount: amount(argument)?, granted, left },
@@ -82,7 +98,7 @@ fn read(history: &History, row: u32) -> Result<Access, Error> {
             Value::Null => None,
             _ => return Err(wrong()),
         };
-        return Ok(Access::Read(vec![(history.names.values.value(history.key[at]).clone(), balance)]));
+        return Ok(Access::Read(vec![(account_name(history.names.values.value(history.key[at])), balance)]));
     }
     let Value::List(items) = result else { return Err(wrong()) };
     let balance = |item: &Value| if let Value::Int(it) = item { Some(*it) } else { None };
@@ -91,7 +107,7 @@ fn read(history: &History, row: u32) -> Result<Access, Error> {
     }
     let pair = |item: &Value| match item {
         Value::List(pair) => match &**pair {
-            [account, Value::Int(balance)] => Some((account.clone(), Some(*balance))),
+            [account, Value::Int(balance)] => Some((account_name(account), Some(*balance))),
             _ => None,
         },
         _ => None,
@@ -99,33 +115,48 @@ fn read(history: &History, row: u32) -> Result<Access, Error> {
     items.iter().map(pair).collect::<Option<_>>().map(Access::Read).ok_or_else(wrong)
 }
 
-/// An [`Access`] with accounts as indices and balances as interned IDs.
+/// An [`Access`] with accounts as indices.
 enum Step {
     Move { from: Option<usize>, to: Option<usize>, amount: i64, granted: bool, left: Option<i64> },
-    Read(Vec<(usize, u32)>),
+    Read(Vec<(usize, i64)>),
     Impossible,
 }
 
-/// The state machine of all accounts. A state is an interned array of balance IDs.
+/// The lowest and the highest balance that an account can have. In a range of several balances, the limits of
+/// `i64` mean that there is no bound.
+type Range = (i64, i64);
+
+type Names = IndexSet<Value, FxBuildHasher>;
+
+/// The state machine of all accounts. A state is an interned array of the IDs of ranges.
 pub struct Accounts {
     steps: Vec<Step>,
     signatures: Vec<u32>,
     arrays: Arrays,
-    names: Vec<Value>,
-    balances: IndexSet<i64, FxBuildHasher>,
+    names: Names,
+    ranges: IndexSet<Range, FxBuildHasher>,
     initial: u32,
     allow_negative: bool,
+    /// Whether all initial balances are known, so that every range is a single balance.
+    is_exact: bool,
 }
 
 impl Accounts {
     pub(super) fn new(subject: &Subject<'_>, bank: &Bank, rows: &[u32]) -> Result<Self, Error> {
         let Subject { history, spec, .. } = *subject;
         let initial = if bank.initial.is_empty() { subject.initial_balances() } else { bank.initial.clone() };
+        let is_unknown =
+            bank.initial.is_empty() && history.initial == NULL && !history.kind.contains(&Kind::DEPOSIT);
         let mut accesses = Vec::with_capacity(rows.len());
         for row in rows {
             accesses.extend(parse_op(history, spec, *row)?);
         }
-        let mut names: IndexSet<Value, FxBuildHasher> = initial.iter().map(|it| it.0.clone()).collect();
+        let mut names: Names = initial.iter().map(|(name, _)| account_name(name)).collect();
+        let listed = accesses.iter().enumerate().find_map(|(index, access)| match access {
+            Access::ReadAll(balances) if is_unknown && !balances.is_empty() => Some((index, balances.len())),
+            _ => None,
+        });
+        names.extend(listed.into_iter().flat_map(|(_, length)| (0..length as i64).map(Value::Int)));
         let ordered = names.len();
         for access in &accesses {
             match access {
@@ -134,71 +165,118 @@ impl Accounts {
                 Access::ReadAll(_) => {}
             }
         }
+        if let Some((index, _)) = listed.filter(|_| names.len() > ordered) {
+            let problem =
+                "the accounts are not 0, 1, 2 and so on, so the initial balances must give their order";
+            return Err(bad_operation(history, rows[index], problem));
+        }
         let mut accounts = Self {
             steps: vec![],
             signatures: signatures_of(&accesses),
             arrays: Arrays::new(names.len()),
-            names: names.iter().cloned().collect(),
-            balances: IndexSet::from_iter([0]),
+            names,
+            ranges: IndexSet::from_iter([(0, 0)]),
             initial: 0,
             allow_negative: bank.allow_negative,
+            is_exact: true,
         };
         for (name, balance) in &initial {
-            let index = names.get_index_of(name).unwrap_or_default();
-            accounts.initial = accounts.with(accounts.initial, index, *balance);
+            let index = accounts.index(&account_name(name));
+            accounts.initial = accounts.with(accounts.initial, index, (*balance, *balance));
         }
-        let indices: IndexMap<&Value, usize> =
-            names.iter().enumerate().map(|(index, name)| (name, index)).collect();
-        accounts.steps = accesses.iter().map(|it| accounts.number(it, &indices, ordered)).collect();
+        accounts.steps = accesses.iter().map(|access| accounts.step_of(access, ordered)).collect();
+        if is_unknown {
+            accounts.start_with_any_balances(subject, rows);
+        }
         Ok(accounts)
     }
 
-    fn with(&mut self, array: u32, index: usize, balance: i64) -> u32 {
-        let number = self.balances.insert_full(balance).0 as u32;
-        self.arrays.set(array, index, number)
+    /// Allows any initial balances. Those that were read before the first update began are fixed at once,
+    /// because the search is much faster if reads do not change the state.
+    fn start_with_any_balances(&mut self, subject: &Subject<'_>, rows: &[u32]) {
+        let history = subject.history;
+        let updates = rows.iter().map(|row| *row as usize).filter(|row| history.kind[*row] != Kind::READ);
+        let first_update = updates.map(|row| history.invoked[row]).min();
+        let is_before_updates = |row: u32| {
+            let completed = history.instant(history.completed[row as usize]);
+            first_update.is_none_or(|invoked| {
+                subject.constraint == Constraint::RealTime && completed < history.instant(invoked)
+            })
+        };
+        let lowest = if self.allow_negative { i64::MIN } else { 0 };
+        let mut ranges = vec![(lowest, i64::MAX); self.names.len()];
+        for (step, _) in self.steps.iter().zip(rows).rev().filter(|(_, row)| is_before_updates(**row)) {
+            let Step::Read(cells) = step else { continue };
+            for (index, balance) in cells.iter().filter(|(_, balance)| *balance >= lowest) {
+                ranges[*index] = (*balance, *balance);
+            }
+        }
+        self.is_exact = ranges.iter().all(|(low, high)| low == high);
+        for (index, range) in ranges.into_iter().enumerate() {
+            self.initial = self.with(self.initial, index, range);
+        }
     }
 
-    fn number(&mut self, access: &Access, indices: &IndexMap<&Value, usize>, ordered: usize) -> Step {
-        let index = |name: &Value| indices[name];
+    fn index(&self, name: &Value) -> usize {
+        self.names.get_index_of(name).expect("all accounts were collected")
+    }
+
+    fn range(&self, state: u32, index: usize) -> Range {
+        self.ranges[self.arrays.get(state, index) as usize]
+    }
+
+    fn with(&mut self, state: u32, index: usize, range: Range) -> u32 {
+        let number = self.ranges.insert_full(range).0 as u32;
+        self.arrays.set(state, index, number)
+    }
+
+    fn step_of(&self, access: &Access, ordered: usize) -> Step {
         match access {
             Access::Move { from, to, amount, granted, left } => Step::Move {
-                from: from.as_ref().map(index),
-                to: to.as_ref().map(index),
+                from: from.as_ref().map(|name| self.index(name)),
+                to: to.as_ref().map(|name| self.index(name)),
                 amount: *amount,
                 granted: *granted,
                 left: *left,
             },
             Access::Read(pairs) => {
-                let mut cells = vec![];
-                for (name, balance) in pairs {
-                    let index = index(name);
-                    let first = self.arrays.get(self.initial, index);
-                    cells.push((index, balance.map_or(first, |it| self.balances.insert_full(it).0 as u32)));
-                }
-                Step::Read(cells)
+                let cell = |(name, balance): &(Value, Option<i64>)| {
+                    let index = self.index(name);
+                    (index, balance.unwrap_or(self.range(self.initial, index).0))
+                };
+                Step::Read(pairs.iter().map(cell).collect())
             }
             Access::ReadAll(balances) if balances.len() == ordered => {
-                let number = |it: &i64| self.balances.insert_full(*it).0 as u32;
-                Step::Read(balances.iter().map(number).enumerate().collect())
+                Step::Read(balances.iter().copied().enumerate().collect())
             }
             Access::ReadAll(_) => Step::Impossible,
         }
     }
 
-    fn moved(&mut self, state: u32, from: Option<usize>, to: Option<usize>, amount: i64) -> Option<u32> {
-        let mut array = state;
+    /// Returns the state in which an account has only the balances in `allowed`, or `None` if there are none.
+    fn narrowed(&mut self, state: u32, index: usize, allowed: Range) -> Option<u32> {
+        let before = self.range(state, index);
+        let after = (before.0.max(allowed.0), before.1.min(allowed.1));
+        (after.0 <= after.1).then(|| if after == before { state } else { self.with(state, index, after) })
+    }
+
+    fn shifted(&mut self, state: u32, index: usize, amount: i64) -> Option<u32> {
+        let (low, high) = self.range(state, index);
+        let shift = |bound: i64| match bound {
+            i64::MIN | i64::MAX if low < high => Some(bound),
+            _ => bound.checked_add(amount),
+        };
+        Some(self.with(state, index, (shift(low)?, shift(high)?)))
+    }
+
+    fn moved(&mut self, mut state: u32, from: Option<usize>, to: Option<usize>, amount: i64) -> Option<u32> {
         if let Some(from) = from {
-            let rest = self.balances[self.arrays.get(array, from) as usize].checked_sub(amount)?;
-            if rest < 0 && !self.allow_negative {
-                return None;
+            if !self.allow_negative {
+                state = self.narrowed(state, from, (amount, i64::MAX))?;
             }
-            array = self.with(array, from, rest);
+            state = self.shifted(state, from, -amount)?;
         }
-        if let Some(to) = to {
-            let sum = self.balances[self.arrays.get(array, to) as usize].checked_add(amount)?;
-            array = self.with(array, to, sum);
-        }
-        Some(array)
+        to.map_or(Some(state), |to| self.shifted(state, to, amount))
     }
 }
 
@@ -207,43 +285,45 @@ impl Object for Accounts {
         Ok(self.initial)
     }
     fn step(&mut self, state: u32, op: u32) -> Result<Option<u32>, SpecError> {
-        Ok(match &self.steps[op as usize] {
+        Ok(match self.steps[op as usize] {
             Step::Impossible => None,
-            Step::Read(cells) => {
-                cells.iter().all(|(index, number)| self.arrays.get(state, *index) == *number).then_some(state)
+            Step::Read(ref cells) if self.is_exact => {
+                cells.iter().all(|(index, balance)| self.range(state, *index).0 == *balance).then_some(state)
+            }
+            Step::Read(ref cells) => {
+                let cells = cells.clone();
+                cells
+                    .into_iter()
+                    .try_fold(state, |state, (index, read)| self.narrowed(state, index, (read, read)))
             }
             Step::Move { granted: false, .. } if self.allow_negative => Some(state),
-            Step::Move { from, to, amount, granted, left } => {
-                let (from, to, amount, granted, left) = (*from, *to, *amount, *granted, *left);
-                let moved = self.moved(state, from, to, amount);
-                let is_left = |array: &u32| match (left, from.or(to)) {
-                    (Some(left), Some(index)) => {
-                        self.balances[self.arrays.get(*array, index) as usize] == left
-                    }
-                    _ => true,
-                };
-                let moved = moved.filter(is_left);
-                if granted { moved } else { moved.is_none().then_some(state) }
+            Step::Move { from, to, amount, granted: false, .. } => from
+                .and_then(|from| self.narrowed(state, from, (i64::MIN, amount - 1)))
+                .or_else(|| self.moved(state, from, to, amount).is_none().then_some(state)),
+            Step::Move { from, to, amount, left, .. } => {
+                self.moved(state, from, to, amount).and_then(|state| match left.zip(from.or(to)) {
+                    Some((left, index)) => self.narrowed(state, index, (left, left)),
+                    None => Some(state),
+                })
             }
         })
     }
     fn observes(&self, op: u32) -> bool {
-        !matches!(self.steps[op as usize], Step::Move { granted: true, .. })
+        self.is_exact && !self.is_relevant(op)
     }
     fn signature(&self, op: u32) -> u32 {
         self.signatures[op as usize]
     }
     fn is_relevant(&self, op: u32) -> bool {
-        !self.observes(op)
+        matches!(self.steps[op as usize], Step::Move { granted: true, .. })
     }
     fn show(&self, _: &History, state: u32) -> String {
-        let balance = |index| self.balances[self.arrays.get(state, index) as usize];
-        let words: Vec<_> = self
-            .names
-            .iter()
-            .enumerate()
-            .map(|(index, name)| format!("{name}: {}", balance(index)))
-            .collect();
-        words.join(", ")
+        let account = |(index, name)| match self.range(state, index) {
+            (low, high) if low == high => format!("{name}: {low}"),
+            (i64::MIN, _) => format!("{name}: any"),
+            (low, i64::MAX) => format!("{name}: at least {low}"),
+            (low, high) => format!("{name}: {low} to {high}"),
+        };
+        self.names.iter().enumerate().map(account).collect::<Vec<_>>().join(", ")
     }
 }

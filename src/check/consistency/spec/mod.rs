@@ -46,6 +46,8 @@ use super::model::normalize;
 ///
 /// [`History::initial`] is the initial state of every object: a value for registers, a number for counters, a
 /// list of elements for collections, and a list of accounts and balances for banks. Null and 0 mean empty.
+/// A bank is the exception if the initial state is null and there is no deposit: its money must have been there
+/// from the start, so any initial balances that explain the history are accepted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Spec {
     /// A register with `read` and `write`.
@@ -149,7 +151,7 @@ impl Spec {
     /// [`Kv`](Self::Kv).
     ///
     /// Sets and counters share `add` and `read`. The history is taken for a set if any result is a list, or
-    /// if the last element added is not an integer.
+    /// if the last element added is not an integer. A history that only reads balances is taken for a bank.
     pub fn infer(history: &History) -> Self {
         let (mut adds, mut peeks) = (None, false);
         for row in 0..history.len() {
@@ -167,6 +169,9 @@ impl Spec {
                 Kind::INCREMENT | Kind::DECREMENT if history.key[row] == 0 => adds = Some(row),
                 _ => {}
             }
+        }
+        if bank::only_reads_balances(history) {
+            return Self::Bank(Bank::default());
         }
         let Some(add) = adds else { return if peeks { Self::Queue } else { Self::Kv } };
         let values = &history.names.values;
