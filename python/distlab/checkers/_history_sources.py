@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -118,16 +118,25 @@ def of_events(events: Iterable[Any]) -> list[dict[str, Any]]:
     """Return a row for each call in a list of calls and returns. An event's position is its time."""
     rows: list[dict[str, Any]] = []
     of: dict[Any, dict[str, Any]] = {}
+    busy: set[str] = set()  # the processes with a call that is pending, or whose outcome is unknown
     for position, event in enumerate(events):
         shape = "('call', id, process, kind, key, argument) or ('return', id, result)"
         match tuple(event) if isinstance(event, Sequence) else event:
+            case ("call" | "return", id_, *_) if not isinstance(id_, Hashable):
+                raise HistoryError(f"event {position}", event, "an id such as a number or a string")
             case ("call", id_, process, kind, key, argument) if id_ not in of:
+                if str(process) in busy:
+                    allowed = "a process whose earlier calls have returned with the status ok or fail"
+                    raise HistoryError(f"event {position}", event, allowed)
+                busy.add(str(process))
                 of[id_] = texts.row((process, kind, key, argument, None, "info", position, None), f"event {position}")
                 rows.append(of[id_])
             case ("return", id_, result, *status) if id_ in of and len(status) <= 1:
                 row = of.pop(id_)
                 code = tables.status((*status, "ok")[0], f"event {position}")
                 row.update(result=result, status=code, completed=position)
+                if code != tables.INFO:
+                    busy.remove(row["process"])
             case ("call", id_, *_) if id_ in of:
                 raise HistoryError(f"event {position}", event, "an id that no pending call has")
             case ("return", id_, *_):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import math
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
@@ -82,7 +83,7 @@ class _Location:
 
 def objects(text: str) -> Iterator[tuple[_Location, Mapping[str, Any]]]:
     """Yield the JSON objects of a text with their locations. They may be concatenated or in one array."""
-    decoder = json.JSONDecoder()
+    decoder = json.JSONDecoder(object_pairs_hook=_unique_fields)
     at, end = _skip_whitespace(text, 0), len(text)
     in_array = text[at : at + 1] == "["
     at = _skip_whitespace(text, at + in_array)
@@ -92,6 +93,8 @@ def objects(text: str) -> Iterator[tuple[_Location, Mapping[str, Any]]]:
             found, at = decoder.raw_decode(text, at)
         except json.JSONDecodeError as error:
             raise _json_error(text, error.pos, f"invalid JSON: {error.msg}") from None
+        except ValueError as error:
+            raise _json_error(text, at, str(error)) from None
         except RecursionError:
             raise _json_error(text, at, "the JSON is nested too deeply") from None
         if not isinstance(found, dict):
@@ -102,8 +105,19 @@ def objects(text: str) -> Iterator[tuple[_Location, Mapping[str, Any]]]:
             at = _skip_whitespace(text, at + 1)
         elif in_array and text[at : at + 1] != "]":
             raise _json_error(text, at, "invalid JSON: `,` or `]` is missing")
+    if in_array and at >= end:
+        raise _json_error(text, end, "invalid JSON: the array is not closed, so the file may be cut off")
     if in_array and _skip_whitespace(text, at + 1) < end:
         raise _json_error(text, _skip_whitespace(text, at + 1), "unexpected text after the end of the array")
+
+
+def _unique_fields(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    """Return the fields of a JSON object. A repeated one is an error, since it may be what is left of another event."""
+    fields = dict(pairs)
+    if len(fields) < len(pairs):
+        name = Counter(name for name, _ in pairs).most_common(1)[0][0]
+        raise ValueError(f"an object has the field {name!r} twice")
+    return fields
 
 
 def _skip_whitespace(text: str, at: int) -> int:

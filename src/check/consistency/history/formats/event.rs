@@ -1,7 +1,7 @@
 //! Parses one event of a Jepsen log.
 use std::borrow::Cow;
 
-use distlab_sim::Value;
+use distlab_sim::{Outcome, Value};
 
 use super::Fault;
 use super::edn::{Element, Form};
@@ -28,6 +28,38 @@ pub(super) enum Time {
     Integer(i64),
     /// A number of seconds, converted to nanoseconds.
     Nanoseconds(i64),
+}
+
+/// The times of a log so far.
+#[derive(Debug, Default)]
+pub(super) struct Clock {
+    /// The most recent timestamp.
+    pub now: Option<Time>,
+    /// The byte offset of the first event whose time is in seconds.
+    in_seconds: Option<usize>,
+    /// Whether some time is an integer that is too large to be a number of seconds.
+    has_large_time: bool,
+}
+
+impl Clock {
+    /// Records the time of the event at the byte offset `at`.
+    pub fn advance(&mut self, time: Option<Time>, at: usize) {
+        self.now = time.or(self.now);
+        match time {
+            Some(Time::Nanoseconds(_)) => self.in_seconds = self.in_seconds.or(Some(at)),
+            Some(Time::Integer(time)) => self.has_large_time |= time.unsigned_abs() >= Time::MAX_SECONDS,
+            None => {}
+        }
+    }
+
+    /// Returns whether the integer times of the log count seconds, or an error if it mixes units.
+    pub fn counts_seconds(&self) -> Result<bool, Fault> {
+        let problem = "this `:time` is in seconds, but others are in nanoseconds: use one unit";
+        match self.in_seconds {
+            Some(at) if self.has_large_time => Err(Fault { at, problem: problem.to_owned() }),
+            first => Ok(first.is_some()),
+        }
+    }
 }
 
 /// The `:type` of an event.
@@ -61,6 +93,15 @@ pub(super) struct Notes<'f> {
 }
 
 impl Stage {
+    /// Returns the outcome of an operation whose last event has this type.
+    pub fn outcome(self) -> Outcome {
+        match self {
+            Self::Ok => Outcome::Ok,
+            Self::Fail => Outcome::Fail,
+            Self::Info | Self::Invoke => Outcome::Info,
+        }
+    }
+
     fn of(form: &Form<'_>) -> Result<Self, Fault> {
         Ok(match form.what.word() {
             Some("invoke") => Self::Invoke,
@@ -87,29 +128,17 @@ impl<'f> Event<'f> {
                 "a history is made of maps like {:process 0, :type :invoke, :f :read}",
             ));
         };
-        let (mut process, mut stage, mut function, mut time) = (None, None, None, None);
-        let (mut value, mut key, mut notes) = (None, None, Notes::default());
-        for (name, it) in pairs {
-            match name.what.word() {
-                Some("process") => process = Some(it),
-                Some("type") => stage = Some(Stage::of(it)?),
-                Some("f") => function = Some(it),
-                Some("value") => value = Some(it),
-                Some("key") => key = Some(it),
-                Some("time") => time = Time::read(it)?,
-                Some("distlab") => notes = Notes::read(it)?,
-                _ => {} // Other fields, such as :index, :error and :node, are ignored.
-            }
-        }
+        let [process, stage, function, value, key, time, notes] = fields(pairs)?;
         let process = match process.map(|it| &it.what) {
             None | Some(Element::Nil) => None,
-            Some(Element::Keyword(_)) => return Ok(None),
-            Some(Element::Text(name)) if name == "nemesis" => return Ok(None),
-            Some(Element::Text(name)) => Some(Cow::Borrowed(&**name)),
+            Some(name) if is_nemesis(name) => return Ok(None),
+            Some(Element::Keyword(name) | Element::Text(name)) => Some(Cow::Borrowed(&**name)),
             Some(Element::Int(number)) => Some(Cow::Owned(number.to_string())),
             Some(_) => return Err(Fault::at(form, "`:process` must be a number or a name")),
         };
-        let stage = stage.ok_or_else(|| Fault::at(form, "the event has no :type"))?;
+        let stage = Stage::of(stage.ok_or_else(|| Fault::at(form, "the event has no :type"))?)?;
+        let time = time.map(Time::read).transpose()?.flatten();
+        let notes = notes.map(Notes::read).transpose()?.unwrap_or_default();
         let function = match function {
             None => None,
             Some(it) => {
@@ -119,6 +148,27 @@ impl<'f> Event<'f> {
         let process = notes.client.map(Cow::Borrowed).or(process);
         Ok(Some(Self { process, stage, function, value, key, time, notes }))
     }
+}
+
+/// The fields of an event that are read. Others, such as `:index`, `:error` and `:node`, are ignored.
+const FIELDS: [&str; 7] = ["process", "type", "f", "value", "key", "time", "distlab"];
+
+/// Returns the values of [`FIELDS`]. A repeated field is an error, since it may be what is left of another event.
+fn fields<'f>(pairs: &'f [(Form<'f>, Form<'f>)]) -> Result<[Option<&'f Form<'f>>; 7], Fault> {
+    let mut values = [None; 7];
+    for (name, value) in pairs {
+        if let Some(index) = FIELDS.iter().position(|field| name.what.word() == Some(*field))
+            && values[index].replace(value).is_some()
+        {
+            return Err(Fault::at(name, format!("the event has the field :{} twice", FIELDS[index])));
+        }
+    }
+    Ok(values)
+}
+
+/// Returns `true` if a process is Jepsen's fault injector, whose events are not operations.
+pub(super) fn is_nemesis(process: &Element<'_>) -> bool {
+    matches!(process.word(), Some("nemesis" | ":nemesis"))
 }
 
 impl<'f> Notes<'f> {

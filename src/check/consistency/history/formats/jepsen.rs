@@ -7,24 +7,24 @@
 //! ```
 //!
 //! The input is a sequence of maps, a vector of maps, or Jepsen's tab-separated `history.txt`. The order of
-//! the log is the order of the events, regardless of their timestamps. A completion belongs to the pending
-//! operation of its process, or to the pending operation without a process if it names none. A completion
-//! without an invocation is an instantaneous operation, as in Elle's hand-written histories. Events of the
-//! nemesis are skipped.
+//! the log is the order of the events, regardless of their timestamps. `pairs.rs` pairs them, and
+//! a completion must repeat the key and the argument of its invocation. Events of the nemesis are skipped.
 //!
 //! - A value that is a list of accesses (`[:r k v]`, `[:w k v]`, `[:append k v]`) is a transaction,
 //!   regardless of `:f`.
 //! - A key is either in the field `:key` or part of the value, as `[key value]`: see `keys.rs`.
-//! - A `:drain` is expanded into one dequeue for each element that it returned, in order.
+//! - A `:drain` is expanded into dequeues, of which the last finds the queue empty: see `drains.rs`.
 //! - All times of a log have one unit: seconds if any has a fraction, and otherwise nanoseconds.
 use distlab_sim::{Outcome, Value};
 
 #[doc(hidden)]
 pub use self::ReadOptions as Reading;
-use super::edn::{Element, Form, Reader};
-use super::event::{Event, Stage, Time};
+use super::drains::{QueueOp, Queues};
+use super::edn::{Element, Form};
+use super::event::{Clock, Event, Stage, Time};
 use super::keys::{self, Evidence};
-use super::{Fault, ParseError, Timed, Times, tabs};
+use super::pairs::{Pairing, for_each_event};
+use super::{Fault, ParseError, Timed, Times};
 use crate::consistency::history::{Access, Builder, Kind, Malformed, NULL, number};
 
 /// Options for interpreting a log.
@@ -41,22 +41,9 @@ pub struct ReadOptions {
 /// Parses a log into a history.
 pub fn read(text: &str, reading: &ReadOptions) -> Result<Timed, ParseError> {
     let mut log = Log::new(reading);
-    let with_location = |fault: Fault| fault.in_text(text);
-    if tabs::is_table(text) {
-        tabs::read(text, |event| log.event(event))?;
-    } else {
-        let mut reader = Reader::new(text);
-        if reader.enter_list()? {
-            while let Some(form) = reader.next_item()? {
-                log.event(&form).map_err(with_location)?;
-            }
-        }
-        while let Some(form) = reader.next()? {
-            log.event(&form).map_err(with_location)?;
-        }
-    }
+    for_each_event(text, |form| log.event(&form))?;
     log.finish().map_err(|error| match error {
-        Unfinished::Fault(fault) => with_location(fault),
+        Unfinished::Fault(fault) => fault.in_text(text),
         Unfinished::Malformed(error) => error.into(),
     })
 }
@@ -88,17 +75,16 @@ struct Op {
     invoked: i64,
     completed: Option<i64>,
     times: (Time, Time),
+    /// The byte offsets of the invocation and the completion.
+    at: (usize, usize),
     drain: Option<Drain>,
 }
 
 /// A `:drain` operation, which dequeues until the queue is empty.
 #[derive(Clone, Copy)]
 struct Drain {
-    /// The byte offset of its invocation in the log.
-    at: usize,
-    /// Whether no other event occurred during the drain. If so, its dequeues become consecutive operations of
-    /// its process.
-    is_exclusive: bool,
+    /// Whether its elements are a list, and not a set.
+    is_ordered: bool,
 }
 
 /// The `:value` of an event, split into key and value if that is already possible.
@@ -109,6 +95,8 @@ struct Payload {
     /// Whether `value` may still turn out to be a pair `[key value]`. That is decided once the whole log has
     /// been read.
     is_undecided: bool,
+    /// The second item, if `value` is a pair that begins with the event's `:key`.
+    after_key: Option<u32>,
 }
 
 /// Builds a history from the events of a log, one event at a time.
@@ -117,19 +105,13 @@ pub struct Log {
     builder: Builder,
     initial: Option<u32>,
     ops: Vec<Op>,
-    /// The pending operation of each process, as an index into `ops`.
-    open: Vec<Option<usize>>,
-    /// The pending operation that names no process, as an index into `ops`.
-    anonymous: Option<usize>,
+    pairing: Pairing,
     words: Vec<(String, Kind, Kind)>,
     evidence: Evidence,
     events: i64,
-    /// The most recent timestamp in the log.
-    clock: Option<Time>,
-    /// The byte offset of the first event whose time is in seconds.
-    in_seconds: Option<usize>,
-    /// Whether some time is an integer that is too large to be a number of seconds.
-    has_large_time: bool,
+    clock: Clock,
+    /// Whether all values of events with a `:key` repeat it, as `[key value]`.
+    repeats_keys: bool,
 }
 
 impl Log {
@@ -140,14 +122,12 @@ impl Log {
             builder: Builder::default(),
             initial: None,
             ops: vec![],
-            open: vec![],
-            anonymous: None,
+            pairing: Pairing::default(),
             words: vec![],
             evidence: Evidence::default(),
             events: 0,
-            clock: None,
-            in_seconds: None,
-            has_large_time: false,
+            clock: Clock::default(),
+            repeats_keys: true,
         }
     }
 
@@ -155,42 +135,12 @@ impl Log {
     pub fn event(&mut self, form: &Form<'_>) -> Result<(), Fault> {
         let Some(event) = Event::read(form)? else { return Ok(()) };
         self.events += i64::from(!event.notes.together);
-        self.clock = event.time.or(self.clock);
-        match event.time {
-            Some(Time::Nanoseconds(_)) => self.in_seconds = self.in_seconds.or(Some(form.at)),
-            Some(Time::Integer(time)) => self.has_large_time |= time.unsigned_abs() >= Time::MAX_SECONDS,
-            None => {}
+        self.clock.advance(event.time, form.at);
+        let index = self.pairing.operation_of(&event, form.at)?;
+        if index == self.ops.len() {
+            self.begin(&event, form)?;
         }
-        let process = event.process.as_deref().map(|name| self.builder.process(name) as usize);
-        let open = match process {
-            None => self.anonymous.take(),
-            Some(process) => {
-                self.open.resize(self.open.len().max(process + 1), None);
-                self.open[process].take()
-            }
-        };
-        if event.stage != Stage::Invoke {
-            let index = match open {
-                Some(index) => index,
-                None => self.begin(process, &event, form)?,
-            };
-            return self.complete(index, &event, form);
-        }
-        if open.is_some() {
-            let subject = event.process.map_or("an operation without a process".into(), |it| {
-                format!("an operation of process {it}")
-            });
-            return Err(Fault::at(
-                form,
-                format!("{subject} is invoked while the previous one has not completed"),
-            ));
-        }
-        let index = self.begin(process, &event, form)?;
-        match process {
-            Some(process) => self.open[process] = Some(index),
-            None => self.anonymous = Some(index),
-        }
-        Ok(())
+        if event.stage == Stage::Invoke { Ok(()) } else { self.complete(index, &event, form) }
     }
 
     /// Returns the kind for a function name, with and without resolving synonyms.
@@ -203,7 +153,7 @@ impl Log {
         found
     }
 
-    fn begin(&mut self, process: Option<usize>, event: &Event<'_>, form: &Form<'_>) -> Result<usize, Fault> {
+    fn begin(&mut self, event: &Event<'_>, form: &Form<'_>) -> Result<(), Fault> {
         let transactional = event.value.is_some_and(is_transaction);
         let function = match event.function {
             Some(function) => function,
@@ -211,13 +161,15 @@ impl Log {
             None => return Err(Fault::at(form, "the event has no :f")),
         };
         let (mut kind, word) = self.word(function);
-        let drain = (function == "drain").then_some(Drain { at: form.at, is_exclusive: false });
+        let drain = (function == "drain" && !transactional).then_some(Drain { is_ordered: true });
         if transactional || drain.is_some() {
             kind = if transactional { Kind::TXN } else { Kind::DEQUEUE };
         }
         // An operation without a process gets a process of its own, so only real-time order constrains it.
-        let process =
-            process.map_or_else(|| self.builder.process(&format!("t{}", self.ops.len())), |it| it as u32);
+        let process = match &event.process {
+            Some(name) => self.builder.process(name),
+            None => self.builder.process(&format!("t{}", self.ops.len())),
+        };
         let mut op = Op {
             process,
             kind,
@@ -233,6 +185,7 @@ impl Log {
             invoked: self.events,
             completed: None,
             times: (self.time(), self.time()),
+            at: (form.at, form.at),
             drain,
         };
         let completed_only = event.stage != Stage::Invoke;
@@ -242,7 +195,7 @@ impl Log {
             }
             op.accesses = self.accesses(event.value, false)?;
         } else {
-            op.given = self.payload(event);
+            op.given = self.payload(event, kind);
             if op.given.is_undecided {
                 let value = self.builder.value_of(op.given.value);
                 self.evidence.see(kind, value, completed_only, form.at);
@@ -257,69 +210,44 @@ impl Log {
             self.initial = Some(initial);
         }
         self.ops.push(op);
-        Ok(self.ops.len() - 1)
+        Ok(())
     }
 
     fn complete(&mut self, index: usize, event: &Event<'_>, form: &Form<'_>) -> Result<(), Fault> {
         let transactional = event.value.is_some_and(is_transaction);
-        if let Some(function) = event.function
-            && !transactional
-            && self.word(function).1 != self.ops[index].word
-            && self.word(function).0 != self.ops[index].kind
-        {
+        let status = event.notes.stage.unwrap_or(event.stage).outcome();
+        let Op { kind, given, .. } = self.ops[index];
+        let was_txn = kind == Kind::TXN;
+        let is_unnamed_txn = was_txn && self.ops[index].word == Kind::TXN && !transactional;
+        if is_unnamed_txn && event.function.is_some_and(|function| self.word(function).0 != Kind::TXN) {
+            return Err(Fault::at(form, "the event completes no transaction, but its process invoked one"));
+        }
+        if transactional && !was_txn && given.value != NULL {
             return Err(Fault::at(
                 form,
-                format!("the event completes :{function}, which its process did not invoke"),
+                "the event completes a transaction, which its process did not invoke",
             ));
         }
-        let status = match event.notes.stage.unwrap_or(event.stage) {
-            Stage::Ok => Outcome::Ok,
-            Stage::Fail => Outcome::Fail,
-            Stage::Info | Stage::Invoke => Outcome::Info,
-        };
-        let is_txn = transactional || self.ops[index].kind == Kind::TXN;
-        let accesses = match event.value {
-            Some(value) if is_txn && (transactional || status == Outcome::Ok) => {
-                Some(self.accesses(Some(value), status == Outcome::Ok)?)
-            }
-            _ => None,
-        };
-        let returned = if is_txn { Payload::default() } else { self.payload(event) };
+        if was_txn && status == Outcome::Ok && event.value.is_some() || transactional {
+            let accesses = self.accesses(event.value, status == Outcome::Ok)?;
+            self.ops[index]
+                .complete_accesses(accesses, status)
+                .map_err(|problem| Fault::at(form, problem))?;
+        }
+        let returned = if was_txn || transactional { Payload::default() } else { self.payload(event, kind) };
         let result = event.notes.result.map(|it| self.number(it));
-        let drain = self.ops[index].drain;
-        let drain =
-            drain.map(|it| Drain { is_exclusive: self.reserve_for_drain(returned.value, index), ..it });
         let time = self.time();
         let op = &mut self.ops[index];
         op.status = status;
         op.completed = Some(self.events);
-        op.times.1 = time;
-        (op.returned, op.result, op.drain) = (returned, result, drain);
-        if let Some(accesses) = accesses {
-            (op.accesses, op.kind) = (accesses, Kind::TXN);
-        }
+        (op.times.1, op.at.1) = (time, form.at);
+        (op.returned, op.result) = (returned, result);
+        op.drain = op.drain.map(|_| Drain { is_ordered: !event.value.is_some_and(ends_with_set) });
         Ok(())
     }
 
-    /// Advances the event counter by two for each element that the drain `index` returned, to make room for
-    /// its dequeues. Returns `true` if no other event has occurred since its invocation.
-    fn reserve_for_drain(&mut self, value: u32, index: usize) -> bool {
-        let is_exclusive = self.events <= self.ops[index].invoked + 1;
-        let longest = |value: &Value| match value {
-            Value::List(items) => items.len(),
-            _ => 0,
-        };
-        let value = self.builder.value_of(value);
-        let inner = match value {
-            Value::List(items) => items.last().map_or(0, longest),
-            _ => 0,
-        };
-        self.events += 2 * longest(value).max(inner) as i64;
-        is_exclusive
-    }
-
     fn time(&self) -> Time {
-        self.clock.unwrap_or(Time::Nanoseconds(self.events))
+        self.clock.now.unwrap_or(Time::Nanoseconds(self.events))
     }
 
     fn number(&mut self, form: &Form<'_>) -> u32 {
@@ -327,10 +255,10 @@ impl Log {
     }
 
     /// Returns the value of an event, and its key if that is known.
-    fn payload(&mut self, event: &Event<'_>) -> Payload {
+    fn payload(&mut self, event: &Event<'_>, kind: Kind) -> Payload {
         let named = event.key.or(event.notes.key);
         let is_decided = event.notes.given || named.is_some() || self.reading.keyed.is_some();
-        let parted = match event.value.map(|it| &it.what) {
+        let mut parted = match event.value.map(|it| &it.what) {
             Some(Element::Tuple(pair)) => Some((&pair.0, &pair.1)),
             Some(Element::List(items)) if items.len() == 2 && is_decided => {
                 let is_keyed = match named {
@@ -341,10 +269,23 @@ impl Log {
             }
             _ => None,
         };
+        // Beside a `:key`, a list may begin with that key by chance. The rest of the log decides.
+        let mut after_key = None;
+        if event.key.is_some()
+            && !event.notes.given
+            && let Some(value) = event.value.filter(|it| !matches!(it.what, Element::Nil | Element::Tuple(_)))
+        {
+            let rest = parted.take().map(|(_, rest)| rest);
+            let rest = rest.filter(|rest| kind != Kind::CAS || matches!(rest.what, Element::List(_)));
+            let may_be_error =
+                matches!(event.stage, Stage::Fail | Stage::Info) || matches!(value.what, Element::Bool(_));
+            self.repeats_keys &= rest.is_some() || may_be_error;
+            after_key = rest.map(|rest| self.number(rest));
+        }
         let (key, value) = parted.unzip();
         let key = key.or(named).map_or(NULL, |it| self.number(it));
         let value = value.or(event.value).map_or(NULL, |it| self.number(it));
-        Payload { key, value, is_undecided: !is_decided && parted.is_none() }
+        Payload { key, value, is_undecided: !is_decided && parted.is_none(), after_key }
     }
 
     fn accesses(&mut self, value: Option<&Form<'_>>, complete: bool) -> Result<Vec<(u32, Access)>, Fault> {
@@ -394,11 +335,7 @@ impl Log {
 
     /// Returns the history, or an error if the log is ambiguous or malformed.
     pub fn finish(mut self) -> Result<Timed, Unfinished> {
-        if let Some(at) = self.in_seconds.filter(|_| self.has_large_time) {
-            let problem =
-                "this `:time` is in seconds, but others are in nanoseconds: use one unit".to_owned();
-            return Err(Unfinished::Fault(Fault { at, problem }));
-        }
+        let in_seconds = self.clock.counts_seconds().map_err(Unfinished::Fault)?;
         let keyed = match self.reading.keyed {
             Some(keyed) => keyed,
             None => self.evidence.is_keyed().map_err(Unfinished::Fault)?,
@@ -409,17 +346,119 @@ impl Log {
             let initial = self.builder.value_of(initial).clone();
             self.builder.initial(initial);
         }
+        let repeats_keys = self.reading.keyed.unwrap_or(self.repeats_keys);
+        for op in &mut self.ops {
+            op.separate_key(&mut self.builder, keyed, repeats_keys).map_err(Unfinished::Fault)?;
+        }
+        let queues = make_room_for_drains(&mut self.ops, &self.builder);
         let (times, words, questions, past) = (vec![], vec![], vec![], vec![]);
-        let in_seconds = self.in_seconds.is_some();
-        let mut rows = Rows { builder: self.builder, times, words, questions, past, keyed, in_seconds };
+        let mut rows = Rows { builder: self.builder, times, words, questions, past, in_seconds };
         for op in self.ops {
-            rows.add(op, self.reading.nil_is_unknown).map_err(Unfinished::Fault)?;
+            match op.drain {
+                Some(drain) => rows.add_drain(&op, drain, &queues).map_err(Unfinished::Fault)?,
+                None => rows.add(op, self.reading.nil_is_unknown),
+            }
         }
         let history = rows.builder.finish().map_err(Unfinished::Malformed)?;
-        let times =
-            if self.clock.is_some() { Times::nanoseconds(rows.times) } else { Times::counted(rows.times) };
+        let times = if self.clock.now.is_some() {
+            Times::nanoseconds(rows.times)
+        } else {
+            Times::counted(rows.times)
+        };
         Ok(Timed { history, times, words: rows.words, questions: rows.questions, past: rows.past })
     }
+}
+
+impl Op {
+    /// Replaces the accesses of the invocation by those of the completion, which must be the same, in any order.
+    /// An invocation may omit its accesses or the values to write, and a completion that is not `ok` some accesses.
+    fn complete_accesses(
+        &mut self,
+        completed: Vec<(u32, Access)>,
+        status: Outcome,
+    ) -> Result<(), &'static str> {
+        let is_open =
+            |(_, access): &(u32, Access)| matches!(access, Access::Write(NULL) | Access::Append(NULL));
+        let has_values = !self.accesses.iter().any(is_open);
+        let shapes = |accesses: &[(u32, Access)]| {
+            let shape = |&(key, access): &(u32, Access)| match access {
+                Access::Write(value) => (key, 1, if has_values { value } else { NULL }),
+                Access::Append(value) => (key, 2, if has_values { value } else { NULL }),
+                _ => (key, 0, NULL),
+            };
+            let mut shapes: Vec<(u32, u8, u32)> = accesses.iter().map(shape).collect();
+            shapes.sort_unstable();
+            shapes
+        };
+        let (invoked, returned) = (shapes(&self.accesses), shapes(&completed));
+        self.kind = Kind::TXN;
+        if invoked.is_empty() || invoked == returned {
+            self.accesses = completed;
+        } else if status == Outcome::Ok || returned.iter().any(|shape| invoked.binary_search(shape).is_err())
+        {
+            return Err("the completion must repeat the keys and the written values of its invocation");
+        }
+        Ok(())
+    }
+
+    /// Moves the key out of the values, and checks that the completion repeats the invocation.
+    fn separate_key(&mut self, builder: &mut Builder, keyed: bool, repeats_keys: bool) -> Result<(), Fault> {
+        for payload in [&mut self.given, &mut self.returned] {
+            if payload.is_undecided && keyed {
+                (payload.key, payload.value) = keys::part(builder.values(), payload.value);
+            } else if let Some(value) = payload.after_key.filter(|_| repeats_keys) {
+                payload.value = value;
+            }
+        }
+        let (given, returned) = (self.given, self.returned);
+        let is_ok = self.status == Outcome::Ok;
+        // The value of a completion that is not `ok` may be an error.
+        let differ = |one: u32, other: u32| {
+            let is_integer = |value| matches!(builder.value_of(value), Value::Int(_));
+            one != other && one != NULL && other != NULL && (is_ok || is_integer(one) && is_integer(other))
+        };
+        let is_argument = match (self.kind, builder.value_of(returned.value)) {
+            (Kind::WRITE, Value::Text(text)) => !text.eq_ignore_ascii_case("ok"),
+            (Kind::WRITE, value) => *value != Value::Bool(true),
+            (Kind::CAS | Kind::TRANSFER, value) => matches!(value, Value::List(_)),
+            _ => false,
+        };
+        let (noun, one, other) = if differ(given.key, returned.key) {
+            ("key", given.key, returned.key)
+        } else if is_argument && differ(given.value, returned.value) {
+            ("value", given.value, returned.value)
+        } else {
+            self.given.key = if given.key == NULL { returned.key } else { given.key };
+            return Ok(());
+        };
+        let [one, other] = [one, other].map(|value| number::format(builder.value_of(value)));
+        let problem =
+            format!("the completion has the {noun} {other:.100}, but its invocation has {one:.100}");
+        Err(Fault { at: self.at.1, problem })
+    }
+}
+
+/// Spreads the positions of all events, so that the dequeues of any drain fit between two of them. Returns the
+/// events of each queue, or nothing if there is no drain.
+fn make_room_for_drains(ops: &mut [Op], builder: &Builder) -> Queues {
+    let length = |op: &Op| match builder.value_of(op.returned.value) {
+        Value::List(elements) => elements.len() as i64,
+        _ => 0,
+    };
+    let Some(longest) = ops.iter().filter(|op| op.drain.is_some()).map(length).max() else {
+        return Queues::default();
+    };
+    let stride = 2 * longest + 4;
+    for op in ops.iter_mut() {
+        (op.invoked, op.completed) = (op.invoked * stride, op.completed.map(|end| end * stride));
+    }
+    Queues::new(ops.iter().map(|op| QueueOp {
+        kind: op.kind,
+        key: op.given.key,
+        argument: op.given.value,
+        status: op.status,
+        interval: (op.invoked, op.completed.unwrap_or(i64::MAX)),
+    }))
 }
 
 /// Converts assembled operations into the rows of a history.
@@ -429,7 +468,6 @@ struct Rows {
     words: Vec<Kind>,
     questions: Vec<bool>,
     past: Vec<bool>,
-    keyed: bool,
     /// Whether integer times count seconds.
     in_seconds: bool,
 }
@@ -443,23 +481,8 @@ impl Rows {
         self.past.push(op.past);
     }
 
-    fn part(&mut self, payload: Payload) -> (u32, u32) {
-        if payload.is_undecided && self.keyed {
-            keys::part(self.builder.values(), payload.value)
-        } else {
-            (payload.key, payload.value)
-        }
-    }
-
-    fn add(&mut self, op: Op, nil_is_unknown: bool) -> Result<(), Fault> {
-        let (mut key, given) = self.part(op.given);
-        let (later, returned) = self.part(op.returned);
-        if key == NULL {
-            key = later;
-        }
-        if let Some(drain) = op.drain {
-            return self.drained(&op, key, returned, drain);
-        }
+    fn add(&mut self, op: Op, nil_is_unknown: bool) {
+        let (key, given, returned) = (op.given.key, op.given.value, op.returned.value);
         let ok = op.status == Outcome::Ok;
         let argument = match op.kind {
             kind if keys::has_no_argument(kind) => NULL,
@@ -482,35 +505,47 @@ impl Rows {
         } else {
             self.builder.push(op.process, op.kind, key, argument, result, status, op.invoked, op.completed);
         }
-        Ok(())
     }
 
-    /// Expands a drain into dequeues. If other events occurred during the drain, each dequeue spans the whole
-    /// drain and gets its own process.
-    fn drained(&mut self, op: &Op, key: u32, elements: u32, drain: Drain) -> Result<(), Fault> {
-        let elements = match (op.status, self.builder.value_of(elements)) {
+    /// Expands a drain into dequeues. Those that overlap get processes of their own.
+    fn add_drain(&mut self, op: &Op, drain: Drain, queues: &Queues) -> Result<(), Fault> {
+        let refuse = |problem: &str| Err(Fault { at: op.at.0, problem: problem.to_owned() });
+        let elements = match (op.status, self.builder.value_of(op.returned.value)) {
             (Outcome::Fail, _) => return Ok(()),
-            (Outcome::Ok, Value::List(elements)) => elements.clone(),
-            (Outcome::Ok, Value::Null) => return Ok(()),
-            _ => {
-                let problem = "the result of this :drain is unknown, so the queue cannot be checked";
-                return Err(Fault { at: drain.at, problem: problem.to_owned() });
-            }
+            (Outcome::Ok, Value::List(elements)) => elements.to_vec(),
+            (Outcome::Ok, Value::Null) => vec![],
+            _ => return refuse("the result of this :drain is unknown, so the queue cannot be checked"),
         };
-        let (begin, end) = (op.invoked, op.completed.unwrap_or(op.invoked));
-        for (location, element) in elements.iter().enumerate() {
-            let result = self.builder.value(element.clone());
-            let (process, begin, end) = if drain.is_exclusive {
-                (op.process, begin + 2 * location as i64, begin + 2 * location as i64 + 1)
+        let key = op.given.key;
+        if key == NULL && queues.are_keyed() {
+            return refuse("this :drain names no queue, but the enqueues do");
+        }
+        let elements: Vec<_> = elements.into_iter().map(|element| self.builder.value(element)).collect();
+        let interval = (op.invoked, op.completed.unwrap_or(op.invoked));
+        let placement = queues.place(key, interval, &elements, drain.is_ordered);
+        let results = elements.into_iter().chain([NULL]);
+        for (index, (result, (begin, end))) in results.zip(placement.intervals).enumerate() {
+            let process = if placement.is_sequential {
+                op.process
             } else {
-                let name = format!("{}/drain{location}", self.builder.process_name(op.process));
-                (self.builder.process(&name), begin, end)
+                let name = format!("{}/drain{index}", self.builder.process_name(op.process));
+                self.builder.process(&name)
             };
             self.note(op, op.status, Kind::DEQUEUE);
             self.builder.push(process, Kind::DEQUEUE, key, NULL, result, op.status, begin, Some(end));
         }
         Ok(())
     }
+}
+
+/// Returns `true` if the value is a set, or a key with a set.
+fn ends_with_set(value: &Form<'_>) -> bool {
+    let last = match &value.what {
+        Element::Tuple(pair) => &pair.1,
+        Element::List(items) if items.len() == 2 => &items[1],
+        _ => value,
+    };
+    matches!(last.what, Element::Set(_))
 }
 
 /// Returns `true` if the value of a completion is always the result, even when it equals the argument.
@@ -597,7 +632,8 @@ mod tests {
 
     #[test]
     fn elle_transactions_are_parsed() {
-        let text = "[{:type :ok, :value [[:append :x 1] [:r :y nil] [:r :x [1]]]}
+        let text = "[{:type :invoke, :value [[:append :x 1] [:r :y nil] [:r :x nil]]}
+            {:type :ok, :value [[:append :x 1] [:r :y nil] [:r :x [1]]]}
             {:index 3, :time 2000000000, :type :invoke, :process 4, :f :txn, :value [[:w 5 1] [:r 5 nil]]}
             {:time 3000000000, :type :info, :process 4, :f :txn, :value [[:w 5 1] [:r 5 nil]]}]";
         let timed = read(text, &ReadOptions::default()).unwrap();
@@ -678,11 +714,12 @@ mod tests {
         let history = read(text, &ReadOptions::default()).unwrap().history;
         assert_eq!(history.describe(1), "0: dequeue() -> 2");
         assert!(history.precedes(0, 1));
+        assert_eq!(history.describe(2), "0: dequeue() -> null");
         let shared = format!(
             "{{:process 1 :type :invoke :f :drain}} {text} {{:process 1 :type :ok :f :drain :value [3]}}"
         );
         let history = read(&shared, &ReadOptions::default()).unwrap().history;
-        assert!(!history.precedes(0, 1) && !history.precedes(0, 2) && history.precedes(1, 2));
+        assert!(!history.precedes(0, 1) && !history.precedes(0, 2) && history.precedes(2, 3));
         let lost = text.replace(":ok", ":info");
         assert!(read(&lost, &ReadOptions::default()).unwrap_err().to_string().contains("drain"));
     }
@@ -714,15 +751,16 @@ mod tests {
 
     proptest! {
         #[test]
-        fn reader_never_panics(events in prop::collection::vec((0_usize..3, 0_usize..5, 0_usize..8, 0_usize..9), 0..12)) {
+        fn reader_never_panics(events in prop::collection::vec((0_usize..5, 0_usize..5, 0_usize..9, 0_usize..11), 0..12)) {
             let mut text = String::new();
             for (process, stage, function, value) in events {
-                let process = [":process 0", ":process \"a\"", ""][process];
-                let stage = ["invoke", "ok", "fail", "info", "ok"][stage];
-                let function = [":read", ":write", ":cas", ":txn", ":drain", ":transfer", ":own", ":dequeue"][function];
-                let value = ["nil", "1", "[1 nil]", "[1 [2 3]]", "[[:r 1 nil]]", "[]", "{:from 1}", "[1 2]", "#{[1]}"][value];
+                let process = [":process 0", ":process \"a\"", "", ":process :b :key 1", ":process :nemesis"][process];
+                let stage = ["invoke", "ok", "fail", "info", "invoke"][stage];
+                let function = [":read", ":write", ":cas", ":txn", ":drain", ":transfer", ":own", ":dequeue", ":enqueue"][function];
+                let value = ["nil", "1", "[1 nil]", "[1 [2 3]]", "[[:r 1 nil]]", "[]", "{:from 1}", "[1 2]", "#{[1]}", "#{1 2}", "[2 1 1]"][value];
                 text += &format!("{{{process} :type :{stage} :f {function} :value {value}}}\n");
             }
+            let _ = super::super::pairs::read(&text);
             for keyed in [None, Some(true), Some(false)] {
                 let _ = read(&text, &ReadOptions { keyed, ..ReadOptions::default() });
             }

@@ -6,11 +6,13 @@ pub use self::ParseError as Unreadable;
 use self::edn::Form;
 use super::{History, Kind, Malformed};
 
+mod drains;
 pub mod edn;
 mod event;
 pub mod jepsen;
 mod keys;
 pub mod notation;
+pub mod pairs;
 mod tabs;
 pub mod writer;
 
@@ -46,7 +48,8 @@ impl Fault {
         Self { at: form.at, problem: problem.into() }
     }
 
-    fn in_text(self, text: &str) -> ParseError {
+    /// Returns the error with the line and column that its offset has in `text`.
+    pub fn in_text(self, text: &str) -> ParseError {
         ParseError::at(text, self.at, self.problem)
     }
 }

@@ -8,9 +8,10 @@
 //! ```
 //!
 //! A fifth column is the text of an error, which Jepsen prints with its line breaks. The value of a failed or
-//! indeterminate operation may be an exception, which also takes several lines. In a log file, all lines that
-//! are not events are skipped.
+//! indeterminate operation may be an exception, which also takes several lines. In a log file, lines that
+//! are not events are skipped, unless they look like damaged events.
 use super::edn::{Element, Form, Reader};
+use super::event::is_nemesis;
 use super::{Fault, ParseError};
 
 const LINE_BREAKS: [char; 2] = ['\n', '\r'];
@@ -31,11 +32,19 @@ pub(super) fn is_table(text: &str) -> bool {
     !first.starts_with(['{', '[', '(']) && text.split(LINE_BREAKS).any(|line| event(line).is_some())
 }
 
-/// Returns `true` if `line` begins like an event, so that it is a damaged event rather than part of an error.
-fn resembles_event(line: &str) -> bool {
-    let mut words = line.split_whitespace();
-    let is_process = |word: &str| word == ":nemesis" || word.parse::<u64>().is_ok();
-    words.next().is_some_and(is_process) && words.next().is_some_and(|word| word.starts_with(':'))
+/// Returns `true` if a line that is no event looks like a damaged one, rather than like a message of the log
+/// or a part of an error.
+fn resembles_event(line: &str, is_log: bool) -> bool {
+    let is_number = |word: &str| word.parse::<u64>().is_ok();
+    let is_keyword = |word: &str| word.starts_with(':');
+    let is_type =
+        |word: &str| TYPES.iter().any(|name| name[1..].eq_ignore_ascii_case(word.trim_matches(':')));
+    let columns: Vec<_> = line.split('\t').map(str::trim).collect();
+    let words: Vec<_> = line.split_whitespace().collect();
+    matches!(columns[..], [_, kind, function, ..] if is_type(kind) || is_keyword(kind) && is_keyword(function))
+        || words.windows(3).any(|next| is_number(next[0]) && TYPES.contains(&next[1]) && is_keyword(next[2]))
+        || !is_log
+            && matches!(words[..], [process, kind, ..] if (is_number(process) || process == ":nemesis") && is_keyword(kind))
 }
 
 /// Returns `true` if an event may continue on the next lines, because it can carry an error text. `columns`
@@ -45,9 +54,9 @@ fn may_continue(columns: &str) -> bool {
 }
 
 /// Passes each event to `on_event`, as the map that would represent it in `history.edn`.
-pub(super) fn read(
-    text: &str,
-    mut on_event: impl FnMut(&Form<'_>) -> Result<(), Fault>,
+pub(super) fn read<'a>(
+    text: &'a str,
+    mut on_event: impl FnMut(Form<'a>) -> Result<(), Fault>,
 ) -> Result<(), ParseError> {
     let (mut at, mut is_log) = (0, None);
     let mut lines = text.split_inclusive(LINE_BREAKS).peekable();
@@ -56,7 +65,7 @@ pub(super) fn read(
         at += line.len();
         let bare = line.trim_end();
         let Some((before, process, columns)) = event(bare) else {
-            if bare.is_empty() || is_log.unwrap_or(true) {
+            if bare.is_empty() || is_log.unwrap_or(true) && !resembles_event(bare, true) {
                 continue;
             }
             let problem =
@@ -64,23 +73,44 @@ pub(super) fn read(
             return Err(ParseError::at(text, begin, problem));
         };
         let is_log = *is_log.get_or_insert(before.trim() != process);
-        let continues = |next: &&str| event(next.trim_end()).is_none() && (is_log || !resembles_event(next));
+        let continues = |next: &&str| event(next.trim_end()).is_none() && !resembles_event(next, is_log);
         if may_continue(&line[columns..]) {
             while let Some(next) = lines.next_if(continues) {
                 at += next.len();
             }
         }
-        let Some(process) = Reader::new(process).next()? else { continue };
-        if matches!(process.what, Element::Keyword(_)) {
+        let process_end = begin + before.trim_end().len();
+        let Some(process) = Reader::from(&text[..process_end], process_end - process.len()).next()? else {
+            continue; // The line is a comment.
+        };
+        if is_nemesis(&process.what) {
             continue; // The values of the nemesis are arbitrary objects, and are not needed.
         }
         let name = |name: &'static str| Form { at: begin, what: Element::Keyword(name.into()) };
         let forms = forms(text, begin + columns, [begin + bare.len(), at])?;
+        if forms.len() < 2 || has_several_values(&bare[columns..]) {
+            return Err(ParseError::at(text, begin, "expected a function and one value after the type"));
+        }
         let mut pairs = vec![(name("process"), Form { at: begin, what: process.what })];
         pairs.extend(["type", "f", "value"].map(name).into_iter().zip(forms));
-        on_event(&Form { at: begin, what: Element::Map(pairs) }).map_err(|fault| fault.in_text(text))?;
+        let error = bare[columns..].splitn(4, '\t').nth(3);
+        pairs.extend(
+            error.map(|error| (name("error"), Form { at: begin, what: Element::Text(error.into()) })),
+        );
+        on_event(Form { at: begin, what: Element::Map(pairs) }).map_err(|fault| fault.in_text(text))?;
     }
     Ok(())
+}
+
+/// Returns `true` if the value column of an invocation or a success has several forms, such as a text without
+/// quotes. `columns` is the line from the type column onward.
+fn has_several_values(columns: &str) -> bool {
+    let Some(value) = columns.split('\t').nth(2).filter(|value| value.contains([' ', ','])) else {
+        return false;
+    };
+    let mut reader = Reader::new(value);
+    (columns.starts_with(":ok") || columns.starts_with(":invoke"))
+        && (0..2).all(|_| matches!(reader.next(), Ok(Some(_))))
 }
 
 /// Parses up to three forms, starting at the byte offset `begin`: the type, the function and the value.
