@@ -392,7 +392,8 @@ class History(Savable):
         The log is ``history.edn`` (a sequence or a vector of maps) or ``history.txt`` (process, type, function and
         value, separated by tabs). The order of the log is the order of events, regardless of their times. A value that
         is a list of accesses like ``[:r k v]`` makes the operation a transaction, regardless of its function name. A
-        ``:drain`` becomes one dequeue for each of its elements. Fields other than
+        ``:drain`` becomes one dequeue for each of its elements, and one that finds the queue empty. Each completion
+        must match the pending invocation of its process, unless the log has no invocations. Fields other than
         ``:process, :type, :f, :value, :key, :time, :distlab`` are ignored, and so are the texts of errors, which may
         take several lines. Times are nanoseconds; if any time has a fraction, all are seconds. A time in quotes means
         the same as without them.
