@@ -29,6 +29,22 @@ pub enum Workload {
 }
 
 impl Workload {
+    /// Returns the name that the flag `--workload` takes.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Echo => "echo",
+            Self::UniqueIds => "unique-ids",
+            Self::Broadcast => "broadcast",
+            Self::GSet => "g-set",
+            Self::GCounter => "g-counter",
+            Self::PnCounter => "pn-counter",
+            Self::LinKv => "lin-kv",
+            Self::TxnListAppend => "txn-list-append",
+            Self::TxnRwRegister => "txn-rw-register",
+            Self::Kafka => "kafka",
+        }
+    }
+
     /// Returns `true` if a test ends with a repair, a recovery time and a final read by every client.
     pub fn has_final_reads(self) -> bool {
         matches!(self, Self::Broadcast | Self::GSet | Self::GCounter | Self::PnCounter | Self::Kafka)
@@ -141,7 +157,7 @@ impl Default for Options {
             max_writes_per_key: 16,
             availability: None,
             consistency_models: vec!["strict-serializable".into()],
-            strict: false,
+            strict: true,
         }
     }
 }

@@ -265,7 +265,8 @@ class Processes(RealTime):
             - ``consistency_models="strict-serializable"``: the isolation levels that transactions must satisfy.
             - ``key_count=10, max_txn_length=4, max_writes_per_key=16``: the keys in use at a time, the accesses in a
               transaction, and the writes after which a key is retired.
-            - ``strict=False``: whether anomalies that Maelstrom accepts make the run invalid, instead of warnings.
+            - ``lenient=False``: whether the anomalies that Maelstrom accepts are only warnings. ``strict`` is its
+              opposite.
 
         Raises
         ------

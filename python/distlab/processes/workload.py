@@ -44,6 +44,7 @@ class Flags(TypedDict, total=False):
     key_count: int
     max_txn_length: int
     max_writes_per_key: int
+    lenient: bool
     strict: bool
 
 
@@ -144,7 +145,7 @@ def _options(name: str, flags: Mapping[str, Any], node_count: int, mean_latency_
         "rate": units.number(rate, "rate", "a rate, 0 or more", least=0) if is_number else units.rate(rate, "rate"),
         "concurrency": _client_count(concurrency, node_count),
         "topology": units.choice(flags.get("topology", "grid"), "topology", TOPOLOGIES),
-        "strict": units.flag(flags.get("strict", False), "strict"),
+        "strict": _is_strict(flags),
     }
     if (timeout := flags.get("timeout")) is not None:
         options["timeout"] = units.positive(timeout, "timeout")
@@ -159,6 +160,15 @@ def _options(name: str, flags: Mapping[str, Any], node_count: int, mean_latency_
         if count in flags:
             options[count] = units.count(flags[count], count, most=_MAX_COUNT)
     return options
+
+
+def _is_strict(flags: Mapping[str, Any]) -> bool:
+    """Return whether the anomalies that Maelstrom accepts are violations. ``strict`` is the opposite of ``lenient``."""
+    is_lenient = units.flag(flags.get("lenient", False), "lenient")
+    is_strict = units.flag(flags.get("strict", not is_lenient), "strict")
+    if "lenient" in flags and is_strict == is_lenient:
+        raise ParameterError("lenient", problem="it contradicts strict; give only one of them")
+    return is_strict
 
 
 def _client_count(concurrency: Any, node_count: int) -> int:

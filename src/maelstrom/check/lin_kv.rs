@@ -74,7 +74,13 @@ pub(super) fn check(run: &Run<'_>) -> Report {
         report.unknown = Some("No read or cas observed a value, so there is nothing to check.".into());
     }
     let (operations, keys) = (count(run.records.len(), "operation"), count(by_key.len(), "key"));
-    report.summary = format!("The history is linearizable ({operations} on {keys}).");
+    report.summary = if run.options.strict {
+        format!("The history is linearizable ({operations} on {keys}).")
+    } else {
+        format!(
+            "The history passes Maelstrom's check, which ignores errors and null ({operations} on {keys})."
+        )
+    };
     report.figures = json!({"key-count": by_key.len(), "failures": failures});
     report
 }

@@ -33,14 +33,17 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// Turns the tolerated anomalies into violations or warnings.
+    /// Turns the tolerated anomalies into violations or warnings. A history with such a warning lacks the
+    /// guarantee of its workload, so the summary no longer states it.
     pub fn classify_tolerated(&mut self, is_strict: bool) {
         for Finding { text, blamed } in self.tolerated.drain(..) {
-            let text = format!("{text}\nThis makes a test invalid only with --strict.");
             if is_strict {
+                let text = format!("{text}\nMaelstrom accepts this anomaly, and so does --lenient.");
                 self.violations.push(Finding { text, blamed });
             } else {
-                self.warnings.push(text);
+                self.warnings.push(format!("{text}\nWithout --lenient, this anomaly makes a test invalid."));
+                self.summary =
+                    "The history has anomalies, but Maelstrom accepts them: see the warnings.".into();
             }
         }
     }

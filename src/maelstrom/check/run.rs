@@ -12,6 +12,7 @@ pub(super) const MAX_LISTED: usize = 12;
 /// A finished test.
 pub(super) struct Run<'a> {
     pub options: &'a Options,
+    /// The names of the nodes. A history that was read from a log has none.
     pub nodes: &'a [String],
     pub records: &'a [Record],
 }
@@ -29,7 +30,12 @@ impl<'a> Run<'a> {
 
     /// Returns the name of the node to which a request was sent.
     pub fn node(&self, index: usize) -> &'a str {
-        self.nodes.get(self.records[index].node as usize).map_or("an unknown node", String::as_str)
+        self.nodes.get(self.records[index].node as usize).map_or("a node", String::as_str)
+    }
+
+    /// Returns `false` for the history of a log without times.
+    pub fn has_times(&self) -> bool {
+        !self.nodes.is_empty() || self.records.iter().any(|record| record.completed > Some(0))
     }
 
     /// Returns a finding that lists the first [`MAX_LISTED`] operations of `blamed`, in order of invocation.
@@ -47,9 +53,11 @@ impl<'a> Run<'a> {
         let mut listed: Vec<_> = blamed.iter().copied().take(MAX_LISTED).collect();
         listed.sort_unstable();
         listed.dedup();
+        let has_times = self.has_times();
         for index in listed {
-            text +=
-                &format!("\n  {} at {}, {}", label(index), self.node(index), operation(&self.records[index]));
+            let node =
+                if self.nodes.is_empty() { String::new() } else { format!(" at {}", self.node(index)) };
+            text += &format!("\n  {}{node}, {}", label(index), operation(&self.records[index], has_times));
         }
         if blamed.len() > MAX_LISTED {
             text += &format!("\n  and {} more", blamed.len() - MAX_LISTED);
@@ -80,16 +88,24 @@ pub(super) fn integer(value: &Value) -> Option<i128> {
 }
 
 /// Formats an operation: `1.2000 s to 1.2031 s: read key=0 -> read_ok value=3`.
-fn operation(record: &Record) -> String {
-    let seconds = |time: Time| format!("{:.4} s", time as f64 / 1e9);
-    let end = record.completed.map_or_else(|| "the end".to_owned(), seconds);
-    let result =
-        response(record).map_or_else(|| excerpt(&record.error.as_deref().unwrap_or("no response")), body);
+fn operation(record: &Record, has_times: bool) -> String {
+    let moment = |time: Time, event: u64| {
+        if has_times { format!("{:.4} s", time as f64 / 1e9) } else { format!("event {event}") }
+    };
+    let end = record.completed.map_or_else(|| "the end".to_owned(), |time| moment(time, record.events.1));
+    let (begin, result) = (moment(record.invoked, record.events.0), result(record));
     let remark = if record.outcome == Outcome::Info { " (may have taken effect)" } else { "" };
-    format!("{} to {end}: {} -> {result}{remark}", seconds(record.invoked), body(&record.request))
+    format!("{begin} to {end}: {} -> {result}{remark}", body(&record.request))
 }
 
-fn body(body: &Value) -> String {
+/// Formats the response of an operation, or its error.
+pub(super) fn result(record: &Record) -> String {
+    let missing = if record.outcome == Outcome::Fail { "failed" } else { "no response" };
+    response(record).map_or_else(|| excerpt(&record.error.as_deref().unwrap_or(missing)), body)
+}
+
+/// Formats a request or a response without its header.
+pub(super) fn body(body: &Value) -> String {
     let mut fields: Vec<_> = entries(body).filter(|(name, _)| !HEADER_FIELDS.contains(name)).collect();
     fields.sort_by_key(|(name, _)| *name != "key");
     let mut text = type_of(body).to_owned();

@@ -22,6 +22,7 @@ use generator::Generator;
 use idle::IdleClients;
 use response::Failure;
 pub use response::outcome_of;
+pub(crate) use response::validate;
 pub use topology::setup_request;
 
 /// The longest delay that later arrivals make up for. It keeps the rate when timers fire late, and prevents a

@@ -12,7 +12,7 @@ const MAX_QUOTED: usize = 200;
 
 /// The reason why an operation did not succeed.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Failure {
+pub(crate) enum Failure {
     #[error("timeout")]
     Timeout,
     #[error("error {code}: {text}")]
@@ -41,7 +41,7 @@ pub fn outcome_of(request: &Value, response: Option<&Value>) -> Outcome {
 }
 
 /// Checks that `response` reports success, and has exactly the fields that `workload` prescribes.
-pub(super) fn validate(workload: Workload, request: &Value, response: Option<&Value>) -> Result<(), Failure> {
+pub(crate) fn validate(workload: Workload, request: &Value, response: Option<&Value>) -> Result<(), Failure> {
     let response = acknowledgment(request, response)?;
     let payload = payload(workload, type_of(request));
     if let Some((field, schema)) = payload

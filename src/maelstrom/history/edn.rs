@@ -1,7 +1,7 @@
 //! Writes `history.edn` and `results.edn` in Maelstrom's layout.
 //!
 //! The writer of `distlab-check` has another layout: it has no keywords in values, no `:info` events, and no
-//! fields `:error` and `:final?`.
+//! fields `:error`, `:final?` and `:offsets`. The last has the offsets that a poll requested.
 use std::fmt::{self, Display, Formatter, Write};
 
 use distlab_sim::Outcome;
@@ -33,6 +33,9 @@ pub fn to_edn(workload: Workload, records: &[Record]) -> String {
             type_of(&record.request),
             event_value(workload, &record.request, response),
         );
+        if outcome.is_none() && type_of(&record.request) == "poll" {
+            let _ = write!(out, ", :offsets {}", Edn(&record.request["offsets"]));
+        }
         if let (Some(_), Some(error)) = (outcome, &record.error) {
             let _ = write!(out, ", :error {}", Edn(&error.as_str().into()));
         }

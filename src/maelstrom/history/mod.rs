@@ -1,4 +1,4 @@
-//! Converts requests and responses to the operations of a history, and to EDN.
+//! Converts requests and responses to the operations of a history, and to and from EDN.
 use std::collections::{BTreeMap, VecDeque};
 
 use distlab_check::consistency::history::number;
@@ -6,9 +6,11 @@ use distlab_sim::Operation;
 use serde_json::Value;
 
 pub use self::edn::{json_to_edn, to_edn};
+pub(crate) use self::read::{Log, read};
 use crate::Workload;
 
 mod edn;
+mod read;
 
 /// The fields of a body that are neither arguments nor results.
 pub(crate) const HEADER_FIELDS: [&str; 3] = ["type", "msg_id", "in_reply_to"];
@@ -114,6 +116,11 @@ impl<'a> Access<'a> {
 
     pub fn is_read(&self) -> bool {
         self.function == "r"
+    }
+
+    /// Returns the function, the key and the written value.
+    fn without_result(self) -> (&'a str, &'a Value, Option<&'a Value>) {
+        (self.function, self.key, (!self.is_read()).then_some(self.value))
     }
 }
 

@@ -71,7 +71,7 @@ def _figures(results: dict[str, Any]) -> Iterator[str]:
     stats, servers = results["stats"], results["net"]["servers"]
     counts = f"{stats['ok-count']:,} ok, {stats['fail-count']:,} failed, {stats['info-count']:,} with unknown outcome"
     yield f"requests        {stats['count']:,}: {counts}"
-    each = f", {servers['msgs-per-op']:.2f} per request" if servers.get("msgs-per-op") else ""
+    each = f", {servers['msgs-per-op']:.2f} per operation" if servers.get("msgs-per-op") else ""
     yield f"messages        {servers['msg-count']:,} between servers{each}"
     if latencies := results["workload"].get("stable-latencies"):
         yield f"stable latency  median {latencies['0.5']} ms, maximum {latencies['1']} ms"

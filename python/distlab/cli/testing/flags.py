@@ -137,7 +137,8 @@ WORKLOAD = (
     Flag("--max-writes-per-key", "N", "writes after which a key is retired (default: 16)", _count),
     Flag("--availability", "SHARE", "share of the requests that must succeed: 0 to 1, or total", _availability),
     Flag("--consistency-models", "A,B", "models for transactions (default: strict-serializable)", _list),
-    Flag("--strict", None, "make the anomalies that Maelstrom accepts invalid"),
+    Flag("--lenient", None, "only warn of the anomalies that Maelstrom accepts"),
+    Flag("--strict", None, "make every anomaly invalid (default)"),
 )
 """The flags that are keywords of ``Processes.workload``."""
 OUTPUT = (

@@ -25,9 +25,14 @@ fn assert_verdict(test: &Test, expected: Expected) {
         Unknown(text) => (json!("unknown"), text, &[][..]),
         Invalid(text, blamed) => (json!(false), text, blamed),
         Tolerated(text, blamed) => {
-            assert!(results["warnings"].to_string().contains(text), "{results}");
-            assert_verdict(&test.strict(), Invalid(text, blamed));
-            (json!(true), "", &[][..])
+            let lenient = test.lenient().results();
+            assert!(lenient["warnings"].to_string().contains(text), "{lenient}");
+            assert!(
+                lenient["reason"].as_str().unwrap().starts_with("The history has anomalies"),
+                "{lenient}"
+            );
+            assert_eq!([&lenient["valid"], &lenient["blamed"]], [&json!(true), &json!([])], "{lenient}");
+            (json!(false), text, blamed)
         }
     };
     assert_eq!([&results["valid"], &results["blamed"]], [&valid, &json!(blamed)], "{results}");
@@ -197,9 +202,13 @@ fn logs_must_be_consistent_complete_and_polled_in_order() {
     case("poll {K:0} -> {K:[[10,1]]}; poll {K:11} -> {K:[[10,1]]}", Invalid("(nonmonotonic-poll)", &[3, 4]));
     case("poll {K:0} -> {K:[[20,2]]}", Tolerated("(wrong-poll-start)", &[0, 3]));
     let reassigned = "poll {K:0} -> {K:[[10,1]]}; list_committed_offsets [K]; poll {K:11} -> {K:[[10,1]]}";
-    case(reassigned, Tolerated("(wrong-poll-start)", &[5]));
+    case(reassigned, Invalid("(nonmonotonic-poll)", &[3, 5]));
+    case(&reassigned.replace("[K]", "[]"), Tolerated("(wrong-poll-start)", &[5]));
+    case("send K 4 -> timeout; poll {K:0} -> {K:[[5,4]]}", Invalid("(nonmonotonic-send)", &[2, 3, 4, 5]));
     let backward = parse("send K 1 -> 1; send K 2 -> 0; final poll {K:0} -> {K:[[0,2],[1,1]]}");
-    assert_verdict(&backward, Tolerated("(nonmonotonic-send)", &[0, 1]));
+    assert_verdict(&backward.lenient(), Invalid("(nonmonotonic-send)", &[0, 1]));
+    let gap = parse("send K 1 -> 1; send K 2 -> 2; poll {K:2} -> {K:[[2,2]]}");
+    assert_verdict(&gap, Invalid("(lost-write)", &[0, 2]));
     let scanned = parse("send K 1 -> 1; final poll {K:0} -> {}; final poll {K:2} -> {}");
     assert_verdict(&scanned, Invalid("(unseen)", &[0, 1]));
     assert_verdict(&parse(sends), Unknown("No final poll"));

@@ -67,8 +67,8 @@ impl Test {
         super::results(&self.options, &self.nodes, &self.records)
     }
 
-    fn strict(&self) -> Self {
-        Self { options: Options { strict: true, ..self.options.clone() }, ..self.clone() }
+    fn lenient(&self) -> Self {
+        Self { options: Options { strict: false, ..self.options.clone() }, ..self.clone() }
     }
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{MILLISECOND, Test, rng};
 use crate::Options;
 use crate::Workload::{self, *};
-use crate::check::sessions;
+use crate::check::{log_results, sessions};
 use crate::clients::{Clients, Event};
 use crate::history::{describe, entries, items, to_edn, type_of};
 
@@ -111,10 +111,14 @@ fn simulate(workload: Workload, node_count: u32, duration_ms: u64, loss_percent:
 #[test]
 fn correct_server_is_valid_despite_timeouts_also_after_a_round_trip_through_edn() {
     for workload in WORKLOADS {
-        let test = simulate(workload, 3, 1000, if workload == Echo { 0 } else { 30 }, &mut rng(1)).strict();
+        let test = simulate(workload, 3, 1000, if workload == Echo { 0 } else { 30 }, &mut rng(1));
         let results = test.results();
         assert_eq!([&results["valid"], &results["warnings"]], [&json!(true), &json!([])], "{results}");
         let text = to_edn(workload, &test.records);
+        let again = log_results(&test.options, &text, true, true).unwrap();
+        for field in ["valid", "reason", "warnings", "workload", "stats"] {
+            assert_eq!(again[field], results[field], "{workload:?}");
+        }
         let history = jepsen::read(&text, &jepsen::ReadOptions::default()).unwrap().history;
         assert_eq!(history.status, test.records.iter().map(|it| it.outcome).collect::<Vec<_>>());
         let model = match workload {
@@ -149,7 +153,7 @@ fn corrupt(value: &mut Value, rng: &mut Rng) {
 fn corrupt_responses_give_a_printable_verdict_and_readable_edn() {
     for (seed, workload) in (0..300).zip(WORKLOADS.into_iter().cycle()) {
         let rng = &mut rng(seed);
-        let mut test = simulate(workload, 2, 60, 10, rng).strict();
+        let mut test = simulate(workload, 2, 60, 10, rng);
         for record in &mut test.records {
             if let Some(response) = record.response.as_mut().filter(|_| rng.below(3) == 0) {
                 corrupt(response, rng);
