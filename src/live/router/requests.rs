@@ -204,7 +204,7 @@ impl Router {
         let mut results = check::results(&load.options, &self.settings.nodes, clients.records());
         results["seed"] = seed.into();
         results["fingerprint"] = format!("{fingerprint:016x}").into();
-        results["net"] = self.network.statistics(clients.records().len());
+        results["net"] = self.network.statistics(check::operation_count(clients.records()));
         if let Some(warnings) = results["warnings"].as_array_mut() {
             warnings.extend(self.network.warnings().into_iter().map(Value::from));
         }
