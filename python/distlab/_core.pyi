@@ -676,6 +676,10 @@ class Router:
         """Return the reason why this machine cannot use the virtual clock, or None if it can."""
 
     @staticmethod
+    def check_log(options: Any, text: str, is_whole_test: bool, marks_final_reads: bool) -> str:
+        """Check a Jepsen log with the checker of a workload. Return the results and the operations as JSON."""
+
+    @staticmethod
     def to_edn(json_text: str) -> str:
         """Convert JSON to EDN."""
 

@@ -2,9 +2,9 @@
 use distlab_live::pacing::{Error, Waiter};
 use distlab_live::program::Launcher;
 use distlab_live::router::{self, Carrier, Router, Settings};
-use distlab_maelstrom::{faults, history};
+use distlab_maelstrom::{Options, check, faults, history};
 use distlab_py_convert::bridge::from_python;
-use distlab_py_convert::errors::class::LiveError;
+use distlab_py_convert::errors::class::{HistoryError, LiveError};
 use distlab_py_convert::errors::{bad_value, from_invalid};
 use distlab_py_convert::guard::guarded;
 use distlab_py_convert::plain::Plain;
@@ -169,6 +169,21 @@ impl PyRouter {
     fn check(options: &Object<'_>, node_count: usize) -> PyResult<()> {
         router::check_options(&from_python(options, None, "")?, node_count)
             .map_err(|it| from_invalid(options.py(), &it))
+    }
+
+    #[staticmethod]
+    fn check_log(
+        py: Python<'_>,
+        options: &Object<'_>,
+        text: &str,
+        is_whole_test: bool,
+        marks_final_reads: bool,
+    ) -> PyResult<String> {
+        let options: Options = from_python(options, None, "")?;
+        check::check_models(&options).map_err(|error| from_invalid(py, &error))?;
+        py.detach(|| check::log_results(&options, text, is_whole_test, marks_final_reads))
+            .map(|results| results.to_string())
+            .map_err(|error| HistoryError::new_err(("history", None::<()>, "", error.to_string())))
     }
 
     #[staticmethod]
