@@ -1,4 +1,4 @@
-"""``distlab check``: checks a recorded history against consistency models, and writes a report."""
+"""``distlab check``: checks a recorded history against consistency models or a workload, and writes a report."""
 
 from __future__ import annotations
 
@@ -8,9 +8,10 @@ import json
 import runpy
 import sys
 import warnings
-from collections.abc import Sequence
-from contextlib import suppress
-from dataclasses import replace
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import nullcontext, redirect_stdout, suppress
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +21,9 @@ from ..checkers.history import History
 from ..checkers.verdict import MODELS, Verdict
 from ..errors import HistoryError, ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly
-from .history_files import FORMATS, read_history
+from ..processes.workload import WORKLOADS
+from .check_workload import WITHOUT_MODEL, StoredTest, check_workload, evident_workload, write_workload_report
+from .history_files import FORMATS, Source
 from .report.page import MAX_REASON, shorten
 from .report.verdicts import explain, outcome_of, write_check_report
 from .status import Parser, Status
@@ -30,29 +33,72 @@ _FLAGS = ("model", "spec", "initial", "versions", "time_limit", "states", "memor
 """The parameters of ``History.check`` that an error may name."""
 
 
+_MODEL_FLAGS = ("spec", "initial", "versions", "nil", "keyed")
+"""The flags that only consistency models take. Like ``--model``, they turn off the inference of a workload."""
+
+_LIMIT_FLAGS = ("time_limit", "states", "memory", "shrink")
+_VALID: dict[str, bool | str] = {"valid": True, "invalid": False, "unknown": "unknown"}
+
+
+@dataclass(frozen=True)
+class _Result:
+    """A finished check. ``verdicts`` are as ``--json`` prints them, and ``lines`` as the terminal shows them."""
+
+    status: Status
+    counts: dict[str, int]
+    verdicts: list[dict[str, Any]]
+    lines: list[str]
+    warnings: list[str]
+    write_report: Callable[..., None]
+
+
 def main(arguments: Sequence[str]) -> int:
     """Check a history, print the verdicts, write the report, and return the exit status."""
     try:
         return _run(_parser().parse_args(arguments), shell_command(["distlab", "check", *arguments]))
     except (ParameterError, ParameterTypeError) as error:
+        if error.parameter == "consistency_models":
+            error.parameter = "model"
         if error.parameter in _FLAGS:
-            error.parameter = f"--{error.parameter.replace('_', '-')}"
-        show_error(f"distlab: {shorten(str(error), MAX_REASON)}")
+            error.parameter = _flag(error.parameter)
+        message = shorten(str(error), MAX_REASON)
+        show_error(f"distlab: {message}")
+        if "--json" in arguments:
+            _show_json(Status.BAD_ARGUMENTS, error=message)
         return Status.BAD_ARGUMENTS
+    except (SystemExit, KeyboardInterrupt):
+        raise
+    except BaseException as error:  # the dispatcher prints the traceback
+        if "--json" in arguments:
+            _show_json(Status.ERROR, error=f"{type(error).__name__}: {error}")
+        raise
+
+
+def _flag(keyword: str) -> str:
+    return f"--{keyword.replace('_', '-')}"
+
+
+def _show_json(status: Status, **fields: Any) -> None:
+    absent: dict[str, Any] = {"error": None, "operations": None, "verdicts": [], "warnings": [], "report": None}
+    show(json.dumps({"valid": _VALID[status.outcome], "status": int(status), **absent, **fields}, indent=2))
 
 
 def _parser() -> Parser:
     parser = Parser(
         prog="distlab check",
-        description="Check a recorded history against consistency models. The exit status is 0 if all hold, 1 if one"
+        description="Check a recorded history against consistency models, or as distlab test checks a workload."
+        " The exit status is 0 if all hold, 1 if one"
         " is violated, 2 if the result is unknown or there is nothing to check, and 254 for bad arguments or files.",
         epilog=f"Models: {', '.join(MODELS)}. The default is linearizable, or strict-serializable for transactions."
-        " For Maelstrom's broadcast, set and counter workloads, use eventual.",
+        f" Workloads: {', '.join(WORKLOADS)}. Without a flag for models, the workload is inferred from the folder of a"
+        " test, or from operations that only one workload has.",
         allow_abbrev=False,
     )
     parser.add_argument("file", metavar="FILE", help="a history, a folder with a history.edn, or - for standard input")
     add = parser.add_argument_group("checking").add_argument
     add("-m", "--model", action="append", metavar="A,B", help="the models, or all for those that apply")
+    add("-w", "--workload", metavar="NAME", help="check as distlab test does, such as kafka (inferred)")
+    add("--lenient", action="store_true", help="for a workload: only warn of the anomalies that Maelstrom accepts")
     add("--spec", help="the type of the objects, such as queue, or your own as FILE.py:NAME (inferred)")
     add("--initial", metavar="VALUE", help="the initial state of the objects, as JSON or @FILE")
     add("--versions", metavar="MAP", help='the version order of each key, such as {"x": [1, 2]}, or @FILE')
@@ -64,7 +110,9 @@ def _parser() -> Parser:
     add("--format", choices=FORMATS, help="Jepsen's history.edn or history.txt, JSON, or 'C1: W(x,1)' (detected)")
     add("--nil", choices=("nothing", "unknown"), help="a read of nil saw the initial value, or is ignored (nothing)")
     add("--keyed", action=argparse.BooleanOptionalAction, help="whether values are [key value] (inferred)")
-    add = parser.add_argument_group("output").add_mutually_exclusive_group().add_argument
+    output = parser.add_argument_group("output")
+    output.add_argument("--json", action="store_true", help="print the verdict, or the error, as one JSON object")
+    add = output.add_mutually_exclusive_group().add_argument
     add("-o", "--report", type=Path, metavar="PATH", help="the HTML report (FILE.html in the current folder)")
     add("--no-report", action="store_true", help="write no report")
     return parser
@@ -73,37 +121,144 @@ def _parser() -> Parser:
 def _run(flags: argparse.Namespace, command: str) -> Status:
     models, path = _models(flags.model or ()), _history_path(flags.file)
     report = None if flags.no_report else _report_path(flags.report, path)
-    source = "standard input" if path is None else path.name
+    _check_workload_flags(flags, models)
+    source = Source.read(path, flags.format)
+    with redirect_stdout(sys.stderr) if flags.json else nullcontext():  # a user's specification may print
+        result = _by_workload(source, StoredTest.of(path), models or (), flags) or _by_models(source, models, flags)
+    for message in result.warnings:
+        show_error("warning: " + message.replace("\n", "\n  "))
+    if not flags.json:
+        counts = ", ".join(f"{count:,} {status}" for status, count in result.counts.items())
+        show("\n".join([f"operations: {sum(result.counts.values()):,} ({counts})", *result.lines]))
+    if report is not None:
+        try:
+            report.parent.mkdir(parents=True, exist_ok=True)
+            result.write_report(report, source="standard input" if path is None else path.name, command=command)
+        except OSError as error:
+            problem, report = f"cannot write {report}: {error.strerror}", None
+            if flags.report is not None:
+                raise ParameterError("--report", problem=problem) from None
+            result.warnings.append(f"{problem}; --report chooses another path")
+            show_error(f"warning: {result.warnings[-1]}")
+    if flags.json:
+        operations = {"count": sum(result.counts.values()), **result.counts}
+        written = None if report is None else str(report)
+        _show_json(
+            result.status, operations=operations, verdicts=result.verdicts, warnings=result.warnings, report=written
+        )
+    elif report is not None:
+        show(f"report: {report}")
+    return result.status
+
+
+def _with_reason(headline: str, reason: str) -> str:
+    return "\n  ".join([headline, *filter(None, shorten(reason, MAX_REASON).split("\n"))])
+
+
+def _check_workload_flags(flags: argparse.Namespace, models: Sequence[str] | None) -> None:
+    """Refuse an unknown workload, and the flags that its checker would ignore."""
+    if flags.workload is None:
+        return
+    if flags.workload not in WORKLOADS:
+        raise ParameterError("--workload", flags.workload, f"one of {', '.join(WORKLOADS)}")
+    for keyword in _MODEL_FLAGS:
+        if getattr(flags, keyword) is not None:
+            raise ParameterError(_flag(keyword), problem="applies to consistency models, and not with --workload")
+    if models is None or (models and not flags.workload.startswith("txn-")):
+        raise ParameterError("--model", problem="with --workload, it can only name isolation levels of transactions")
+
+
+def _by_workload(source: Source, test: StoredTest, models: Sequence[str], flags: argparse.Namespace) -> _Result | None:
+    """Check the history as that of a workload. Return None if none is given or evident."""
+    known = flags.workload
+    if known is None and (flags.model or any(getattr(flags, keyword) is not None for keyword in _MODEL_FLAGS)):
+        return None
+    known = known or test.workload
+    if (workload := known or evident_workload(source)) is None:
+        return None
+    try:
+        results = check_workload(source, workload, test, models, lenient=flags.lenient)
+    except HistoryError:
+        if known or workload in WITHOUT_MODEL:
+            raise
+        return None  # another test's operations have the same names, or the other reader reports the error too
+    defaults = _parser()
+    ignored = [_flag(keyword) for keyword in _LIMIT_FLAGS if getattr(flags, keyword) != defaults.get_default(keyword)]
+    results["warnings"] += [f"{flag} does not apply to the workload {workload}" for flag in ignored]
+    status = Status.of(results["valid"])
+    verdict = {"model": None, "workload": workload, "valid": results["valid"], "anomaly": None}
+    return _Result(
+        status,
+        {name: results["stats"][f"{name}-count"] for name in ("ok", "fail", "info")},
+        [{**verdict, "reason": results["reason"], "blamed": results["blamed"], "figures": results["workload"]}],
+        [_with_reason(f"{workload}: {status.outcome}", results["reason"])],
+        results["warnings"],
+        partial(write_workload_report, results),
+    )
+
+
+def _by_models(source: Source, models: Sequence[str] | None, flags: argparse.Namespace) -> _Result:
+    """Check the history against consistency models."""
+    if flags.lenient:
+        raise ParameterError("--lenient", problem="applies only to a workload; name it with --workload")
     with warnings.catch_warnings(record=True) as caught, quietly():
         warnings.simplefilter("always", UserWarning)
         initial = _value(flags.initial, "initial")
-        history = read_history(path, flags.format, initial=initial, nil=flags.nil, keyed=flags.keyed)
+        history = source.history(initial=initial, nil=flags.nil, keyed=flags.keyed)
         verdicts = _check(history, models, flags, initial)
     if _lacks_values(history):
         verdicts = [
             replace(it, vacuous="no read or write has a value") if it.ok and not it.vacuous else it for it in verdicts
         ]
-    messages = list(dict.fromkeys(str(it.message) for it in caught))
-    for message in messages:
-        show_error(f"warning: {message}")
-    counts = ", ".join(f"{count:,} {status}" for status, count in history.counts().items())
-    show(f"operations: {len(history):,} ({counts})")
-    for headline, reason in map(explain, verdicts):
-        show("\n  ".join([headline, *filter(None, shorten(reason, MAX_REASON).split("\n"))]))
-    if not flags.model and verdicts[0].ok is False and {"add", "broadcast"}.intersection(history.columns["kind"]):
-        show("If the replicas of a set or counter need only converge, use --model eventual.")
-    if report is not None:
-        try:
-            report.parent.mkdir(parents=True, exist_ok=True)
-            write_check_report(history, verdicts, report, source=source, command=command, warnings=messages)
-        except OSError as error:
-            problem = f"cannot write {report}: {error.strerror}"
-            if flags.report is not None:
-                raise ParameterError("--report", problem=problem) from None
-            show_error(f"warning: {problem}; --report chooses another path")
-        else:
-            show(f"report: {report}")
-    return Status[outcome_of(*verdicts).upper()]
+    messages = [*dict.fromkeys(str(it.message) for it in caught), *_caveats(source, history, initial)]
+    return _Result(
+        Status[outcome_of(*verdicts).upper()],
+        history.counts(),
+        [_verdict_fields(history, verdict) for verdict in verdicts],
+        [*(_with_reason(*explain(verdict)) for verdict in verdicts), *_hints(history, verdicts[0], flags)],
+        messages,
+        partial(write_check_report, history, verdicts, warnings=messages),
+    )
+
+
+def _verdict_fields(history: History, verdict: Verdict) -> dict[str, Any]:
+    blamed = list(verdict.culprits or verdict.rows)
+    if len(verdict.history) < len(history):  # the reads of past snapshots were left out
+        blamed = (~history.columns["past"]).nonzero()[0][blamed].tolist()
+    return {
+        "model": verdict.model,
+        "workload": None,
+        "valid": _VALID[outcome_of(verdict)],
+        "anomaly": verdict.anomaly or None,
+        "reason": explain(verdict)[1],
+        "blamed": sorted(blamed),
+        "figures": {"algorithm": verdict.algorithm, "states": verdict.states},
+    }
+
+
+def _is_bank(history: History) -> bool:
+    return not {"transfer", "deposit", "withdraw"}.isdisjoint(history.columns["kind"])
+
+
+def _caveats(source: Source, history: History, initial: Any) -> Iterator[str]:
+    """Yield warnings about input that a consistency model takes differently than its author may expect."""
+    if history.counts()["fail"] and evident_workload(source) == "lin-kv":
+        yield "models ignore failed operations; --workload lin-kv also checks the errors that reveal a key's state"
+    if isinstance(initial, dict) and not _is_bank(history):
+        keys = {str(key) for key in history.columns["key"] if key is not None}
+        if missing := keys - set(map(str, initial)):
+            yield f"--initial lacks the key {min(missing)}, which is taken to start like the others"
+
+
+def _hints(history: History, verdict: Verdict, flags: argparse.Namespace) -> Iterator[str]:
+    """Yield advice for a violation that may be due to a missing flag."""
+    if verdict.ok is not False:
+        return
+    kinds = set(history.columns["kind"])
+    if not flags.model and kinds & {"add", "broadcast"}:
+        yield "If the replicas of a set or counter need only converge, use --model eventual."
+    if history.initial is None and "deposit" in kinds:
+        yield "The accounts are taken to start empty. If they do not, give their balances with --initial."
 
 
 def _models(given: Sequence[str]) -> list[str] | None:
@@ -150,7 +305,7 @@ def _check(history: History, models: Sequence[str] | None, flags: argparse.Names
     except HistoryError as error:
         if spec is not None or not {"echo", "generate", "poll"}.intersection(history.columns["kind"]):
             raise
-        hint = "No consistency model describes the workloads echo, unique-ids and kafka; distlab test checks them."
+        hint = "No consistency model describes the workloads echo, unique-ids and kafka; use --workload."
         raise HistoryError("", problem=f"{error}\n{hint}") from None
 
 

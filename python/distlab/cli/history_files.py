@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import re
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..checkers import _history_text as texts
 from ..checkers.history import History, Nil
@@ -35,27 +37,43 @@ def detect_format(text: str, suffix: str = "") -> str:
     return _SUFFIXES.get(suffix.lower(), "text")
 
 
-def read_history(
-    path: Path | None, format_name: str | None, *, initial: Any, nil: Nil | None, keyed: bool | None
-) -> History:
-    """Read a history from ``path``, or from standard input if it is None. Errors name the file and the format."""
-    name = "standard input" if path is None else str(path)
-    try:
-        text = texts.text(sys.stdin.buffer.read(texts.MAX_BYTES + 1) if path is None else path, "")
-    except OSError as error:
-        raise ParameterError(name, problem=f"cannot read the history: {error.strerror}") from None
-    except ParameterError as error:
-        raise ParameterError(name, problem=str(error).removeprefix("source: ")) from None
-    chosen = format_name or detect_format(text, "" if path is None else path.suffix)
-    if chosen == "text" and (nil is not None or keyed is not None):
-        raise ParameterError(name, problem=f"--nil and --keyed do not apply to {FORMATS[chosen]}")
-    try:
-        if chosen == "text":
-            return History.parse(text, initial)
-        read = History.from_edn if chosen == "edn" else History.from_jsonl
-        # The line break keeps the reader from taking a short text for a path.
-        return read(text if "\n" in text else f"{text}\n", initial, nil=nil or "nothing", keyed=keyed)
-    except HistoryError as error:
-        problem = str(error).removeprefix("history: ")
-        problem = problem.replace("keyed=True", "--keyed").replace("keyed=False", "--no-keyed")
-        raise HistoryError(name, problem=f"{problem} (read as {FORMATS[chosen]}; see --format)") from None
+class Source(NamedTuple):
+    """The text of a history, with the name of its file and of its format."""
+
+    name: str
+    text: str
+    format: str
+
+    @classmethod
+    def read(cls, path: Path | None, format_name: str | None) -> Source:
+        """Read ``path``, or standard input if it is None, and detect the format unless it is given."""
+        name = "standard input" if path is None else str(path)
+        try:
+            text = texts.text(sys.stdin.buffer.read(texts.MAX_BYTES + 1) if path is None else path, "")
+        except OSError as error:
+            raise ParameterError(name, problem=f"cannot read the history: {error.strerror}") from None
+        except ParameterError as error:
+            raise ParameterError(name, problem=str(error).removeprefix("source: ")) from None
+        return cls(name, text, format_name or detect_format(text, "" if path is None else path.suffix))
+
+    @contextmanager
+    def naming_errors(self) -> Iterator[None]:
+        """Add the file and the format to the errors of a reader."""
+        try:
+            yield
+        except HistoryError as error:
+            problem = str(error).removeprefix("history: ")
+            problem = problem.replace("keyed=True", "--keyed").replace("keyed=False", "--no-keyed")
+            raise HistoryError(self.name, problem=f"{problem} (read as {FORMATS[self.format]}; see --format)") from None
+
+    def history(self, *, initial: Any, nil: Nil | None, keyed: bool | None) -> History:
+        """Parse the text."""
+        if self.format == "text" and (nil is not None or keyed is not None):
+            raise ParameterError(self.name, problem=f"--nil and --keyed do not apply to {FORMATS[self.format]}")
+        with self.naming_errors():
+            if self.format == "text":
+                return History.parse(self.text, initial)
+            read = History.from_edn if self.format == "edn" else History.from_jsonl
+            # The line break keeps the reader from taking a short text for a path.
+            text = self.text if "\n" in self.text else f"{self.text}\n"
+            return read(text, initial, nil=nil or "nothing", keyed=keyed)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import signal
 from enum import IntEnum
-from typing import NoReturn
+from typing import Literal, NoReturn
 
 from ..errors import ParameterError
 
@@ -26,6 +26,11 @@ class Status(IntEnum):
     def of(cls, valid: object) -> Status:
         """Return the status of a verdict. Anything but True and False is unknown."""
         return cls.VALID if valid is True else cls.INVALID if valid is False else cls.UNKNOWN
+
+    @property
+    def outcome(self) -> Literal["valid", "invalid", "unknown"]:
+        """The verdict in one word. An error gives no verdict, which is unknown."""
+        return "valid" if self is Status.VALID else "invalid" if self is Status.INVALID else "unknown"
 
 
 class Parser(argparse.ArgumentParser):

@@ -71,7 +71,7 @@ def test_every_format_is_detected_from_its_content(check, name):
         (log(("write", 1, 1), ("read", "nil", "nil"), ("read", "nil", 1)), "--nil unknown", 1, 0),
         (log(("write", "[1 1]", "[1 1]"), ("read", "[2 nil]", "[2 nil]")), "--no-keyed", 0, 1),
         ("[W(1,1)] [W(1,2)] [R(1,2)]", """--versions '{"1": [2, 1]}'""", 0, 1),
-        (log(("broadcast", 1, 1), ("read", "nil", "[]")) + log(*[("read", "nil", "[1]")] * 2), "-m eventual", 1, 0),
+        (log(("add", 1, 1), ("read", "nil", "[]")) + log(*[("read", "nil", "[1]")] * 2), "-m eventual", 1, 0),
         (STALE, "--format json", 1, 254),
     ],
 )
@@ -135,7 +135,7 @@ def test_a_specification_is_loaded_from_a_file(check):
         (STALE, "--report .", "cannot write"),
         (LOST_UPDATE, """--versions '{"y": [1]}'""", "keys that occur in the history, got 'y'"),
         (log(("write", 1, 1)) + "{:process", "", "h: line 3"),
-        (log(("echo", 1, 1)), "", "distlab test checks them"),
+        (log(("echo", 1, 1)), "-m linearizable", "use --workload"),
     ],
 )
 def test_bad_input_is_named(check, content, flags, message):

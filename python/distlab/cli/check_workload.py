@@ -1,0 +1,133 @@
+"""Checks a recorded history with the checker of one of the workloads of ``distlab test``."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from .. import units
+from .._core import Router
+from ..checkers import _history_text as texts
+from ..errors import HistoryError
+from ..processes.workload import WORKLOADS
+from .history_files import Source
+from .report import page
+from .report.charts import interval_chart, latency_chart
+from .report.operations import MAX_BLAMED, Entry, Operations, history_table, operation_table
+from .status import Status
+
+WITHOUT_MODEL = ("echo", "unique-ids", "kafka")
+"""The workloads that no consistency model describes."""
+
+_FUNCTION = re.compile(r'(?::f\s+:|"f"\s*:\s*"|\t:(?:invoke|ok)\t:)([\w-]+)')
+_KAFKA_ACCESS = re.compile(r'\[\s*\[\s*[:"](send|poll)\b')
+_REGISTER_ERROR = re.compile(r'"error 2[02]:|[:"](key-does-not-exist|precondition-failed)\b')
+_FINAL_MARK = re.compile(r'final\?"?:?\s*true')
+_LIST_VALUE = re.compile(r'value"?:?\s*(\[|\(|#\{)')
+_JSON_TOKEN = re.compile(r'"(?:[^"\\]|\\.)*+"|:|null')
+
+
+@dataclass(frozen=True)
+class StoredTest:
+    """The folder of a test. ``results`` is its ``results.json``, which only distlab writes."""
+
+    workload: str | None
+    results: dict[str, Any]
+
+    @classmethod
+    def of(cls, history: Path | None) -> StoredTest:
+        """Describe the test that a file is the history of. Any other file has no workload and no results."""
+        if history is None or history.name not in ("history.edn", "history.txt"):
+            return cls(None, {})
+        folder, results = history.resolve().parent, {}
+        with suppress(OSError, ValueError, RecursionError):
+            results = json.loads((folder / "results.json").read_bytes())
+        if not isinstance(results, dict) or not isinstance(results.get("workload", {}), dict):
+            results = {}
+        names = [results.get("workload", {}).get("name")]
+        if results or (folder / "results.edn").exists():
+            names.append(folder.parent.name)
+        return cls(next((name for name in names if name in WORKLOADS), None), results)
+
+    @property
+    def models(self) -> list[str]:
+        """The isolation levels that the test checked, if they are known."""
+        models = self.results.get("workload", {}).get("models")
+        return [str(model) for model in models] if isinstance(models, list) else []
+
+
+def evident_workload(source: Source) -> str | None:
+    """Return the workload of a log if its operations leave no doubt.
+
+    Examples
+    --------
+    >>> [evident_workload(Source("h", "{:type :ok, :f :%s}" % it, "edn")) for it in ("generate", "read")]
+    ['unique-ids', None]
+    """
+    text = source.text
+    if source.format == "text" or ":distlab" in text:  # the export of a simulated cluster
+        return None
+    functions = set(_FUNCTION.findall(text))
+    if functions & {"send", "poll", "txn"} and _KAFKA_ACCESS.search(text):
+        return "kafka"
+    for function, workload in (("echo", "echo"), ("generate", "unique-ids"), ("broadcast", "broadcast")):
+        if function in functions:
+            return workload
+    if "add" in functions and _FINAL_MARK.search(text):
+        return "g-set" if _LIST_VALUE.search(text) else "pn-counter"
+    return "lin-kv" if functions & {"write", "cas"} and _REGISTER_ERROR.search(text) else None
+
+
+def check_workload(
+    source: Source, workload: str, test: StoredTest, models: Sequence[str], *, lenient: bool
+) -> dict[str, Any]:
+    """Return the results of a workload's checker, as in ``results.json``, with the operations of the history."""
+    options: dict[str, Any] = {"workload": workload, "strict": not lenient}
+    if workload.startswith("txn-") and (models := models or test.models):
+        options["consistency_models"] = list(models)
+    with source.naming_errors():
+        is_whole_test = test.workload is not None and (not test.results or "stats" in test.results)
+        results: dict[str, Any] = json.loads(Router.check_log(options, _edn(source), is_whole_test, bool(test.results)))
+    return results
+
+
+def _edn(source: Source) -> str:
+    """Return a log as EDN. JSON is converted in place, so that errors keep their lines and columns."""
+    if source.format == "edn":
+        return texts.without_colors(source.text)
+    if source.format == "json" and all("kind" not in event for _, event in texts.objects(source.text)):
+        return _JSON_TOKEN.sub(lambda token: {":": " ", "null": "nil "}.get(token[0], token[0]), source.text)
+    raise HistoryError("history", problem="a workload needs a log of events, with a process, type, f and value each")
+
+
+def write_workload_report(results: dict[str, Any], path: Path, *, source: str, command: str) -> None:
+    """Write the results of :func:`check_workload` as one HTML file."""
+    rows, blamed = results["operations"], results["blamed"]
+    unit = units.SECOND if results["has-times"] else 1
+    status, invoked, completed = (np.array([row[column] for row in rows], np.float64) for column in (3, 4, 5))
+
+    def describe(number: int) -> Entry:
+        process, request, response = rows[number][:3]
+        return Entry(process, request, response, request)
+
+    operations = Operations(invoked / unit, completed / unit, status.astype(np.uint8), describe, results["has-times"])
+    evidence = operations.entries(blamed[:MAX_BLAMED])
+    sections = {"Warnings": page.bullets(results["warnings"])}
+    if evidence:
+        chart, table = interval_chart(operations, evidence), operation_table(operations, evidence)
+        sections["Blamed operations"] = page.join(chart, table)
+    if operations.has_times:
+        sections["Latency"] = latency_chart(operations, blamed=blamed)
+    sections["History"] = history_table(operations, operations.around(max(evidence, default=None)), blamed, source)
+    outcome = Status.of(results["valid"]).outcome
+    banner = page.banner(outcome, f"{results['workload']['name']}: {outcome}", results["reason"])
+    page.write_page(
+        path, f"distlab check {source}: {outcome}", page.join(banner, page.repeat_command(command)), sections
+    )
