@@ -22,7 +22,7 @@ from ..checkers.verdict import MODELS, Verdict
 from ..errors import HistoryError, ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly
 from ..processes.workload import WORKLOADS
-from .check_workload import WITHOUT_MODEL, StoredTest, check_workload, evident_workload, write_workload_report
+from .check_workload import WITHOUT_MODEL, StoredTest, check_workload, evident_workloads, write_workload_report
 from .history_files import FORMATS, Source
 from .report.page import MAX_REASON, shorten
 from .report.verdicts import explain, outcome_of, write_check_report
@@ -174,14 +174,18 @@ def _by_workload(source: Source, test: StoredTest, models: Sequence[str], flags:
     if known is None and (flags.model or any(getattr(flags, keyword) is not None for keyword in _MODEL_FLAGS)):
         return None
     known = known or test.workload
-    if (workload := known or evident_workload(source)) is None:
-        return None
-    try:
-        results = check_workload(source, workload, test, models, lenient=flags.lenient)
-    except HistoryError:
-        if known or workload in WITHOUT_MODEL:
-            raise
-        return None  # another test's operations have the same names, or the other reader reports the error too
+    for workload in [known] if known else evident_workloads(source):
+        try:
+            return _workload_result(
+                workload, check_workload(source, workload, test, models, lenient=flags.lenient), flags
+            )
+        except HistoryError:  # other tests use the same names for their operations, and a model may describe them
+            if known or workload in WITHOUT_MODEL:
+                raise
+    return None
+
+
+def _workload_result(workload: str, results: dict[str, Any], flags: argparse.Namespace) -> _Result:
     defaults = _parser()
     ignored = [_flag(keyword) for keyword in _LIMIT_FLAGS if getattr(flags, keyword) != defaults.get_default(keyword)]
     results["warnings"] += [f"{flag} does not apply to the workload {workload}" for flag in ignored]
@@ -242,7 +246,7 @@ def _is_bank(history: History) -> bool:
 
 def _caveats(source: Source, history: History, initial: Any) -> Iterator[str]:
     """Yield warnings about input that a consistency model takes differently than its author may expect."""
-    if history.counts()["fail"] and evident_workload(source) == "lin-kv":
+    if history.counts()["fail"] and "lin-kv" in evident_workloads(source):
         yield "models ignore failed operations; --workload lin-kv also checks the errors that reveal a key's state"
     if isinstance(initial, dict) and not _is_bank(history):
         keys = {str(key) for key in history.columns["key"] if key is not None}

@@ -30,7 +30,6 @@ _FUNCTION = re.compile(r'(?::f\s+:|"f"\s*:\s*"|\t:(?:invoke|ok)\t:)([\w-]+)')
 _KAFKA_ACCESS = re.compile(r'\[\s*\[\s*[:"](send|poll)\b')
 _REGISTER_ERROR = re.compile(r'"error 2[02]:|[:"](key-does-not-exist|precondition-failed)\b')
 _FINAL_MARK = re.compile(r'final\?"?:?\s*true')
-_LIST_VALUE = re.compile(r'value"?:?\s*(\[|\(|#\{)')
 _JSON_TOKEN = re.compile(r'"(?:[^"\\]|\\.)*+"|:|null')
 
 
@@ -63,26 +62,26 @@ class StoredTest:
         return [str(model) for model in models] if isinstance(models, list) else []
 
 
-def evident_workload(source: Source) -> str | None:
-    """Return the workload of a log if its operations leave no doubt.
+def evident_workloads(source: Source) -> tuple[str, ...]:
+    """Return the workload of a log if its operations leave no doubt, or two of which its values fit at most one.
 
     Examples
     --------
-    >>> [evident_workload(Source("h", "{:type :ok, :f :%s}" % it, "edn")) for it in ("generate", "read")]
-    ['unique-ids', None]
+    >>> [evident_workloads(Source("h", "{:type :ok, :f :%s}" % it, "edn")) for it in ("generate", "read")]
+    [('unique-ids',), ()]
     """
     text = source.text
     if source.format == "text" or ":distlab" in text:  # the export of a simulated cluster
-        return None
+        return ()
     functions = set(_FUNCTION.findall(text))
     if functions & {"send", "poll", "txn"} and _KAFKA_ACCESS.search(text):
-        return "kafka"
+        return ("kafka",)
     for function, workload in (("echo", "echo"), ("generate", "unique-ids"), ("broadcast", "broadcast")):
         if function in functions:
-            return workload
+            return (workload,)
     if "add" in functions and _FINAL_MARK.search(text):
-        return "g-set" if _LIST_VALUE.search(text) else "pn-counter"
-    return "lin-kv" if functions & {"write", "cas"} and _REGISTER_ERROR.search(text) else None
+        return "pn-counter", "g-set"
+    return ("lin-kv",) if functions & {"write", "cas"} and _REGISTER_ERROR.search(text) else ()
 
 
 def check_workload(

@@ -113,8 +113,9 @@ fn number_processes(pairs: &[Pair<'_>], warnings: &mut Vec<String>) -> Vec<u64> 
 }
 
 /// Restores the client of each process. Jepsen adds the number of clients to a process after an unknown outcome.
+/// If no number explains the log, each process stays a client of its own.
 fn assign_clients(records: &mut [Record]) {
-    const MAX_CLIENTS: u64 = 10_000;
+    const MAX_CLIENTS: u64 = 1_000;
     let explains = |client_count: &u64| {
         let mut current = BTreeMap::new();
         records.iter().all(|record| {
@@ -149,7 +150,9 @@ fn record(workload: Workload, pair: &Pair<'_>, process: u64) -> Result<Record, F
         let at = event.at;
         move |problem| Fault { at, problem }
     };
-    let function = function(pair).unwrap_or("txn");
+    let is_txn = matches!(workload, Workload::TxnListAppend | Workload::TxnRwRegister);
+    let function = function(pair).or(is_txn.then_some("txn"));
+    let function = function.ok_or_else(|| at(first)("the event has no :f".to_owned()))?;
     let mut request = request(workload, function, &json_field(first, "value")).map_err(at(first))?;
     let (mut response, mut error) = (None, None);
     match completion {

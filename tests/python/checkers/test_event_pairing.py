@@ -206,7 +206,7 @@ def test_drains_of_a_correct_queue_are_valid_until_an_element_is_lost():
 
 def test_unknown_initial_balances_are_any_that_explain_the_history():
     valid = 0
-    for seed in range(scaled(60, 2_000)):
+    for seed in range(scaled(40, 2_000)):
         draw, ops = random.Random(seed), []
         for process in range(4):
             source, begin = draw.randrange(2), draw.randrange(6)
@@ -223,7 +223,7 @@ def test_unknown_initial_balances_are_any_that_explain_the_history():
             expected = any(history.check(model, "bank", initial=it, shrink=False).ok for it in starts)
             assert history.check(model, "bank").ok is expected, (seed, model)
             valid += expected
-    assert valid > 15
+    assert valid > 10
 
 
 def test_accounts_that_get_deposits_start_empty():

@@ -112,7 +112,7 @@ def test_objects_start_in_the_given_initial_state(ops, spec, initial):
     history = dl.History.from_ops(ops)
     assert history.check(spec=spec, initial=initial).ok is True
     assert history.check("sequential", spec, initial=initial).ok is True
-    assert history.check(spec=spec).ok is False
+    assert history.check(spec=spec, initial=0).ok is False
     assert dl.History.from_ops(ops, initial=initial).check(spec=spec).ok is True
 
 

@@ -59,6 +59,7 @@ SENT = f'assign ["k"]; {sent(1, 0)}; {sent(2, 1)}; {sent(3, 2)}; '
 REWOUND = 'crash nil > info nil; assign ["k"], :seek-to-beginning? true; '
 ALL = polled("[0 1] [1 2] [2 3]")
 FORGOTTEN = 'write [0 1]; read [0 nil] > ok [0 1]; read [0 nil] > fail [0 nil], :error [:key-does-not-exist "no"]'
+NEMESIS = '{:process :nemesis, :type :info, :f :start-partition, :value [:isolated {"n1" #{"n2"}}]}\n'
 CASES = [
     ("echo", 'echo "a" > ok {:type "echo_ok", :echo "a"}', True, "matches"),
     ("echo", 'echo "a" > ok {:type "echo_ok", :echo "b"}', False, "differs"),
@@ -87,6 +88,7 @@ CASES = [
 @pytest.mark.parametrize(("workload", "script", "valid", "reason"), CASES)
 def test_the_workload_of_a_maelstrom_log_is_inferred_and_checked(check, workload, script, valid, reason):
     found = check(log(script))
+    assert check(NEMESIS + log(script)) == found
     (verdict,) = found["verdicts"]
     assert (found["valid"], verdict["workload"], bool(verdict["blamed"])) == (valid, workload, valid is False)
     assert reason in verdict["reason"]

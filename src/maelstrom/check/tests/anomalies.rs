@@ -203,8 +203,10 @@ fn logs_must_be_consistent_complete_and_polled_in_order() {
     case("poll {K:0} -> {K:[[20,2]]}", Tolerated("(wrong-poll-start)", &[0, 3]));
     let reassigned = "poll {K:0} -> {K:[[10,1]]}; list_committed_offsets [K]; poll {K:11} -> {K:[[10,1]]}";
     case(reassigned, Invalid("(nonmonotonic-poll)", &[3, 5]));
-    case(&reassigned.replace("[K]", "[]"), Tolerated("(wrong-poll-start)", &[5]));
-    case("send K 4 -> timeout; poll {K:0} -> {K:[[5,4]]}", Invalid("(nonmonotonic-send)", &[2, 3, 4, 5]));
+    let returned = "poll {K:0} -> {K:[[10,1]]}; list_committed_offsets []; poll {K:11} -> {K:[[10,1]]}";
+    case(returned, Tolerated("(wrong-poll-start)", &[5]));
+    let late = parse("send K 1 -> 1; send K 2 -> timeout; final poll {K:0} -> {K:[[0,2],[1,1]]}");
+    assert_verdict(&late, Invalid("(nonmonotonic-send)", &[0, 1]));
     let backward = parse("send K 1 -> 1; send K 2 -> 0; final poll {K:0} -> {K:[[0,2],[1,1]]}");
     assert_verdict(&backward.lenient(), Invalid("(nonmonotonic-send)", &[0, 1]));
     let gap = parse("send K 1 -> 1; send K 2 -> 2; poll {K:2} -> {K:[[2,2]]}");
