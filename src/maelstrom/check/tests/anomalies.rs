@@ -151,12 +151,14 @@ fn register_transactions_must_satisfy_each_model() {
     case("read-uncommitted", "w 0 1, r 1 1; w 1 1, r 0 1", Valid);
     case("read-uncommitted", "w 0 1, r 1 1, w 1 2; w 1 1, r 0 1, w 0 2", Invalid("G0", &[0, 1]));
     case("read-committed", "w 0 1, r 1 1; w 1 1, r 0 1", Invalid("G1c", &[0, 1]));
-    case("read-committed", "r 1 0; w 0 1, w 0 2; r 0 1", Invalid("G1b", &[1, 2]));
+    let masked = transactions(Workload::TxnRwRegister, "read-committed", "r 1 0; w 0 1, w 0 2; r 0 1");
+    assert_verdict(&masked.lenient(), Invalid("G1b", &[1, 2]));
     case("serializable", "r 0 0; w 0 1; r 0 1", Tolerated("no transaction wrote", &[0]));
     case("read-committed", "w 0 1, r 0 null", Tolerated("missed", &[0]));
     case("read-atomic", "w 0 1, r 0 0", Invalid("own write", &[0]));
     case("serializable", "w 0 1 -> []; r 0 1", Tolerated("does not repeat", &[0]));
-    case("serializable", "r 0 null -> null", Unknown("nothing to check"));
+    let unanswered = transactions(Workload::TxnRwRegister, "serializable", "r 0 null -> null");
+    assert_verdict(&unanswered.lenient(), Unknown("nothing to check"));
 }
 
 #[test]

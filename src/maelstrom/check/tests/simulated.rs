@@ -166,8 +166,19 @@ fn corrupt_responses_give_a_printable_verdict_and_readable_edn() {
         let results = test.results();
         assert_eq!(results["valid"] == false, results["blamed"] != json!([]), "seed {seed}: {results}");
         assert!(!results["reason"].as_str().unwrap().contains('\u{1b}'), "seed {seed}: {results}");
-        let read = jepsen::read(&to_edn(workload, &test.records), &jepsen::ReadOptions::default());
-        assert_eq!(read.map(|it| it.history.len()), Ok(test.records.len()), "seed {seed}");
+        let text = to_edn(workload, &test.records);
+        match jepsen::read(&text, &jepsen::ReadOptions::default()) {
+            Ok(read) => assert_eq!(read.history.len(), test.records.len(), "seed {seed}"),
+            // Real clients do not record a response that lacks a read as a success.
+            Err(error) => assert!(
+                matches!(workload, TxnListAppend | TxnRwRegister)
+                    && error.to_string().contains("must repeat"),
+                "seed {seed}: {error}"
+            ),
+        }
+        if let Ok(again) = log_results(&test.options, &text, true, true) {
+            assert_eq!(again["stats"], results["stats"], "seed {seed}");
+        }
     }
 }
 

@@ -36,6 +36,7 @@ pub(super) fn is_table(text: &str) -> bool {
 /// or a part of an error.
 fn resembles_event(line: &str, is_log: bool) -> bool {
     let is_number = |word: &str| word.parse::<u64>().is_ok();
+    let is_process = |word: &str| is_number(word) || word == ":nemesis";
     let is_keyword = |word: &str| word.starts_with(':');
     let is_type =
         |word: &str| TYPES.iter().any(|name| name[1..].eq_ignore_ascii_case(word.trim_matches(':')));
@@ -43,8 +44,7 @@ fn resembles_event(line: &str, is_log: bool) -> bool {
     let words: Vec<_> = line.split_whitespace().collect();
     matches!(columns[..], [_, kind, function, ..] if is_type(kind) || is_keyword(kind) && is_keyword(function))
         || words.windows(3).any(|next| is_number(next[0]) && TYPES.contains(&next[1]) && is_keyword(next[2]))
-        || !is_log
-            && matches!(words[..], [process, kind, ..] if (is_number(process) || process == ":nemesis") && is_keyword(kind))
+        || !is_log && matches!(words[..], [process, kind, ..] if is_process(process) && is_keyword(kind))
 }
 
 /// Returns `true` if an event may continue on the next lines, because it can carry an error text. `columns`
