@@ -456,6 +456,7 @@ impl Sets {
                     before[*index] = below;
                     seen += 1;
                 }
+                all &= self.arrays.get(array, *index) == 0; // A set has each element once.
                 array = put(&mut self.arrays, array, *index, true);
             }
             self.reads.insert(list, all.then_some(array));
